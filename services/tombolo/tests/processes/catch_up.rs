@@ -81,10 +81,15 @@ fn key(region: &Region, nth: usize) -> String {
 /// Connects `c` with the others again, once neither of them has in its log what it missed.
 pub(crate) fn reunite(cluster: &Cluster) {
     let [a, b, _] = cluster.all();
-    eventually("the logs of a and b have moved on", || {
-        let [here, there] = [a, b].map(|region| region.about()["version_vector"].clone());
-        here == there && has_moved_on(a) && has_moved_on(b)
-    });
+    // Writes may go on meanwhile, so the two vectors need never be equal.
+    for (author, reader) in [(a, b), (b, a)] {
+        let written = Level::of(author).vector;
+        eventually("a and b have each other's writes", || {
+            let shown = Level::of(reader).vector;
+            written.iter().all(|(replica, seq)| shown.get(replica) >= Some(seq))
+        });
+    }
+    eventually("the logs of a and b have moved on", || has_moved_on(a) && has_moved_on(b));
     for name in ["a", "b"] {
         cluster.at(name).steer("c", "resume");
     }
