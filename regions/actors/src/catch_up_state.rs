@@ -7,7 +7,7 @@ use tokio::sync::{Notify, mpsc};
 use tombolo_replication::catch_up::{EndOfLog, Seen};
 use tombolo_storage::CatchingUp;
 
-/// What peers say of their logs that may wait: one for each of them, and some more.
+/// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
 const ENDS_MAX: usize = 64;
 
 /// Whether the region catches up by state.
@@ -20,10 +20,11 @@ pub(crate) struct CatchUpState {
     ended: Notify,
 }
 
-/// What a region that starts is answered rests on this: one lock, so that nothing is told in between.
+/// The basis of the answer to a region that starts. One lock covers both fields, so that neither changes
+/// between reading them.
 #[derive(Debug, Default)]
 pub(crate) struct Told {
-    /// What the items here may have seen beyond what is shown, and what they will have.
+    /// The changes beyond the shown ones that the items here may have seen, and those that they will have.
     pub(crate) seen: Seen,
     /// How many starts of other regions there were that asked this one what it knows of them.
     pub(crate) starts: u64,
@@ -58,7 +59,7 @@ impl CatchUpState {
         }
     }
 
-    /// What the items here may have seen beyond what is shown, and what they will have.
+    /// A copy of [`Told::seen`].
     pub(crate) fn told(&self) -> Seen {
         self.locked().seen.clone()
     }

@@ -125,14 +125,14 @@ pub enum RouteError {
     /// This region does not show what is required, and no region that does can be reached.
     #[error("no region that can be reached is known to show what this session has seen")]
     Stale,
-    /// What this region shows may be older than the request allows, and so it is in every region that can
-    /// be asked.
+    /// This region may lack writes for longer than the request allows, and so may every region that can be
+    /// asked.
     #[error(
         "what {peer} has written lately may be missing here, for longer than the request allows, and no \
          region that can be asked is known to have it"
     )]
     TooOld {
-        /// Whose writes may be missing.
+        /// The region whose writes may be missing.
         peer: RegionId,
     },
     /// The region is stopping.

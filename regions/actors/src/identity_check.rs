@@ -156,7 +156,7 @@ async fn testify(
     Ok((testimony, welcome))
 }
 
-/// Who the peer is, and whether it knows another history of a life of this region.
+/// Asks the peer for its identity and its history of this region; answers whether that is another one.
 async fn look(
     question: &Question,
     link: &Link,

@@ -87,8 +87,7 @@ pub(crate) struct Facts {
     /// The life of the peer that has said that it knows the earlier lives of this region as they are.
     pub(crate) confirmed_by: Option<ReplicaId>,
     pub(crate) lag: Lag,
-    /// Since when all may be missing here that the peer has not named in an answer: its time is that of the
-    /// latest heartbeat to it whose answer names nothing that is not shown here.
+    /// The staleness against the peer, by its answers to heartbeats (see `region::staleness`).
     pub(crate) answered: Lag,
     /// When it was last heard, or what it had said before still waited to be taken in.
     pub(crate) last_heard_ms: Option<u64>,
@@ -382,8 +381,8 @@ impl Link {
         }
     }
 
-    /// The peer has answered a heartbeat of `rtt_us` ago, and showed `vector` by then; `shown` is what this
-    /// region shows.
+    /// The peer has answered a heartbeat that was sent `rtt_us` ago, with the `vector` that it shows. This
+    /// region shows `shown`.
     pub(crate) fn answers(&self, rtt_us: u64, vector: VersionVector, shown: &VersionVector) {
         let (now_ms, ago_ms) = (monotonic_ms(), rtt_us.div_ceil(1_000));
         self.facts().answered.heard(now_ms, ago_ms, vector, shown);

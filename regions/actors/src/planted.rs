@@ -35,8 +35,37 @@ pub enum Bug {
     CollectedEarly,
     /// The founding list of members goes before every later one.
     EpochSkipped,
-    /// Spans are compared by the XOR of the values that they show.
+    /// Spans are compared by the XOR of the values that they show: missing pairs hide, and so does an item
+    /// that shows the same and remembers something else.
     XorDigests,
+}
+
+impl Bug {
+    /// All of them.
+    pub const ALL: [Self; 8] = [
+        Self::AcknowledgedEarly,
+        Self::TieToTheLatecomer,
+        Self::IncarnationReused,
+        Self::NotHeldBack,
+        Self::RemovalForgotten,
+        Self::CollectedEarly,
+        Self::EpochSkipped,
+        Self::XorDigests,
+    ];
+
+    /// Its name on the page of findings.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::AcknowledgedEarly => "acknowledged early",
+            Self::TieToTheLatecomer => "tie to the latecomer",
+            Self::IncarnationReused => "incarnation reused",
+            Self::NotHeldBack => "not held back",
+            Self::RemovalForgotten => "removal forgotten",
+            Self::CollectedEarly => "removal collected early",
+            Self::EpochSkipped => "epoch skipped",
+            Self::XorDigests => "XOR digests",
+        }
+    }
 }
 
 thread_local! {
@@ -71,12 +100,12 @@ pub(crate) fn early<T>(waiting: &mut Vec<T>, tell: impl FnMut(T)) {
     }
 }
 
-/// What becomes of an incarnation.
+/// The verdict on an incarnation.
 pub(crate) fn judged(verdict: Verdict) -> Verdict {
     if is(Bug::IncarnationReused) { Verdict::LivesOn } else { verdict }
 }
 
-/// What arrives at the intake.
+/// An input of the intake.
 pub(crate) fn arrived(mut input: Input) -> Input {
     if is(Bug::NotHeldBack)
         && let Input::Received { batch, .. } = &mut input
@@ -134,7 +163,7 @@ fn has_stamp(state: &ItemState, stamp: HybridTimestamp) -> bool {
     register.live.iter().any(|write| write.stamp == stamp)
 }
 
-/// What peers have said to show, as the region that orders takes it, which shows `visible`.
+/// The vectors that peers have announced, as the sequencer takes them, which shows `visible`.
 pub(crate) fn said(
     said: impl Fn(RegionId) -> Option<VersionVector>,
     visible: &VersionVector,
@@ -147,7 +176,7 @@ pub(crate) fn listed(members: Option<&Arc<Membership>>) -> Option<&Arc<Membershi
     members.filter(|_| !is(Bug::EpochSkipped))
 }
 
-/// What a comparison asks a peer.
+/// The next question of a comparison.
 pub(crate) fn asked(view: &View, output: Output) -> Output {
     match output {
         Output::Compare(compare) if is(Bug::XorDigests) => {

@@ -1,8 +1,8 @@
 //! Comparing with the peers after the region has caught up by state.
 //!
-//! What it has taken may lack something: where the disks of several regions were lost at about the same
-//! time, each has another part of what nobody has whole any more, and their version vectors do not tell. A
-//! comparison finds such items and joins them.
+//! The state that it has taken may lack items. If several regions lose their disks at about the same time,
+//! each has another part of the lost data, and equal version vectors hide the difference. A comparison finds
+//! such items and joins them.
 
 use core::time::Duration;
 use std::sync::Arc;

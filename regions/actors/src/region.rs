@@ -119,7 +119,7 @@ impl Region {
         &self.0.meters
     }
 
-    /// What is retained of its journal, to be read along.
+    /// A reader of the retained journal.
     pub fn journal(&self) -> &JournalReader {
         &self.0.journal
     }

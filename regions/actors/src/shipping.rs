@@ -100,7 +100,7 @@ impl Shipping {
         let views = Arc::clone(&self.views);
         let receiving = Receiving { reader, link, views, peer_replica, acknowledged, to_sender };
         tokio::select! {
-            // What is sent is bounded by what the peer has acknowledged, so neither starves the other.
+            // Sending is bounded by the peer's acknowledgements, so neither starves the other.
             biased;
             ended = sending.run(&mut self, first) => ended,
             ended = receiving.run(silence_max) => ended,

@@ -25,7 +25,7 @@ use crate::network::RegionIndex;
 use crate::request::{Order, Reply, Request, What};
 use crate::truth::Decision;
 
-/// What an item shows, as JSON texts; of siblings all.
+/// The shown value of an item as JSON text, or all of its siblings.
 pub(crate) fn texts(shown: &Shown<'_>) -> Vec<String> {
     match shown {
         Shown::Nothing => Vec::new(),
@@ -219,7 +219,7 @@ impl Api {
         Reply::Read { context, shown, by: self.region.name(), vector }
     }
 
-    /// What settles the first open conflict of an item, or undoes that of the first settled one.
+    /// A settlement of the item's first open conflict, or the undoing of its first settled one.
     fn settlement(&self, item: &ItemKey, verdict: Verdict) -> Option<Settlement> {
         let view = self.region.view();
         let resolver = view.catalog().by_id(&item.table)?.shape.resolver.resolver();

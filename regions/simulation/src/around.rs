@@ -1,4 +1,4 @@
-//! What all parts of the world share: its time, its chance, and whoever watches.
+//! The state that all parts of the world share: time, random numbers, truth and coverage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

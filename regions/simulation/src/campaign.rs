@@ -94,37 +94,40 @@ pub fn campaign(
     tally.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What became of a planted bug.
+/// The result of a hunt for a planted bug.
 #[derive(Clone, Debug)]
 pub struct Caught {
-    /// Which.
-    pub mutant: Mutant,
     /// The world that found it, where one did.
     pub by: Option<Failed>,
     /// How many worlds it took.
     pub worlds: u64,
 }
 
-/// Plants `mutant` in one world of a swarm after the other, until one of the promises I1 to I12
-/// breaks that holds in the same world without it. `planted` runs a world in which it is planted.
+/// Hunts a bug around the region in the worlds of a swarm.
+pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> Caught {
+    let planted = |plan: &Plan| run(&Plan { mutant: Some(mutant), ..plan.clone() });
+    hunt(seeds, |seed| world_for(mutant, seed), planted)
+}
+
+/// Runs one world after the other with a bug, until one of the promises I1 to I12 breaks that holds in the
+/// same world without it. `planted` runs a world with the bug.
 pub fn hunt(
-    mutant: Mutant,
     seeds: impl Iterator<Item = u64>,
+    world: impl Fn(u64) -> Plan,
     planted: impl Fn(&Plan) -> Outcome,
 ) -> Caught {
     let mut worlds = 0;
     for seed in seeds {
         worlds += 1;
-        let without = world_for(mutant, seed);
-        let outcome = planted(&Plan { mutant: Some(mutant), ..without.clone() });
-        let violation = outcome.violation.filter(|found| found.invariant != Invariant::Alive);
-        if let Some(violation) = violation
-            && run(&without).violation.is_none()
+        let plan = world(seed);
+        let violation = planted(&plan).violation;
+        if let Some(violation) = violation.filter(|found| found.invariant != Invariant::Alive)
+            && run(&plan).violation.is_none()
         {
-            return Caught { mutant, by: Some(Failed { seed, violation }), worlds };
+            return Caught { by: Some(Failed { seed, violation }), worlds };
         }
     }
-    Caught { mutant, by: None, worlds }
+    Caught { by: None, worlds }
 }
 
 /// The world of a swarm in which `mutant` is planted.

@@ -170,7 +170,7 @@ impl Coverage {
         }
     }
 
-    /// What went wrong, without the ways that were taken.
+    /// The counts of faults without those of paths.
     pub(crate) fn faults_alone(&self) -> Self {
         Self { faults: self.faults.clone(), ..Self::default() }
     }

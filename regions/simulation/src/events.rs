@@ -1,4 +1,4 @@
-//! What happens on the regions' machines, in its order, until the world looks at it.
+//! A queue of events on the regions' machines, in their order, for the world to check.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use crate::region::Opened;
 use crate::request::Reply;
 use crate::truth::Decision;
 
-/// Which process of which region.
+/// A process of a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
     pub(crate) region: RegionIndex,

@@ -6,8 +6,8 @@
 //!                              │
 //!    clients ─ requests ─▶ regions ─ frames ─▶ network ─▶ regions
 //!                              │                 (delay, cuts, damage)
-//!                              └─ Writer, Journal, State ─▶ SimulatedDisk
-//!                                                             (power cuts, lies, errors)
+//!                              └─ journal, state ─▶ SimulatedDisk
+//!                                                     (power cuts, lies, errors)
 //!    Truth: every change that became durable anywhere, and what the promises make of it
 //! ```
 //! The same seed gives the same world, call by call. Nothing here is fit for production, and
@@ -40,7 +40,7 @@ mod versions;
 mod wire;
 mod world;
 
-pub use campaign::{Caught, Failed, Tally, campaign, hunt, shrink};
+pub use campaign::{Caught, Failed, Tally, campaign, hunt, hunt_mutant, shrink};
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
 pub use mutant::Mutant;

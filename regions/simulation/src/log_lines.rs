@@ -1,4 +1,5 @@
-//! What regions say in their logs: counted as ways that they went, and written down where that is wanted.
+//! The log lines of regions: they are counted as paths, and added to the history of a world if that is
+//! wanted.
 
 use core::cell::Cell;
 use core::fmt::{Debug, Write as _};
@@ -66,7 +67,7 @@ pub(crate) struct LogLines {
     pub(crate) tells: bool,
 }
 
-/// What a line says.
+/// The text of a log line.
 #[derive(Debug, Default)]
 struct Line {
     message: String,

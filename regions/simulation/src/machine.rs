@@ -28,7 +28,7 @@ const MATERIALIZER: &str = "materializer";
 /// How often a thread is held up for a moment, once in so many times that it has something to do.
 const HICCUP_ONE_IN: u64 = 16;
 
-/// What outlives the processes of a region.
+/// The parts of a machine that outlive its processes.
 #[derive(Debug)]
 pub(crate) struct Hardware {
     pub(crate) clock: Cell<WallClock>,
@@ -60,7 +60,7 @@ impl Hardware {
     /// The wall clock, in µs since 1970.
     pub(crate) fn wall_us(&self, now_us: u64) -> u64 {
         let shown_ms = self.clock.get().now_ms(now_us);
-        // What passes within a tick is seen by nobody.
+        // Nobody sees the time that passes within a tick.
         (shown_ms / self.tick_ms * self.tick_ms).saturating_mul(1_000)
     }
 }

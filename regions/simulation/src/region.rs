@@ -56,7 +56,7 @@ impl From<&StartError> for Failure {
     }
 }
 
-/// What belongs to an open region.
+/// An open region, with its API and the observer of its commits.
 #[derive(Debug)]
 pub(crate) struct Opened {
     pub(crate) region: tombolo_actors::Region,
@@ -65,7 +65,7 @@ pub(crate) struct Opened {
     _witness: Arc<Witness>,
 }
 
-/// What runs on a region's machine.
+/// The process on a region's machine.
 pub(crate) enum Running {
     Nothing,
     /// A process that makes sure who it is.
@@ -75,7 +75,7 @@ pub(crate) enum Running {
     Stopping(Rc<Machine>, Opened),
 }
 
-/// What all processes of a world need.
+/// Handles that all processes of a world share.
 #[derive(Clone)]
 pub(crate) struct Surroundings {
     pub(crate) wire: Rc<Wire>,
@@ -104,7 +104,7 @@ pub(crate) struct Region {
     pub(crate) disk_may_be_damaged: bool,
     /// What its processes speak.
     pub(crate) protocols: Protocols,
-    /// What it has last said of an error.
+    /// Its latest error message.
     pub(crate) last_error: String,
     /// Whether a member has said that the region was removed, which its directory remembers.
     pub(crate) is_told_of_its_removal: bool,
@@ -214,7 +214,7 @@ impl Region {
         }
     }
 
-    /// What the region shows, where it is open.
+    /// The view of an open region.
     pub(crate) fn view(&self) -> Option<Arc<View>> {
         self.open().map(tombolo_actors::Region::view)
     }

@@ -28,7 +28,7 @@ use self::members::Lists;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
-/// What a client has asked a leader to write.
+/// A client's request to a leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Decision {
     pub(crate) item: ItemKey,
@@ -69,9 +69,9 @@ pub(crate) struct Truth {
     streams: BTreeMap<ReplicaId, Vec<Known>>,
     /// The names of all that ever became durable, in that order.
     given: Vec<Dot>,
-    /// What was asked, by client and number.
+    /// All requests, by client and number.
     asked: BTreeMap<(usize, u64), Decision>,
-    /// What the changes that were made stand for.
+    /// The request behind each change.
     decisions: BTreeMap<Dot, Decision>,
     /// Up to where removals are forgotten, by the change that has agreed on it.
     cuts: BTreeMap<Dot, VersionVector>,

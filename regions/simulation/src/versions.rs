@@ -80,8 +80,8 @@ fn marked(mut frame: Vec<u8>, agreed: u8, has_newer: bool) -> Vec<u8> {
     frame
 }
 
-/// What a region reads of a frame, whose process speaks `protocols`; and what is spoken on the connection
-/// from now on, where the frame is a greeting that settles that.
+/// Translates a frame for a region whose process speaks `protocols`. If the frame is a greeting that settles
+/// the protocol of its connection, answers that as well.
 pub(crate) fn received(mut frame: Vec<u8>, protocols: Protocols) -> (Vec<u8>, Option<u8>) {
     if protocols == OLDER || frame.len() <= KIND || !is_whole(&frame) {
         return (frame, None);

@@ -43,12 +43,12 @@ pub(crate) struct Wire {
     mutant: Option<Mutant>,
 }
 
-/// What all connections share.
+/// The state that all connections share.
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) network: Network,
     pub(crate) names: Vec<RegionId>,
-    /// What the present process of each region speaks.
+    /// The protocols of each region's present process.
     pub(crate) protocols: Vec<Protocols>,
     /// Changes that only newer processes know how to read.
     pub(crate) of_newer_kind: BTreeSet<Dot>,

@@ -108,7 +108,7 @@ pub(crate) struct World {
     seconds: doubles::Seconds,
     /// Regions whose directory may have another history than peers know, with where the two part.
     forks: BTreeMap<RegionIndex, Ends>,
-    /// What is done with the directory of a region once its process has stopped.
+    /// Work on the directories of regions that are about to stop.
     after_stop: BTreeMap<RegionIndex, AfterStop>,
     /// Who may yet come, the first last.
     to_come: Vec<RegionId>,

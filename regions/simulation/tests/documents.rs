@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use tombolo_actors::planted::Bug;
 use tombolo_simulation::{FaultKind, Mutant};
 
 fn page(name: &str) -> String {
@@ -15,6 +16,12 @@ fn page(name: &str) -> String {
 /// What stands between two `mark`s.
 fn marked(page: &str, mark: char) -> BTreeSet<&str> {
     page.lines().flat_map(|line| line.split(mark).skip(1).step_by(2)).collect()
+}
+
+/// The names of all bugs that can be planted, around the region and inside it.
+fn planted() -> BTreeSet<&'static str> {
+    let around = Mutant::ALL.iter().map(|mutant| mutant.name());
+    around.chain(Bug::ALL.map(Bug::name)).collect()
 }
 
 /// The names of all functions in the workspace.
@@ -65,10 +72,10 @@ fn the_page_of_faults_has_each_of_the_23_bugs_that_others_had() {
 fn the_page_of_faults_names_everything_that_the_world_can_do_and_nothing_else() {
     let page = page("FAULTS.md");
     let faults: BTreeSet<_> = FaultKind::ALL.iter().map(|fault| fault.name()).collect();
-    let mutants: BTreeSet<_> = Mutant::ALL.iter().map(|mutant| mutant.name()).collect();
+    let planted = planted();
     let mut named = marked(&page, '*');
     named.remove("italics");
-    let is_unknown = |name: &&&str| !faults.contains(**name) && !mutants.contains(**name);
+    let is_unknown = |name: &&&str| !faults.contains(**name) && !planted.contains(**name);
     let unknown: Vec<_> = named.iter().filter(is_unknown).collect();
     assert!(unknown.is_empty(), "{unknown:?}");
     let missing: Vec<_> = faults.difference(&named).collect();
@@ -78,6 +85,8 @@ fn the_page_of_faults_names_everything_that_the_world_can_do_and_nothing_else() 
 #[test]
 fn the_page_of_findings_names_every_bug_that_is_planted() {
     let page = page("FINDINGS.md");
-    let missing: Vec<_> = Mutant::ALL.iter().filter(|m| !page.contains(m.name())).collect();
+    let planted = planted();
+    assert_eq!(planted.len(), 12);
+    let missing: Vec<_> = planted.iter().filter(|name| !page.contains(**name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }

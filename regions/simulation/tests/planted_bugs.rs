@@ -4,7 +4,7 @@
 #![expect(clippy::print_stdout, reason = "`--no-capture` shows which world found a bug")]
 
 use tombolo_actors::planted::{Bug, plant};
-use tombolo_simulation::{Mutant, Plan, hunt, run};
+use tombolo_simulation::{Plan, hunt, run};
 
 /// In how many worlds at most a bug must be found.
 const WORLDS: usize = 500;
@@ -17,51 +17,52 @@ fn is_small(seed: u64) -> bool {
 
 /// Hunts a bug from the world `first` on. Each test begins at a world that is known to find its bug, which
 /// saves time and nothing else: once worlds have changed, the hunt goes on with the next ones.
-fn assert_found(mutant: Mutant, bug: Bug, first: u64) {
-    let caught = hunt(mutant, (first..).filter(|seed| is_small(*seed)).take(WORLDS), |plan| {
+fn assert_found(bug: Bug, first: u64) {
+    let seeds = (first..).filter(|seed| is_small(*seed)).take(WORLDS);
+    let caught = hunt(seeds, Plan::swarm, |plan| {
         let _planted = plant(bug);
         run(plan)
     });
-    println!("{mutant}, after {} worlds: {:?}", caught.worlds, caught.by);
-    assert!(caught.by.is_some(), "{mutant} was not found in {WORLDS} worlds");
+    println!("{}, after {} worlds: {:?}", bug.name(), caught.worlds, caught.by);
+    assert!(caught.by.is_some(), "{} was not found in {WORLDS} worlds", bug.name());
 }
 
 #[test]
 fn a_write_that_is_acknowledged_before_the_sync_is_found() {
-    assert_found(Mutant::AcknowledgedEarly, Bug::AcknowledgedEarly, 24);
+    assert_found(Bug::AcknowledgedEarly, 24);
 }
 
 #[test]
 fn a_tie_that_the_latecomer_wins_is_found() {
-    assert_found(Mutant::TieToTheLatecomer, Bug::TieToTheLatecomer, 84);
+    assert_found(Bug::TieToTheLatecomer, 84);
 }
 
 #[test]
 fn an_incarnation_that_is_reused_is_found() {
-    assert_found(Mutant::IncarnationReused, Bug::IncarnationReused, 2);
+    assert_found(Bug::IncarnationReused, 2);
 }
 
 #[test]
 fn a_change_that_is_not_held_back_is_found() {
-    assert_found(Mutant::NotHeldBack, Bug::NotHeldBack, 10);
+    assert_found(Bug::NotHeldBack, 10);
 }
 
 #[test]
 fn a_deletion_that_has_lost_what_it_removes_is_found() {
-    assert_found(Mutant::RemovalForgotten, Bug::RemovalForgotten, 7);
+    assert_found(Bug::RemovalForgotten, 7);
 }
 
 #[test]
 fn a_removal_that_is_collected_early_is_found() {
-    assert_found(Mutant::CollectedEarly, Bug::CollectedEarly, 1_333);
+    assert_found(Bug::CollectedEarly, 1_333);
 }
 
 #[test]
 fn a_list_of_members_whose_epoch_is_skipped_is_found() {
-    assert_found(Mutant::EpochSkipped, Bug::EpochSkipped, 72);
+    assert_found(Bug::EpochSkipped, 72);
 }
 
 #[test]
 fn a_difference_that_an_xor_hides_is_found() {
-    assert_found(Mutant::XorDigests, Bug::XorDigests, 67);
+    assert_found(Bug::XorDigests, 67);
 }

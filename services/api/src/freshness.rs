@@ -35,7 +35,7 @@ const PASSED_ON: [&str; 6] = [
 pub(crate) struct Freshness {
     /// What it asks for; with a token that is `session` where it does not say.
     pub(crate) consistency: Option<Consistency>,
-    /// For how long at most something that any region has acknowledged may be missing, where that is asked.
+    /// The largest staleness that the request allows, if it has a bound.
     pub(crate) staleness_max: Option<Duration>,
     /// How long it waits here.
     pub(crate) wait: Duration,
@@ -44,7 +44,7 @@ pub(crate) struct Freshness {
 }
 
 impl Freshness {
-    /// What a read asks for that says nothing of age.
+    /// A read without a bound for staleness.
     pub(crate) const fn of(consistency: Option<Consistency>, wait: Duration) -> Self {
         Self { consistency, staleness_max: None, wait, takes: Duration::ZERO }
     }
@@ -127,7 +127,7 @@ async fn route(
         match region.forward(peer, request).await {
             // It has not done it, and another may.
             Ok(reply) if reply.status == StatusCode::SERVICE_UNAVAILABLE.as_u16() => {}
-            // A region of release 0.1 knows no bound, and nothing else of a read does not fit.
+            // A region of the release before refuses the bound, and nothing else in a read can be refused so.
             Ok(reply)
                 if asked.staleness_max.is_some()
                     && reply.status == StatusCode::UNPROCESSABLE_ENTITY.as_u16() => {}

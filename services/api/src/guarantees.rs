@@ -14,7 +14,7 @@ use crate::query::Query;
 
 /// How long a request waits for what its session has seen, where it does not say.
 const WAIT: Duration = Duration::from_secs(1);
-/// How old may be what a `bounded` read shows, where it does not say.
+/// The bound of a `bounded` read that names none.
 const STALENESS: Duration = Duration::from_secs(5);
 /// How long a write waits for other regions, where it does not say.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -97,7 +97,7 @@ pub(crate) fn check_write(
     Ok(WriteAsked { freshness, regions_min, timeout })
 }
 
-/// What a word of `consistency` asks for.
+/// A word of `consistency`.
 #[derive(Clone, Copy, Debug)]
 enum Level {
     /// How much of what the session has seen is shown.

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use tombolo_simulation::{
-    Caught, Failed, FaultKind, Mutant, Plan, Tally, campaign, hunt, known_seeds, run as run_world,
-    shrink,
+    Caught, Failed, FaultKind, Mutant, Plan, Tally, campaign, hunt_mutant, known_seeds,
+    run as run_world, shrink,
 };
 
 use crate::cli::Simulate;
@@ -234,14 +234,14 @@ fn explain(arguments: &Simulate, plan: &Plan, failed: &Failed) -> io::Result<()>
 fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
     let mut grid = Grid::new(["PLANTED", "WORLDS", "FOUND BY", "HOW"]);
     let mut all = true;
-    for caught in &hunted(arguments, seeds) {
+    for (mutant, caught) in &hunted(arguments, seeds) {
         let (by, how) = if let Some(failed) = &caught.by {
             (format!("{:?}", failed.violation.invariant), brief(&failed.violation.detail))
         } else {
             all = false;
             ("nothing".to_owned(), String::new())
         };
-        grid.row([caught.mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
+        grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
     }
     let mut out = io::stdout().lock();
     grid.write(&mut out)?;
@@ -250,17 +250,15 @@ fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
 }
 
 /// Hunts all of them, some beside each other.
-fn hunted(arguments: &Simulate, seeds: &Range<u64>) -> Vec<Caught> {
-    let bar = counting(Mutant::AROUND_THE_REGION.len() as u64, "planted bugs found");
+fn hunted(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, Caught)> {
+    let bar = counting(Mutant::ALL.len() as u64, "planted bugs found");
     let next = AtomicUsize::new(0);
     let caught = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..arguments.jobs.map_or_else(cores, usize::from) {
             scope.spawn(|| {
-                while let Some(mutant) =
-                    Mutant::AROUND_THE_REGION.get(next.fetch_add(1, Ordering::Relaxed))
-                {
-                    let found = hunt(*mutant, seeds.clone(), run_world);
+                while let Some(mutant) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let found = (*mutant, hunt_mutant(*mutant, seeds.clone()));
                     caught.lock().unwrap_or_else(PoisonError::into_inner).push(found);
                     bar.inc(1);
                 }
@@ -269,7 +267,7 @@ fn hunted(arguments: &Simulate, seeds: &Range<u64>) -> Vec<Caught> {
     });
     bar.finish_and_clear();
     let mut caught = caught.into_inner().unwrap_or_else(PoisonError::into_inner);
-    caught.sort_by_key(|caught| caught.mutant);
+    caught.sort_by_key(|(mutant, _)| *mutant);
     caught
 }
 

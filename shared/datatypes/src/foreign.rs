@@ -5,8 +5,8 @@
 //! So they are first made to tell the same: what the write's author says, where one of the sides
 //! can speak for it. Nobody else can know.
 //!
-//! What only one side tells of needs nothing: there the join decides by the contexts, unless these prove
-//! that one side has lost it.
+//! A write that only one side tells of needs nothing: the join decides by the contexts, unless these prove
+//! that the other side has lost it.
 
 mod losses;
 

@@ -1,9 +1,9 @@
-//! Which write restored which.
+//! Pairs of a lost write and the write that restored it.
 //!
-//! Of all that was decided about a lost write its entry keeps the last. Where one region restores it
-//! while another dismisses it, that is the dismissal, and yet the restored value stands. What the
-//! restoring write covers still names it; the lost write is then found by its value. Equal values are
-//! not told apart: of several the one about which something was decided first counts as restored.
+//! The entry of a lost write keeps only the last decision about it. If one region restores it while another
+//! dismisses it, that may be the dismissal, and yet the restored value stands. Covered entries still name the
+//! restoring write, and the lost write is then found by its value. Among equal values the one that was
+//! settled first counts as restored.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub struct Restoration<'a> {
     pub by: Written,
 }
 
-/// What a write of a data type wrote.
+/// The content of a write.
 pub trait Restorable {
     /// Whether restoring `self` writes `other`.
     fn is_restored_as(&self, other: &Self) -> bool;
@@ -104,7 +104,7 @@ impl<T: Restorable> Live<T> {
 }
 
 impl ItemState {
-    /// Which writes were restored, and by which.
+    /// All restored writes, each with the write that restored it.
     pub fn restorations(&self) -> Vec<Restoration<'_>> {
         match &self.value {
             TypeState::Register(register) => register.live.restorations(None).collect(),

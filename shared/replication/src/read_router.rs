@@ -7,9 +7,9 @@
 //! ```
 //!
 //! Never an older value: what is required is fixed when the request begins, and only a view that
-//! contains all of it answers, but for what is [lost](ReadRouter::let_go). How old a view may be is
-//! measured when it is looked at ([`Shown`]). A forwarded request is held against the same by whoever
-//! receives it, and goes no further.
+//! contains all of it answers, but for what is [lost](ReadRouter::let_go). Staleness is measured anew for
+//! each view ([`Shown`]). The receiver of a forwarded request holds it against the same, and passes it no
+//! further.
 
 mod eventual;
 mod lost;
@@ -43,12 +43,12 @@ pub enum Hop {
     Forwarded,
 }
 
-/// What this region shows.
+/// The view of this region.
 #[derive(Clone, Copy, Debug)]
 pub struct Shown<'a> {
-    /// How far.
+    /// The changes that it shows.
     pub vector: &'a VersionVector,
-    /// For how long at most something that any region has acknowledged may be missing in it, in ms.
+    /// An upper bound for the age of acknowledged writes that are missing in it, in ms.
     pub staleness_ms: u64,
 }
 
@@ -106,30 +106,29 @@ impl ReadRouter {
         Self { required, staleness_ms_max, ends, until_ms, hop, tried }
     }
 
-    /// The same, and nothing that any region has acknowledged may be missing for longer than
-    /// `staleness_ms_max`.
+    /// Requires a staleness of `staleness_ms_max` or less as well.
     #[must_use]
     pub fn no_staler_than(self, staleness_ms_max: u64) -> Self {
         Self { staleness_ms_max: Some(staleness_ms_max), ..self }
     }
 
-    /// Whether it matters how old is what is shown.
+    /// Whether the request has a bound for staleness.
     pub fn is_bounded(&self) -> bool {
         self.staleness_ms_max.is_some()
     }
 
-    /// Whether a region may answer that shows this.
+    /// Whether a region with this view may answer.
     pub fn is_met_by(&self, shown: Shown<'_>) -> bool {
         self.has_required(shown.vector)
             && self.staleness_ms_max.is_none_or(|max| shown.staleness_ms <= max)
     }
 
-    /// Whether `vector` contains what is required, however old it is.
+    /// Whether `vector` contains all that is required, whatever the staleness.
     pub fn has_required(&self, vector: &VersionVector) -> bool {
         vector.descends(&self.required)
     }
 
-    /// What to do at `now_ms`.
+    /// Decides what to do at `now_ms`.
     pub fn route(
         &self,
         now_ms: u64,

@@ -96,9 +96,9 @@ impl Feeding {
     }
 }
 
-/// What is left of a batch that the region has written anew, where it stands `at`. Nobody has seen that
-/// yet. If it was written without removals that are forgotten by now, it comes after all that is `shown`.
-/// While the intake may still hold it back for what it depends on, it stays as it is.
+/// The changes of a rewritten batch after position `at`, which no other region has seen yet. If they lack
+/// removals that are forgotten by now, they are made to depend on all that is `shown`. They stay as they
+/// are while the intake may still hold them back for their `deps`.
 fn left_of(
     batch: &Batch,
     at: StreamPosition,

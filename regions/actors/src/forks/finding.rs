@@ -195,7 +195,8 @@ impl Comparing {
         Ok((ours, theirs.into_iter().flatten().next()))
     }
 
-    /// What is left to say of a life where the log does not tell `between` which changes it parts.
+    /// The peer's last position in a stream whose log does not tell `between` which changes the histories
+    /// part.
     async fn untold(
         &mut self,
         life: ReplicaId,

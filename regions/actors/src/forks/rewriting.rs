@@ -26,14 +26,14 @@ pub struct ForkedDisk {
     fork: Fork,
 }
 
-/// What was written to the new disk; see [`Recovered`](super::Recovered).
+/// The content of the new disk; see [`Recovered`](super::Recovered).
 #[derive(Clone, Debug)]
 pub struct Rewritten {
-    /// Whose history had forked.
+    /// The replica whose history had forked.
     pub from: ReplicaId,
     /// The last change that is as elsewhere.
     pub common: u64,
-    /// Who has written now what came after it.
+    /// The new author of the changes after it.
     pub heir: ReplicaId,
     /// All lives of the region whose changes have new names.
     pub lives: BTreeMap<ReplicaId, Parted>,
@@ -41,7 +41,7 @@ pub struct Rewritten {
     pub reauthored: u64,
     /// Changes of others that no peer has.
     pub carried: u64,
-    /// What cannot be written anew.
+    /// The parts of changes that cannot be written anew.
     pub left_over: Vec<LeftOver>,
 }
 
@@ -87,7 +87,7 @@ fn parted(
     for (replica, at) in view.position().streams.iter() {
         let common = fork.common.get(&replica).copied();
         let has = common.unwrap_or_else(|| fork.known.get(&replica));
-        // What is missing of a stream is missing from its first change on that nobody has.
+        // A stream lacks everything from the first change on that nobody has.
         if has < at.seq && has < first.get(&replica).copied().unwrap_or(at.seq) {
             return Err(NotRecovered::OnlyHere { dot: Dot::new(replica, has + 1) });
         }
@@ -117,9 +117,8 @@ fn prepare(
         let dot = sealed.change.dot;
         if fork.common.contains_key(&dot.replica) {
             if let Some(mut anew) = reauthoring.take(&sealed.change) {
-                // It arrives after all that the peers have, and some of that
-                // they may have removed and forgotten. What decides about it,
-                // time and what it replaces, is as it was.
+                // It arrives after all that the peers have, and they may have removed and forgotten some of
+                // that. Its stamp and its `ctx`, which decide conflicts, stay as they were.
                 Arc::make_mut(&mut anew.change.deps).join(&fork.known);
                 let heir = anew.change.dot.replica;
                 let sealed = seal(anew.change)?;

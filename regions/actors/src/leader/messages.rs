@@ -79,7 +79,7 @@ pub(crate) struct DecideTable {
     pub(crate) reply: oneshot::Sender<Result<TableDecision, SubmitError>>,
 }
 
-/// What became of a call on members.
+/// The result of a call on members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MembersDecision {
     /// This change did it.

@@ -21,7 +21,7 @@ pub struct ForwardRequest {
     pub timeout: Duration,
 }
 
-/// What a peer answered.
+/// A peer's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardReply {
     /// The HTTP status.

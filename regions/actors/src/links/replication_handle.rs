@@ -1,5 +1,4 @@
-//! What the rest of a region tells the actor that keeps the connection to a peer. The actor itself stands above
-//! the links.
+//! Messages to the actor that keeps the connection to a peer. The actor itself stands above the links.
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -32,14 +31,14 @@ pub(crate) struct Ask(pub(crate) Question);
 pub(crate) enum Question {
     /// About a table.
     Table {
-        /// What is asked.
+        /// The request.
         what: TableRequest,
         /// Where the answer goes.
         reply: oneshot::Sender<TableReply>,
     },
     /// About a member.
     Member {
-        /// What is asked.
+        /// The request.
         what: MemberAction,
         /// Where the answer goes.
         reply: oneshot::Sender<MemberReply>,
@@ -56,7 +55,7 @@ impl Question {
     }
 }
 
-/// That actor. Sending waits for room in its mailbox, and fails where it has ended.
+/// A handle of that actor. Sending waits for room in its mailbox, and fails where it has ended.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicationHandle {
     pause_changed: Recipient<PauseChanged>,

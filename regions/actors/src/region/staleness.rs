@@ -1,8 +1,8 @@
-//! How old what a region shows may be at most.
+//! The staleness of a region: an upper bound for the age of writes that may be missing in it.
 //!
-//! Each link measures it: of the heartbeats that this region has sent, it keeps the latest whose answer
-//! named nothing that is missing here. Whatever the peer had acknowledged before that heartbeat left is
-//! shown here, and neither region's clock has a say.
+//! Each link measures it. A peer answers a heartbeat with its version vector. Once this region shows all of
+//! that vector, it has every write that the peer had acknowledged before the heartbeat was sent. The wall
+//! clocks play no part.
 
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::read_router::ReadRouter;
@@ -10,12 +10,12 @@ use tombolo_replication::read_router::ReadRouter;
 use super::Region;
 use crate::clock::monotonic_ms;
 
-/// How much may be missing in what a region shows.
+/// The staleness against the member that is worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Staleness {
-    /// Of which member the most may be missing; nothing where there is no other one.
+    /// That member; nothing in a region without others.
     pub(super) behind: Option<RegionId>,
-    /// The time in which that was written, in ms; `u64::MAX` where the member has not answered yet.
+    /// The age of the oldest write that may be missing, in ms; `u64::MAX` before the member's first answer.
     pub(super) ms: u64,
 }
 
@@ -24,7 +24,7 @@ impl Staleness {
 }
 
 impl Region {
-    /// How old what is `shown` may be, where that matters to a request.
+    /// The staleness of a view with the vector `shown`, if the request has a bound for it.
     pub(super) fn staleness(&self, router: &ReadRouter, shown: &VersionVector) -> Staleness {
         if !router.is_bounded() {
             return Staleness::NONE;
@@ -36,7 +36,7 @@ impl Region {
             let ms = self.0.links.get(&region).map_or(u64::MAX, |link| {
                 let mut facts = link.facts();
                 facts.answered.visible(shown);
-                // Its times are cut to whole ms.
+                // Times are cut to whole ms.
                 facts.answered.at(now_ms).saturating_add(1)
             });
             Staleness { behind: Some(region), ms }

@@ -41,7 +41,7 @@ impl PassedOn {
         id
     }
 
-    /// What was answered, where something was.
+    /// The peer's reply, if there was one.
     pub(super) fn reply(&self, id: u64) -> Option<Reply> {
         let mut kept = self.lock();
         kept.requests.remove(&id);
@@ -56,7 +56,7 @@ impl Answerer for Api {
             let request = self.passed_on.lock().requests.get(&id).cloned();
             let reply = match request {
                 Some(request) => self.reply_to(request).await,
-                // Whoever passed it on waits no longer.
+                // The region that passed it on waits no longer.
                 None => Reply::Unreachable,
             };
             let is_done = !matches!(

@@ -11,7 +11,7 @@ use tombolo_actors::host::{Task, enter};
 
 use super::Machine;
 
-/// What runs on a thread, until the process ends.
+/// The tasks of a thread, until the process ends.
 #[derive(Debug)]
 pub(super) struct Tasks(RefCell<Option<LocalSet>>);
 

@@ -147,7 +147,7 @@ impl Cell {
 
     /// The lost write that the change `by` has restored, if it is still there.
     ///
-    /// What was decided later by somebody who did not know of that changes nothing about it. Writes of
+    /// A later decision by somebody who did not know of that changes nothing about it. Writes of
     /// one value are not told apart: the one about which something was decided first counts.
     pub(crate) fn restored(&self, by: Dot, seen: &VersionVector) -> Option<Dot> {
         let settled = self.settled(seen);

@@ -1,7 +1,7 @@
 //! Histories that part, and changes that are written anew under other names.
 //!
-//! A copy of a directory is put back whose names have been given to other changes since. What it alone
-//! has is written anew: the same requests, by whoever had seen the same. That must all be there in the end.
+//! An operator puts back a copy of a directory whose dots name other changes since. The region writes the
+//! changes that only the copy has anew, under new dots. All of them must be there in the end.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ use crate::network::RegionIndex;
 /// The ends of streams up to which two histories are one.
 pub(crate) type Ends = BTreeMap<ReplicaId, u64>;
 
-/// What a change under a new name was under its old one.
+/// The former identity of a change that was written anew.
 #[derive(Clone, Debug)]
 pub(super) struct Renamed {
-    /// What its author had seen.
+    /// The vector that its author had seen.
     seen: VersionVector,
     lives: BTreeMap<ReplicaId, Parted>,
     /// The region that is to have it.
@@ -88,7 +88,7 @@ impl Truth {
         }
     }
 
-    /// What the author of a change had seen when it decided it.
+    /// The vector that the author of a change had seen.
     pub(super) fn decided_on(&self, change: &Change) -> VersionVector {
         let renamed = self.renamed.get(&change.dot);
         renamed.map_or_else(|| seen_by(change), |renamed| renamed.seen.clone())

@@ -1,4 +1,4 @@
-//! What a region still has when it starts, and what nobody has any more.
+//! Durability over a restart: the changes that a region still has, and those that are lost everywhere.
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_protocol::decode_change;
@@ -31,7 +31,7 @@ impl Truth {
                 self.drop_holder(region, Dot::new(replica, lost));
             }
         }
-        // What became durable without anybody having been told is learned from the journal.
+        // The journal tells later which changes became durable without an acknowledgement.
         self.promised[region].vector.meet(vector);
         let Promised { vector, acknowledged, requests, epoch } = &mut self.promised[region];
         if excused {
@@ -42,7 +42,7 @@ impl Truth {
         Ok(())
     }
 
-    /// What `region` has become durable of itself, before it could say so.
+    /// The journal of `region` has a change that became durable before the region could say so.
     pub(crate) fn recovered_change(
         &mut self,
         region: RegionIndex,

@@ -16,7 +16,7 @@ use crate::network::{ConnectionId, RegionIndex};
 /// How much may have arrived at one end and not been read before the other end has to wait, in bytes.
 const WINDOW_BYTES: usize = 256 << 10;
 
-/// What has arrived at one end.
+/// The receive buffer of one end.
 #[derive(Debug, Default)]
 pub(super) struct End {
     frames: RefCell<VecDeque<Vec<u8>>>,

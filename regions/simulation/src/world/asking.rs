@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    /// What a client had seen is lost beyond these ends of streams: it no longer counts on that.
+    /// The streams of a client's session end here: it no longer counts on the lost rest.
     pub(super) fn lets_go(&mut self, client: usize, ends: &BTreeMap<ReplicaId, u64>) {
         let Some(asker) = self.clients.get(client) else { return };
         for (replica, end) in ends {

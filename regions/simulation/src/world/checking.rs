@@ -1,4 +1,4 @@
-//! What healed regions show, held against what truly happened.
+//! Checks of healed regions against what truly happened.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::invariant::{Invariant, Violation};
 use crate::region::Region;
 use crate::truth::Item;
 
-/// What a region holds of an item and does not show as it should: the promise, and all that is known.
+/// A broken promise about an item, with all that is known of the item.
 type Found = (Violation, String);
 
 impl World {
@@ -25,7 +25,7 @@ impl World {
         let mut digests = Vec::new();
         let mut broken = Vec::new();
         for region in &self.regions {
-            // Who catches up has items without what they rest on, and shows nobody anything.
+            // A region that catches up has items without their causes, and answers no reads.
             let Some(view) = region.view().filter(|_| region.answers()) else { continue };
             match view.digest(None) {
                 Ok(digest) if members.contains(region.name) => digests.push(digest),

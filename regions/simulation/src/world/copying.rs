@@ -28,9 +28,8 @@ impl World {
         Copied { disk, names, given: self.around.truth.given().len() }
     }
 
-    /// What was copied of `region`, with the ends of the streams of which it tells another history than
-    /// the region has written since. It is of no use where those are others' streams, or where the world
-    /// does without forks.
+    /// The copy of `region`, with the positions after which its history differs from what the region has
+    /// written since. Nothing, if streams of other regions differ or the world does without forks.
     pub(super) fn usable(
         &self,
         region: RegionIndex,

@@ -24,7 +24,7 @@ pub(super) struct Second {
     machine: Rc<Machine>,
     disk: SimulatedDisk,
     region: Option<Handle>,
-    /// What had gone wrong when it was started, where a peer then heard the region.
+    /// The faults until its start, if a peer heard the region then.
     calm: Option<(Coverage, Coverage)>,
 }
 

@@ -92,7 +92,7 @@ impl World {
         recovering.running = Running::Starting(machine);
     }
 
-    /// What came of it.
+    /// The operator's attempt has ended.
     pub(super) fn rewritten(
         &mut self,
         region: RegionIndex,

@@ -1,4 +1,4 @@
-//! What regions have done since the world last looked, held against the promises in its order.
+//! Checks of the regions' latest events against the promises, in their order.
 
 use tombolo_causality::{Dot, RegionId};
 
@@ -45,7 +45,7 @@ impl World {
             | Happened::Rewritten(..)
             | Happened::Compared(..) => {}
             Happened::SecondStarted { number, result } => self.second_started(number, result),
-            // What a second process says is for people alone.
+            // Log lines of a second process are for people alone.
             Happened::Went(machine, way) if place(machine) != machine => self.around.path(way),
             Happened::Said(machine, line) if place(machine) != machine => {
                 let name = self.regions[place(machine)].name;

@@ -20,7 +20,7 @@ use crate::region::{Failure, Opened, Region, Running, store_options};
 /// How long a process may take to stop in good order, in µs; then it is killed.
 const STOP_US_MAX: u64 = 30_000_000;
 
-/// What is done with a directory while no process runs on it.
+/// Work on a directory while no process runs on it.
 #[derive(Debug)]
 pub(super) enum AfterStop {
     /// It is copied.
@@ -129,8 +129,8 @@ impl World {
         starting.start(around, with);
     }
 
-    /// What is no longer on the disk of a region is lost from now on, and not only when the region has opened:
-    /// others may give its names again by then.
+    /// Changes that a disk no longer has count as lost at once. By the time that the region has opened, their
+    /// dots may name other changes.
     fn has_forgotten(&mut self, region: RegionIndex) {
         // A copy, so that the region finds everything as it was.
         let image: Arc<dyn Disk> = Arc::new(self.regions[region].disk.image());
@@ -185,7 +185,7 @@ impl World {
 
     fn did_not_start(&mut self, region: RegionIndex, error: &StartError) {
         match error {
-            // What the earlier process had said last may still be on its way: whoever runs it tries again.
+            // The last frames of the earlier process may still be on their way: the operator tries again.
             StartError::Running { .. } => {
                 self.end_process(region, false);
                 self.restart_later(region);
@@ -221,14 +221,12 @@ impl World {
     /// An operator starts that region on an empty directory.
     pub(super) fn begins_anew(&mut self, sender: RegionId) {
         let Some(region) = self.around.index_of(sender) else { return };
-        if self.regions[region].open().is_none() {
-            return;
-        }
-        if self.others_have_it_all(region) {
-            self.loses_directory(region, true);
-        } else if self.healed && self.members().any(|other| other.index != region) {
-            // All catch up from each other. The directory that is kept may hold what no other has.
-            self.around.truth.is_in_parts = true;
+        // In a healed world all others may catch up, each from the next, and wait for this region.
+        let has_others = self.members().any(|other| other.index != region);
+        let may_begin = self.others_have_it_all(region) || self.healed && has_others;
+        if self.regions[region].open().is_some() && may_begin {
+            // The directory that is kept aside may hold changes that no other region has.
+            self.around.truth.is_in_parts |= !self.others_have_it_all(region);
             self.loses_directory(region, true);
         }
     }

@@ -53,7 +53,7 @@ impl World {
         true
     }
 
-    /// What a comparison has found is held against the promises.
+    /// A comparison has ended: checks its findings against the promises.
     pub(super) fn compared(
         &mut self,
         asker: RegionIndex,

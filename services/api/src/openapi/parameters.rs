@@ -264,7 +264,7 @@ pub(super) fn consistency() -> Schema {
     words(Consistency::ALL.map(Consistency::name))
 }
 
-/// What a request may ask for: more than a table can have as its default.
+/// The levels of a request: one more than a table can have as its default.
 fn read_level() -> Schema {
     let [a, b, c, d] = Consistency::ALL.map(Consistency::name);
     words([a, b, c, d, "bounded"])

@@ -56,7 +56,7 @@ fn a_region_that_is_cut_off_has_another_answer_and_refuses_once_there_is_none() 
     let [a, b, c] = cluster.all();
     b.steer("a", "pause");
     eventually("a knows", || a.link("b")["state"] == "paused");
-    // Whatever a writes still comes by way of c, but nobody can tell b how much that is.
+    // Writes of a still reach b by way of c, but b cannot tell whether any are missing.
     eventually("c answers for b", || {
         is_served_by(&read(b, "max_staleness_ms=1000&wait_ms=0"), "c")
     });

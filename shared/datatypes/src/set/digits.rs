@@ -4,7 +4,7 @@
 //! version have the same states and digests. Only what is asked and what is shown treat them as one:
 //!
 //! - Adding a number writes the digits that the set has for it, or its own where the set has none.
-//! - A set that is put has the digits that are listed. What it had in others is removed.
+//! - Putting a set writes the listed digits, and removes the numbers that it had in others.
 //! - Removing a number removes it in all digits that the set has for it, and in its own.
 //! - A reader sees a number once, in the first of the digits in which it is present.
 //!

@@ -67,7 +67,7 @@ pub struct Ledger {
 #[derive(Clone, Debug)]
 struct Held {
     kept: Arc<KeptRecord>,
-    /// What `passed_ms` was when it was given, where that was here and since the start.
+    /// The value of `passed_ms` when this region gave it, if that was since the start.
     given_ms: Option<u64>,
 }
 

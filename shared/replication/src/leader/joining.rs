@@ -84,9 +84,10 @@ impl Voices {
         }
     }
 
-    /// Which side is right where `holds` has a write, and either the other side has lost it or this one
-    /// has lost what replaced it. Of two regions that speak for themselves the holder is: a value too many
-    /// can be removed again. A region that speaks for nobody takes what its peer holds and spreads nothing.
+    /// The side that is right about a write which only `holds` has: the other side has lost it, or this one
+    /// has lost its replacement. Between two regions that speak for themselves the holder is right, because a
+    /// value too many can be removed again. A region that speaks for nobody takes its peer's writes and
+    /// spreads nothing.
     fn side_of_loss(&self, holds: Side) -> Option<Side> {
         let is_right = match (&*self.ours, &*self.theirs) {
             ([], [_, ..]) => holds == Side::Theirs,

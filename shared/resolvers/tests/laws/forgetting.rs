@@ -103,7 +103,7 @@ proptest! {
         }
     }
 
-    /// Whatever each of two sound regions has applied beyond the cut, and has forgotten within it.
+    /// Two sound regions join to the same, with any changes beyond the cut and any forgotten removals within.
     #[test]
     fn no_sound_region_seems_to_have_lost_anything(steps in steps_with_cuts(), picks in picks()) {
         for (data_type, kind) in every_pair() {

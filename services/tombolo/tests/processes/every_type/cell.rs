@@ -139,9 +139,9 @@ impl Cell {
         all.filter(|write| self.settled(*write, seen) == (Some(by), State::Covered)).collect()
     }
 
-    /// The lost write that the change `by` has restored, if it is still there. What was decided later by
-    /// somebody who did not know of that changes nothing about it; of writes of one value the one about
-    /// which something was decided first counts.
+    /// The lost write that the change `by` has restored, if it is still there. A later decision by somebody
+    /// who did not know of that changes nothing about it. Among writes of one value the one that was settled
+    /// first counts.
     pub(super) fn restored(&self, by: Change, seen: &Seen) -> Option<Change> {
         let left = self.unreplaced(seen);
         let settled = |write: &Write| self.settled(write.change, seen);
