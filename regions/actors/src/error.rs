@@ -147,6 +147,12 @@ pub enum TableError {
     /// Done, and another call has dropped the table since.
     #[error("the table was dropped by another call at the same time")]
     Gone,
+    /// The call needs agreement, which these regions' release lacks. Nothing was done.
+    #[error("{regions:?} must be upgraded first")]
+    UpgradeNeeded {
+        /// The members that run an earlier release.
+        regions: Vec<RegionId>,
+    },
     /// Done, but not yet confirmed by these regions.
     #[error("not yet confirmed by {regions:?}")]
     Pending {

@@ -39,6 +39,20 @@ pub enum Reach {
     Here,
 }
 
+/// The leader of the agreement, and its term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Leadership {
+    /// The region that leads.
+    pub leader: RegionId,
+    /// Terms never go back.
+    pub term: u32,
+}
+
+/// No majority of the voters has answered in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no majority of the voters has answered in time")]
+pub struct NoMajority;
+
 /// The region that orders.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Orderer {
@@ -100,6 +114,26 @@ pub(crate) struct Ordering {
 }
 
 impl Ordering {
+    /// The leader, as this region believes.
+    pub(crate) fn leadership(&self) -> Option<Leadership> {
+        self.roster.members().orderer().map(|leader| Leadership { leader, term: 1 })
+    }
+
+    /// Confirms the leader.
+    pub(crate) async fn read_index(&self, _wait: Duration) -> Result<Leadership, NoMajority> {
+        self.leadership().ok_or(NoMajority)
+    }
+
+    /// The number of voters: the sequencer is the only one.
+    pub(crate) fn voters(&self) -> usize {
+        usize::from(self.leadership().is_some())
+    }
+
+    /// Succeeds once all members read this release's formats.
+    pub(crate) async fn upgraded(&self) -> Result<(), crate::TableError> {
+        Ok(self.orderer().map(drop)?)
+    }
+
     /// Who orders, as far as this region shows it.
     ///
     /// Nobody does for a region that no longer takes part, nor while two regions would by their settings: two

@@ -100,7 +100,11 @@ impl Problem {
 
     fn regions(&self) -> Option<Vec<&str>> {
         match self {
-            Self::Table(TableError::Pending { regions } | TableError::Unsettled { regions })
+            Self::Table(
+                TableError::Pending { regions }
+                | TableError::Unsettled { regions }
+                | TableError::UpgradeNeeded { regions },
+            )
             | Self::Member(
                 MemberError::Pending { regions }
                 | MemberError::RemovalPending { regions }

@@ -361,6 +361,9 @@ fn table(error: &TableError) -> Entry {
     };
     match error {
         TableError::Gone => NO_SUCH_TABLE,
+        TableError::UpgradeNeeded { .. } => {
+            unavailable("upgrade_needed", "A member runs an earlier release")
+        }
         TableError::Pending { .. } => pending(Outcome::AppliedLocally),
         TableError::Unsettled { .. } => pending(Outcome::NotApplied),
         TableError::OrdererUnreachable { .. } => pending(Outcome::Unknown),
