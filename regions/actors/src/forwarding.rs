@@ -6,6 +6,7 @@
 
 mod answering;
 mod asking;
+mod in_flight;
 
 use core::fmt::Debug;
 use core::pin::Pin;
@@ -22,6 +23,9 @@ const NOT_DONE: u16 = 503;
 
 /// The same where it may have been done, and what came of it is too long to be sent.
 const UNKNOWN: u16 = 504;
+
+/// The method of a health check. Any answer passes it, also the refusal of an older release.
+const HEALTH_CHECK: &str = "PING";
 
 /// An answer that is being made.
 pub type Answer = Pin<Box<dyn Future<Output = ForwardReply>>>;

@@ -3,6 +3,7 @@
 //! Locks are held for a few instructions and never across a wait. Which peers there are changes as
 //! members are added and removed: whoever holds a link keeps it, and learns that it has ended.
 
+mod breakers;
 mod forwarder;
 mod passage;
 mod replication_handle;
@@ -21,8 +22,10 @@ use tombolo_replication::clock_skew::ClockSkew;
 use tombolo_replication::collection::Said;
 use tombolo_replication::lag::Lag;
 
+pub use self::breakers::BreakerStatus;
+pub(crate) use self::breakers::{Breakers, Path};
+pub(crate) use self::forwarder::{Caller, Forwarder, Job, PROBES_IN_FLIGHT_MAX};
 pub use self::forwarder::{ForwardError, ForwardReply, ForwardRequest};
-pub(crate) use self::forwarder::{Forwarder, Job};
 use self::passage::Passage;
 pub(crate) use self::replication_handle::{
     Ask, ConnectAnew, PauseChanged, PeerCalled, Question, ReplicationHandle,
@@ -57,6 +60,7 @@ pub(crate) struct Link {
     /// The change that added it, where one has.
     pub(crate) since: Option<Dot>,
     facts: Mutex<Facts>,
+    pub(crate) breakers: Arc<Breakers>,
     /// Told when the link is paused here, no longer is, or has ended.
     passage: watch::Sender<Passage>,
     /// What keeps the connection to the peer, once the region is open.
@@ -134,6 +138,7 @@ impl Links {
             address,
             since,
             facts: Mutex::new(Facts::new()),
+            breakers: Arc::new(Breakers::new(peer)),
             passage: watch::Sender::new(Passage::of(paused)),
             replication: OnceLock::new(),
             forwarder: OnceLock::new(),
