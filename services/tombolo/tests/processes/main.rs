@@ -9,6 +9,7 @@
 mod altering;
 mod backups;
 mod bounded;
+mod breakers;
 mod catch_up;
 mod clock_skew;
 mod clocks;
