@@ -1,12 +1,16 @@
 //! What a region answers when it cannot do what it was asked.
 
+mod request;
+
 use std::io;
 use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::Refusal;
+use tombolo_replication::leader::{Command, Refusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
+
+pub use self::request::{RequestError, Shortfall};
 
 /// Why a region did not start.
 #[derive(Debug, thiserror::Error)]
@@ -101,6 +105,9 @@ pub enum SubmitError {
     /// The region is stopping. Nothing was done.
     #[error("the region is stopping")]
     Stopping,
+    /// The table has another home, or a takeover is under way. The caller gets its command back.
+    #[error("this region is not the table's home")]
+    NotHome(Box<Command>),
     /// Refused. Nothing was done.
     #[error(transparent)]
     Refused(#[from] Refusal),

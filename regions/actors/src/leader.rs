@@ -194,6 +194,11 @@ impl Leader {
             }
             return answer(reply, Err(error));
         }
+        if self.machine.is_fenced(&command.item) {
+            // Wait until the view shows the new home, so that the caller finds it there.
+            let fenced = SubmitError::NotHome(Box::new(command));
+            return self.when_durable(move |result| answer(reply, result.and(Err(fenced))));
+        }
         if let Some(request) = &command.request {
             match self.machine.repeated(request) {
                 Ok(None) => {}

@@ -57,7 +57,10 @@ impl Tables {
         }
         let decision = match self.ordering.orderer()? {
             Orderer::Here => self.decide_here(command).await?,
-            Orderer::There(region) => self.ask(region, command.into()).await?,
+            Orderer::There(region) => {
+                let request = TableRequest::of(command);
+                self.ask(region, request.ok_or(TableError::OrdererUnreachable { region })?).await?
+            }
         };
         let (TableDecision::Done(dot) | TableDecision::Existing(dot)) = decision;
         self.ordering.confirm(dot, reach).await?;

@@ -164,7 +164,7 @@ impl Api {
             What::Write { table, key, operation, condition, named } => {
                 let Some(item) = self.item(table, key) else { return Reply::NoSuchTable };
                 let request = named.map(Into::into);
-                let command = Command { item, operation, condition, request, span: None };
+                let command = Command { item, operation, condition, request, span: None, claim: 0 };
                 self.submit(by, command).await
             }
             What::Settle { table, key, verdict } => {

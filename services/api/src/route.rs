@@ -28,6 +28,8 @@ pub(crate) enum Route<'a> {
     Items { table: &'a str },
     /// `/v1/tables/{table}/items/{key}/history`, or `/v1/tables/{table}/item/history?key=`
     History { table: &'a str, key: KeyPlace<'a> },
+    /// `/v1/tables/{table}/home`
+    Home { table: &'a str },
     /// `/v1/conflicts`
     Conflicts,
     /// `/v1/conflicts/{id}/{restore|dismiss|undo}`
@@ -175,6 +177,7 @@ impl<'a> Route<'a> {
                 Some("history") => Self::History { table, key: KeyPlace::Path(key) },
                 Some(_) => return None,
             },
+            ("tables", Some(table), Some("home"), None) => Self::Home { table },
             ("conflicts", None, None, None) => Self::Conflicts,
             ("conflicts", Some(id), Some(action), None) => {
                 Self::Conflict { id, action: ConflictAction::parse(action)? }
@@ -202,6 +205,7 @@ impl<'a> Route<'a> {
             | Self::Item { .. }
             | Self::Items { .. }
             | Self::History { .. }
+            | Self::Home { .. }
             | Self::Conflicts
             | Self::Conflict { .. }
             | Self::Digests
@@ -227,7 +231,7 @@ impl<'a> Route<'a> {
             Self::Link { .. } | Self::Conflict { .. } | Self::Verify | Self::Backups => {
                 verb == Verb::Post
             }
-            Self::Members => matches!(verb, Verb::Get | Verb::Post),
+            Self::Members | Self::Home { .. } => matches!(verb, Verb::Get | Verb::Post),
             Self::Member { .. } => verb == Verb::Delete,
             _ => verb == Verb::Get,
         }
@@ -238,7 +242,7 @@ impl<'a> Route<'a> {
         match self {
             Self::Table { .. } | Self::Item { .. } => "GET, HEAD, PUT, PATCH, DELETE",
             Self::Link { .. } | Self::Conflict { .. } | Self::Verify | Self::Backups => "POST",
-            Self::Members => "GET, HEAD, POST",
+            Self::Members | Self::Home { .. } => "GET, HEAD, POST",
             Self::Member { .. } => "DELETE",
             _ => "GET, HEAD",
         }

@@ -25,6 +25,7 @@ pub mod limits;
 mod live;
 mod members;
 mod position;
+mod probe;
 mod replica_table;
 mod row;
 mod rules;
@@ -53,6 +54,7 @@ pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
 pub use journal::{JournalFrame, JournalFrameBuilder, Record, StreamStart};
 pub use kept_record::{decode_kept_record, encode_kept_record};
 pub use position::{RegionPosition, decode_position, encode_position};
+pub use probe::{Probe, ProbeReply};
 pub use row::{decode_row, encode_row, row_is_contested};
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,

@@ -158,6 +158,17 @@ impl Catalog {
         }
     }
 
+    /// Takes the strategy, consistency and reign of `next`, if the table is still there.
+    pub fn redefine(&mut self, next: &TableDefinition) {
+        if let Some(definition) = self.by_id.get_mut(&next.id) {
+            let definition = Arc::make_mut(definition);
+            definition.shape.strategy = next.shape.strategy;
+            definition.shape.consistency = next.shape.consistency;
+            definition.reign = next.reign.clone();
+            definition.altered = next.altered;
+        }
+    }
+
     /// Removes a table; answers whether it was there.
     pub fn remove(&mut self, id: &TableId) -> bool {
         let Some(definition) = self.by_id.remove(id) else { return false };
@@ -189,7 +200,7 @@ mod tests {
             consistency: Consistency::Eventual,
         };
         let (id, name) = (TableId(Dot::new(replica, seq)), TableName::new(name).unwrap());
-        TableDefinition { id, name, shape, altered: None }
+        TableDefinition::new(id, name, shape)
     }
 
     #[test]

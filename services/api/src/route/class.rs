@@ -20,6 +20,7 @@ pub(crate) enum RouteClass {
     Region,
     Live,
     Ready,
+    Home,
     Digests,
     Verify,
     Backups,
@@ -39,7 +40,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All of them, in the order of the documentation and of their numbers.
-    pub(crate) const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 30] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -54,6 +55,7 @@ impl RouteClass {
         Self::Region,
         Self::Live,
         Self::Ready,
+        Self::Home,
         Self::Digests,
         Self::Verify,
         Self::Backups,
@@ -88,6 +90,7 @@ impl RouteClass {
             Self::Region => "/v1/region",
             Self::Live => "/livez",
             Self::Ready => "/readyz",
+            Self::Home => "/v1/tables/{table}/home",
             Self::Digests => "/v1/digests",
             Self::Verify => "/v1/verify",
             Self::Backups => "/v1/backups",
@@ -122,6 +125,7 @@ impl RouteClass {
     pub(crate) fn is_for_operators(self) -> bool {
         match self {
             Self::Digests
+            | Self::Home
             | Self::Verify
             | Self::Backups
             | Self::Links
@@ -180,6 +184,7 @@ impl Route<'_> {
             Self::Region => RouteClass::Region,
             Self::Live => RouteClass::Live,
             Self::Ready => RouteClass::Ready,
+            Self::Home { .. } => RouteClass::Home,
             Self::Digests => RouteClass::Digests,
             Self::Verify => RouteClass::Verify,
             Self::Backups => RouteClass::Backups,

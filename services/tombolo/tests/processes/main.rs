@@ -36,6 +36,7 @@ mod sessions;
 mod slow_link;
 mod stop;
 mod storm;
+mod strategies;
 mod support;
 mod values;
 mod verify;

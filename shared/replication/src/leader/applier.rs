@@ -86,7 +86,7 @@ impl Applier {
 
     fn observe(&mut self, stamp: HybridTimestamp) {
         self.clock.observe(stamp);
-        self.latest_stamp = self.latest_stamp.max(stamp);
+        self.latest_stamp = self.latest_stamp.max(stamp.time());
     }
 
     /// What is set aside.
@@ -130,7 +130,8 @@ impl Applier {
                     self.join(change, item, &mut state, &mut applied)?;
                 }
             }
-            (None, Body::Define(definition)) => self.define(definition.clone()),
+            (None, Body::Define(definition)) => self.define((**definition).clone()),
+            (None, Body::Redefine(definition)) => self.redefine(definition),
             (None, Body::Drop(table)) => self.drop_table(table),
             (None, Body::Alter { table, consistency }) => self.alter(table, *consistency, dot),
             (None, Body::Members(members)) => self.take_members(members),
@@ -165,7 +166,11 @@ impl Applier {
                 is_full.then_some(SetAside::TooManyTables)
             }
             Body::Collect(cut) => (!has_seen_all(change, cut)).then_some(SetAside::Unseen),
-            Body::Drop(_) | Body::Alter { .. } | Body::Members(_) | Body::Stub(_) => None,
+            Body::Redefine(_)
+            | Body::Drop(_)
+            | Body::Alter { .. }
+            | Body::Members(_)
+            | Body::Stub(_) => None,
         }
     }
 
@@ -215,7 +220,7 @@ impl Applier {
         let dot = Dot::new(replica, self.applied.get(&replica) + 1);
         self.applied.learn(dot);
         let stamp = self.clock.stamp(now_ms, seen);
-        self.latest_stamp = self.latest_stamp.max(stamp);
+        self.latest_stamp = self.latest_stamp.max(stamp.time());
         Written { dot, stamp }
     }
 
@@ -246,6 +251,10 @@ impl Applier {
 
     pub(super) fn define(&mut self, definition: TableDefinition) {
         Arc::make_mut(&mut self.catalog).define(definition);
+    }
+
+    pub(super) fn redefine(&mut self, definition: &TableDefinition) {
+        Arc::make_mut(&mut self.catalog).redefine(definition);
     }
 
     pub(super) fn alter(&mut self, table: &TableId, consistency: Consistency, dot: Dot) {
