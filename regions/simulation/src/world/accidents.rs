@@ -152,6 +152,10 @@ impl World {
             FaultKind::ChangeForged if !alone => return self.is_deceived(region),
             FaultKind::DirectoryLost if !alone && !self.may_lose_the_list(region) => {
                 self.loses_directory(region, true);
+                if self.around.plan.has_strategies {
+                    // Two copies outlive one disk only.
+                    self.around.plan.faults.retain(|other| *other != fault);
+                }
             }
             FaultKind::ClockSkewed
             | FaultKind::ClockJumpedAhead

@@ -87,6 +87,7 @@ impl World {
     pub(super) fn is_told(&mut self, client: usize, number: u64, reply: Reply) {
         match client {
             OPERATOR => self.operator_is_told(number, &reply),
+            crate::strategies::CLIENT => self.workload_is_told(number, reply),
             client => self.replied(client, number, reply),
         }
     }

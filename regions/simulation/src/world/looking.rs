@@ -64,6 +64,13 @@ impl World {
                 self.around.path(PathKind::SessionLetGo);
                 self.lets_go(client, &ends);
             }
+            Happened::Asked(region, request, client) => {
+                self.workload_asks(region, *request, client)
+            }
+            Happened::Judged(verdict) => {
+                self.workload = None;
+                self.around.check(verdict);
+            }
             Happened::Replied { client, number, reply } => self.is_told(client, number, reply),
             Happened::Went(region, way) => self.went(region, way),
             Happened::Said(region, line) => {
