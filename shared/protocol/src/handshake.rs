@@ -38,10 +38,24 @@ pub struct Door<'a> {
 
 impl Protocols {
     /// What this version speaks.
-    pub const SPOKEN: Self = Self { min: 1, max: Self::WITH_ORDERER };
+    pub const SPOKEN: Self = Self { min: 1, max: Self::WITH_AGREEMENT };
 
     /// The protocol from which on who ships first says [who orders by its settings](crate::Frame::Orderer).
     pub const WITH_ORDERER: u8 = 2;
+
+    /// The first protocol with [agreement](crate::Frame::Agreement).
+    pub const WITH_AGREEMENT: u8 = 3;
+
+    /// Refuses a region that cannot read agreed changes.
+    pub fn require_agreement(region: RegionId, protocol: u8) -> Result<(), NotAdmitted> {
+        if protocol >= Self::WITH_AGREEMENT {
+            return Ok(());
+        }
+        let detail = format!(
+            "{region} runs an earlier release, and this cluster agrees by majority: upgrade {region}"
+        );
+        Err((RefusalCode::Protocol, detail))
+    }
 
     /// The newest that both speak.
     pub fn common(self, other: Self) -> Option<u8> {

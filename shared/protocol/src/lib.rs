@@ -7,6 +7,7 @@
 //! the old one, and the checked-in golden vectors under `golden/` hold every format still.
 #![doc = include_str!("../FORMAT.md")]
 
+mod agreement;
 pub mod calls;
 mod catalog;
 mod change;
@@ -38,6 +39,7 @@ mod vector;
 mod version;
 mod wire;
 
+pub use agreement::{decode_voter_record, encode_voter_record};
 pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};
