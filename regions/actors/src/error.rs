@@ -48,6 +48,9 @@ pub enum StartError {
         /// Who knows it.
         peer: RegionId,
     },
+    /// The voter's record cannot be used.
+    #[error(transparent)]
+    Agreement(#[from] tombolo_agreement::Fault),
     /// A thread could not be started or has ended.
     #[error("a thread of the region ended while it was starting")]
     Thread,
@@ -173,6 +176,12 @@ pub enum TableError {
         /// Who has not said, or has more than is here.
         regions: Vec<RegionId>,
     },
+    /// Proposed, and not agreed in time. It may still be.
+    #[error("no majority has agreed on it yet; {regions:?} are not heard")]
+    Undecided {
+        /// The members and witnesses that are not heard.
+        regions: Vec<RegionId>,
+    },
     /// The region that orders definitions cannot be reached. Nothing was done, or nobody knows.
     #[error("{region}, which orders table definitions, cannot be reached")]
     OrdererUnreachable {
@@ -224,6 +233,21 @@ pub enum MemberError {
         /// Which.
         region: RegionId,
     },
+    /// Proposed, and not agreed in time. It may still be.
+    #[error("no majority has agreed on it yet; {regions:?} are not heard")]
+    Undecided {
+        /// The members and witnesses that are not heard.
+        regions: Vec<RegionId>,
+    },
+    /// A promotion would leave out regions that are alive. Nothing was done.
+    #[error("{regions:?} do not vote but are still connected: upgrade, repair or stop them first")]
+    StillConnected {
+        /// Those regions.
+        regions: Vec<RegionId>,
+    },
+    /// A promotion has not ended in time.
+    #[error("the regions that are heard have not agreed yet; one of them may be catching up")]
+    NotPromoted,
     /// The region that orders members cannot be reached. Nothing was done, or nobody knows.
     #[error("{region}, which orders members, cannot be reached")]
     OrdererUnreachable {

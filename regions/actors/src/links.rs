@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use arc_swap::ArcSwap;
 use tokio::sync::{Semaphore, mpsc};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::Frame;
+use tombolo_protocol::{Frame, Protocols};
 use tombolo_replication::acknowledgements::{Contact, Known};
 use tombolo_replication::circuit_breaker;
 use tombolo_replication::clock_skew::ClockSkew;
@@ -107,6 +107,8 @@ pub(crate) struct Facts {
     pub(crate) said: Said,
     /// Who orders tables and members by its settings, as it has last said.
     pub(crate) orderer: Option<RegionId>,
+    /// The protocol of its last greeting.
+    pub(crate) protocol: Option<u8>,
     pub(crate) in_flight_bytes: u64,
     pub(crate) bytes_sent: u64,
     pub(crate) bytes_received: u64,
@@ -235,6 +237,7 @@ impl Facts {
             lives_since_ms: 0,
             said: Said::default(),
             orderer: None,
+            protocol: None,
             in_flight_bytes: 0,
             bytes_sent: 0,
             bytes_received: 0,
@@ -266,6 +269,11 @@ impl Link {
     /// The facts, for a moment.
     pub(crate) fn facts(&self) -> MutexGuard<'_, Facts> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the peer is known to run a release without agreement.
+    pub(crate) fn lacks_agreement(&self) -> bool {
+        self.facts().protocol.is_some_and(|protocol| protocol < Protocols::WITH_AGREEMENT)
     }
 
     pub(crate) fn is_paused(&self) -> bool {

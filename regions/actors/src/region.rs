@@ -1,5 +1,6 @@
 //! The handle of a running region: what the API and the binary hold.
 
+mod agreement;
 mod members;
 mod staleness;
 mod waiting;
@@ -31,6 +32,7 @@ use crate::tables::TableAnswer;
 use crate::verifying::{Verified, VerifyError};
 use crate::{boot, clock};
 
+pub use self::agreement::AgreementNow;
 pub use self::members::MembersNow;
 pub use self::waiting::{MayWait, Routed};
 

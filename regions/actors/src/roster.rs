@@ -59,6 +59,11 @@ impl Roster {
         }
     }
 
+    /// Whether any agreed change is shown.
+    pub(crate) fn has_agreed(&self) -> bool {
+        self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
+    }
+
     /// Changes when another catalog is shown.
     pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {
         self.catalog.subscribe()

@@ -44,6 +44,7 @@ mod store;
 mod suspect;
 mod versions;
 mod view;
+pub mod voter_record;
 mod yielding;
 
 pub use alarm::Alarm;

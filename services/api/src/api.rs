@@ -288,6 +288,7 @@ impl Api {
             Route::Verify => Box::pin(verify::run(self)).await,
             Route::Backups => Box::pin(backups::write(self, headers, payload)).await,
             Route::Links => Ok(links::list(self)),
+            Route::Promotion => Box::pin(crate::agreement::promote(self)).await,
             Route::Members => Box::pin(members::answer(self, verb, headers, payload)).await,
             Route::Member { region } => Box::pin(members::remove(self, region, query)).await,
             Route::Link { peer, action } => Box::pin(links::act(self, peer, action)).await,

@@ -16,6 +16,7 @@
 //! What a framework answers before a request reaches us (a head that is no HTTP or too long) has a
 //! status and no body. Nothing here decides anything about data: that is the region's.
 
+mod agreement;
 mod api;
 mod backups;
 pub mod bodies;
@@ -60,5 +61,6 @@ mod turns;
 mod unread;
 mod verify;
 
+pub use agreement::serve_witness;
 pub use rfc3339::text as rfc3339;
 pub use server::{Listeners, Serving, UNAUTHENTICATED_DIVISOR, Waiting, open, serve};

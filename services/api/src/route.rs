@@ -60,6 +60,8 @@ pub(crate) enum Route<'a> {
     Members,
     /// `/v1/members/{region}`
     Member { region: &'a str },
+    /// `/v1/promotion`
+    Promotion,
 }
 
 /// Where an item's key is written.
@@ -190,6 +192,7 @@ impl<'a> Route<'a> {
             ("links", Some(peer), Some(action), None) => {
                 Self::Link { peer, action: LinkAction::parse(action)? }
             }
+            ("promotion", None, None, None) => Self::Promotion,
             ("members", None, None, None) => Self::Members,
             ("members", Some(region), None, None) => Self::Member { region },
             _ => return None,
@@ -220,6 +223,7 @@ impl<'a> Route<'a> {
             | Self::Links
             | Self::Link { .. }
             | Self::Members
+            | Self::Promotion
             | Self::Member { .. } => false,
         }
     }
@@ -228,9 +232,11 @@ impl<'a> Route<'a> {
     pub(crate) fn takes(self, verb: Verb) -> bool {
         match self {
             Self::Table { .. } | Self::Item { .. } => verb != Verb::Post,
-            Self::Link { .. } | Self::Conflict { .. } | Self::Verify | Self::Backups => {
-                verb == Verb::Post
-            }
+            Self::Link { .. }
+            | Self::Conflict { .. }
+            | Self::Verify
+            | Self::Backups
+            | Self::Promotion => verb == Verb::Post,
             Self::Members | Self::Home { .. } => matches!(verb, Verb::Get | Verb::Post),
             Self::Member { .. } => verb == Verb::Delete,
             _ => verb == Verb::Get,
@@ -241,7 +247,11 @@ impl<'a> Route<'a> {
     pub(crate) fn allow(self) -> &'static str {
         match self {
             Self::Table { .. } | Self::Item { .. } => "GET, HEAD, PUT, PATCH, DELETE",
-            Self::Link { .. } | Self::Conflict { .. } | Self::Verify | Self::Backups => "POST",
+            Self::Link { .. }
+            | Self::Conflict { .. }
+            | Self::Verify
+            | Self::Backups
+            | Self::Promotion => "POST",
             Self::Members | Self::Home { .. } => "GET, HEAD, POST",
             Self::Member { .. } => "DELETE",
             _ => "GET, HEAD",

@@ -39,6 +39,8 @@ pub struct Options {
     pub nonce: u64,
     /// A term above all earlier ones, for a cluster that has lost every record but not its data.
     pub recovery_term: u32,
+    /// Whether every member has confirmed at this start that the directory is no old copy.
+    pub is_confirmed: bool,
 }
 
 /// The region around the node. A witness knows only its connections.
@@ -117,6 +119,7 @@ impl Node {
         };
         Ok(Self {
             group: log.map(|log| Group::open(log, term, &options)).transpose()?,
+            has_heard_all: options.is_confirmed,
             options,
             facts: Facts::default(),
             own,
@@ -124,7 +127,6 @@ impl Node {
             ticks: 0,
             peers: BTreeMap::new(),
             lost: BTreeSet::new(),
-            has_heard_all: false,
             last_leader: None,
             defunct_since: None,
             reads: Reads::default(),
@@ -137,7 +139,7 @@ impl Node {
     }
 
     /// Gives up its id and log, because it may have forgotten a vote or an entry. It rejoins as a learner.
-    pub fn retire(&mut self) {
+    fn retire(&mut self) {
         self.replace_group(None);
         self.own.process = self.own.process.wrapping_add(1);
         self.own.id = voter_of(self.own.process);

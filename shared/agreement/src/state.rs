@@ -135,7 +135,8 @@ impl Proposal {
 /// Whether terms rise from `first` to at most `last`, and all proposals are valid.
 pub(crate) fn are_valid(entries: &[Entry], first: u64, last: u64) -> bool {
     let terms = entries.iter().map(|entry| entry.term);
-    let is_invalid = |entry: &Entry| matches!(&entry.command, Command::Change(it) if !it.is_valid());
+    let is_invalid =
+        |entry: &Entry| matches!(&entry.command, Command::Change(it) if !it.is_valid());
     [1, first].into_iter().chain(terms).chain([last]).is_sorted() && !entries.iter().any(is_invalid)
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-use crate::state::{Proposal, Snapshot};
+use crate::state::{Proposal, Role, Snapshot};
 
 /// The leader of the agreement, and its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,4 +47,19 @@ pub struct Status {
     pub confirmed: Option<Confirmed>,
     /// The agreed change that the region is to apply next.
     pub due: Option<Proposal>,
+}
+
+impl Status {
+    /// The regions that vote, by name.
+    pub fn voters(&self) -> Vec<RegionId> {
+        self.seated_as(Role::Voter)
+    }
+
+    /// The regions that have `role`, by name.
+    pub fn seated_as(&self, role: Role) -> Vec<RegionId> {
+        let seats = self.snapshot.iter().flat_map(|snapshot| snapshot.seats.values());
+        let mut regions: Vec<_> = seats.filter(|it| it.role == role).map(|it| it.region).collect();
+        regions.sort_unstable();
+        regions
+    }
 }

@@ -57,6 +57,25 @@ impl Protocols {
         Err((RefusalCode::Protocol, detail))
     }
 
+    /// Checks the greeting on a connection of the agreement; answers the protocol that is spoken.
+    pub fn admit_voter(self, cluster: &str, hello: &Hello) -> Result<u8, NotAdmitted> {
+        if hello.cluster != cluster {
+            return Err((RefusalCode::WrongCluster, format!("this is cluster {cluster:?}")));
+        }
+        if hello.purpose != Purpose::Agree {
+            let detail = "this is a witness: list it in cluster.witnesses".to_owned();
+            return Err((RefusalCode::Unavailable, detail));
+        }
+        self.choose(hello)
+    }
+
+    fn choose(self, hello: &Hello) -> Result<u8, NotAdmitted> {
+        let theirs = Self { min: hello.protocol_min, max: hello.protocol_max };
+        self.common(theirs).ok_or_else(|| {
+            (RefusalCode::Protocol, format!("protocol {self} is spoken here, {theirs} there"))
+        })
+    }
+
     /// The newest that both speak.
     pub fn common(self, other: Self) -> Option<u8> {
         let newest = self.max.min(other.max);
@@ -105,11 +124,7 @@ impl Door<'_> {
         self.check_member(hello)?;
         // A member that was added this very moment has no link yet, and calls again.
         let link = link.ok_or_else(|| self.unknown(hello.region))?;
-        let theirs = Protocols { min: hello.protocol_min, max: hello.protocol_max };
-        let protocol = self.protocols.common(theirs).ok_or_else(|| {
-            let detail = format!("protocol {} is spoken here, {theirs} there", self.protocols);
-            (RefusalCode::Protocol, detail)
-        })?;
+        let protocol = self.protocols.choose(hello)?;
         if is_paused(&link) {
             return Err((RefusalCode::Paused, format!("{} has paused the link", self.region)));
         }

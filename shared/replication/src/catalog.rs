@@ -60,12 +60,17 @@ impl Catalog {
 
     /// Whether `replica` has ordered something of what there is.
     pub fn is_ordered_by(&self, replica: ReplicaId) -> bool {
+        self.dots().any(|dot| dot.replica == replica)
+    }
+
+    /// The changes that have defined or last altered a table, and added or removed a member.
+    pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> + '_ {
         let tables = self.iter().flat_map(|table| [Some(table.id.0), table.altered]);
         let members = self.members.iter().flat_map(|list| {
             let added = list.members().iter().map(|member| member.since);
             added.chain(list.removed().iter().map(|removed| Some(removed.by)))
         });
-        tables.chain(members).flatten().any(|dot| dot.replica == replica)
+        tables.chain(members).flatten()
     }
 
     /// The cut up to which removals are forgotten, and what has agreed on it; nothing

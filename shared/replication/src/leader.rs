@@ -9,6 +9,7 @@ mod applier;
 mod collecting;
 mod condition;
 mod decision;
+mod drafting;
 mod joining;
 mod letting_go;
 mod members;
@@ -22,6 +23,7 @@ use tombolo_resolvers::{Resolver, Shown, ShownValue, Written};
 
 pub use self::applier::Applier;
 pub use self::decision::{AppliedChange, Command, Condition, Decided, NotApplied, Refusal};
+pub use self::drafting::{CatalogCommand, Draft};
 pub use self::joining::{NotJoined, Reach, Voices};
 pub use self::members::MemberDecision;
 pub use self::tables::{TableCommand, TableOperation};

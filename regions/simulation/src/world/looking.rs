@@ -102,7 +102,7 @@ impl World {
             let checked = around.truth.shows_epoch(region, open.members().epoch());
             around.check(checked);
         }
-        let is_own = |dot: &&Dot| dot.replica.region == committing.name;
+        let is_own = |dot: &&Dot| dot.replica.region == committing.name && !dot.replica.is_agreed();
         let own: Vec<_> = around.truth.given()[given..].iter().filter(is_own).copied().collect();
         if !own.is_empty() && around.newcomers.contains(&committing.name) {
             around.path(PathKind::NewcomerWrote);

@@ -139,6 +139,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<links::List>(&mut all);
     add::<members::List>(&mut all);
     add::<members::Member>(&mut all);
+    add::<crate::agreement::Promotion>(&mut all);
     add::<NewMember>(&mut all);
     add::<problem::Body<'_>>(&mut all);
     all

@@ -125,12 +125,15 @@ impl Problem {
         match self {
             Self::Table(
                 TableError::Pending { regions }
+                | TableError::Undecided { regions }
                 | TableError::Unsettled { regions }
                 | TableError::UpgradeNeeded { regions },
             )
             | Self::Member(
                 MemberError::Pending { regions }
                 | MemberError::RemovalPending { regions }
+                | MemberError::Undecided { regions }
+                | MemberError::StillConnected { regions }
                 | MemberError::Unsettled { regions },
             ) => Some(regions.iter().map(RegionId::as_str).collect()),
             Self::Request(RequestError::HomeUnavailable { home: region, .. })

@@ -362,7 +362,9 @@ fn table(error: &TableError) -> Entry {
         }
         TableError::Pending { .. } => pending(Outcome::AppliedLocally),
         TableError::Unsettled { .. } => pending(Outcome::NotApplied),
-        TableError::OrdererUnreachable { .. } => pending(Outcome::Unknown),
+        TableError::OrdererUnreachable { .. } | TableError::Undecided { .. } => {
+            pending(Outcome::Unknown)
+        }
         TableError::Submit(error) => submit(error),
         _ => WRITE_UNKNOWN,
     }
@@ -377,8 +379,11 @@ fn member(error: &MemberError) -> Entry {
         MemberError::Pending { .. } => pending(Outcome::AppliedLocally),
         MemberError::RemovalPending { .. }
         | MemberError::Unsettled { .. }
+        | MemberError::StillConnected { .. }
         | MemberError::UnsettledThere { .. } => pending(Outcome::NotApplied),
-        MemberError::OrdererUnreachable { .. } => pending(Outcome::Unknown),
+        MemberError::OrdererUnreachable { .. }
+        | MemberError::Undecided { .. }
+        | MemberError::NotPromoted => pending(Outcome::Unknown),
         MemberError::AskedToLeave => refused(
             StatusCode::CONFLICT,
             "asked_to_leave",

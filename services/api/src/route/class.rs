@@ -30,6 +30,7 @@ pub(crate) enum RouteClass {
     LinkResync,
     Members,
     Member,
+    Promotion,
     Metrics,
     OpenApi,
     Docs,
@@ -40,7 +41,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All of them, in the order of the documentation and of their numbers.
-    pub(crate) const ALL: [Self; 30] = [
+    pub(crate) const ALL: [Self; 31] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -65,6 +66,7 @@ impl RouteClass {
         Self::LinkResync,
         Self::Members,
         Self::Member,
+        Self::Promotion,
         Self::Metrics,
         Self::OpenApi,
         Self::Docs,
@@ -99,6 +101,7 @@ impl RouteClass {
             Self::LinkResume => "/v1/links/{peer}/resume",
             Self::LinkResync => "/v1/links/{peer}/resync",
             Self::Members => "/v1/members",
+            Self::Promotion => "/v1/promotion",
             Self::Member => "/v1/members/{region}",
             Self::Metrics => "/metrics",
             Self::OpenApi => "/openapi.json",
@@ -133,6 +136,7 @@ impl RouteClass {
             | Self::LinkResume
             | Self::LinkResync
             | Self::Members
+            | Self::Promotion
             | Self::Member
             | Self::Metrics
             | Self::Console
@@ -193,6 +197,7 @@ impl Route<'_> {
             Self::Link { action: LinkAction::Resume, .. } => RouteClass::LinkResume,
             Self::Link { action: LinkAction::Resync, .. } => RouteClass::LinkResync,
             Self::Members => RouteClass::Members,
+            Self::Promotion => RouteClass::Promotion,
             Self::Member { .. } => RouteClass::Member,
             Self::Metrics => RouteClass::Metrics,
             Self::OpenApi => RouteClass::OpenApi,

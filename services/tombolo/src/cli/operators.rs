@@ -129,6 +129,10 @@ pub(crate) enum MemberAction {
         #[arg(long)]
         lost: bool,
     },
+    /// Let this region and those it hears agree alone, after the majority was lost.
+    ///
+    /// Make sure first that the other regions are down, and not only cut off. They stay members.
+    Promote,
 }
 
 /// Whom to ask who they are.

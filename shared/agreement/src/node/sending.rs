@@ -17,7 +17,8 @@ impl Node {
             self.last_report = report;
             self.informed.clear();
         }
-        let (mut packets, mut messages) = (take(&mut self.relayed), take(&mut self.effects.messages));
+        let (mut packets, mut messages) =
+            (take(&mut self.relayed), take(&mut self.effects.messages));
         let mut proposal = self.proposal.take();
         let leader = self.group.as_ref().and_then(Group::leader);
         for to in self.destinations() {
@@ -28,13 +29,15 @@ impl Node {
                 let messages = messages.extract_if(.., |message| Some(message.to) == id);
                 let messages: Vec<_> = messages.take(PACKET_MESSAGES_MAX).collect();
                 let proposal = proposal.take_if(|_| id.is_some() && id == leader);
-                let report = self.last_report.as_ref().filter(|_| self.informed.insert(to)).cloned();
+                let report =
+                    self.last_report.as_ref().filter(|_| self.informed.insert(to)).cloned();
                 if messages.is_empty() && proposal.is_none() && report.is_none() {
                     break;
                 }
                 self.own.sequence += 1;
                 let (from, group) = (self.own, self.snapshot().map(|snapshot| snapshot.group));
-                packets.push((via, Packet { from, to, outdated, group, report, messages, proposal }));
+                packets
+                    .push((via, Packet { from, to, outdated, group, report, messages, proposal }));
             }
         }
         packets

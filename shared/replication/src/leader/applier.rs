@@ -36,6 +36,12 @@ impl Applier {
         Self { applied, clock, latest_stamp: stamp_floor, catalog, exceptions, ledger }
     }
 
+    /// A copy to draft a catalog change on, without the answers to named requests.
+    pub(super) fn scratch(&self) -> Self {
+        let empty = Self::resume(self.applied.clone(), self.latest_stamp, Catalog::default());
+        Self { clock: self.clock.clone(), catalog: Arc::clone(&self.catalog), ..empty }
+    }
+
     /// The same with what it has set aside.
     #[must_use]
     pub fn with_exceptions(self, exceptions: Exceptions) -> Self {
@@ -118,7 +124,9 @@ impl Applier {
         if dot.seq != self.applied.get(&dot.replica) + 1 || !self.applied.descends(&change.deps) {
             return Err(NotApplied::OutOfOrder { dot });
         }
-        if !has_seen_all(change, self.cut()) {
+        // An agreed change touches no item, so it cannot bring a removed one back.
+        let is_agreed = dot.replica.is_agreed() && !matches!(change.body, Body::Items(_));
+        if !is_agreed && !has_seen_all(change, self.cut()) {
             return Err(NotApplied::BeforeTheCut { dot });
         }
         let mut applied = AppliedChange { is_new: true, ..AppliedChange::default() };
