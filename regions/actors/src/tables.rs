@@ -54,12 +54,16 @@ impl Tables {
             self.ordering.confirm(kept.dot, reach).await?;
             return Ok(TableAnswer::of(&kept));
         }
-        let decision = if self.ordering.is_by_majority().await { self.agree(command).await? } else { match self.ordering.orderer()? {
-            Orderer::Here => self.decide_here(command).await?,
-            Orderer::There(region) => {
-                let request = TableRequest::of(command);
-                self.ask(region, request.ok_or(TableError::OrdererUnreachable { region })?).await?
-}
+        let decision = if self.ordering.is_by_majority().await {
+            self.agree(command).await?
+        } else {
+            match self.ordering.orderer()? {
+                Orderer::Here => self.decide_here(command).await?,
+                Orderer::There(region) => {
+                    let request = TableRequest::of(command);
+                    self.ask(region, request.ok_or(TableError::OrdererUnreachable { region })?)
+                        .await?
+                }
             }
         };
         let (TableDecision::Done(dot) | TableDecision::Existing(dot)) = decision;

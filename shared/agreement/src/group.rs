@@ -127,6 +127,14 @@ impl Group {
         Ok(())
     }
 
+    /// The process of `id` has ended. If it led, votes need not wait for its lease.
+    pub(crate) fn forget_leader(&mut self, id: VoterId) {
+        if self.leader() == Some(id) {
+            let term = self.term();
+            self.node.raft.become_follower(term, INVALID_ID);
+        }
+    }
+
     /// Sends heartbeats now, if it leads.
     pub(crate) fn ping(&mut self) {
         self.node.ping();

@@ -264,7 +264,9 @@ impl Node {
         if leader == self.own.id {
             return self.options.stream;
         }
-        self.peers.values().find(|peer| peer.sender.id == leader)?.report.as_ref()?.stream
+        // A learner holds no elections, so Raft lets it believe in a silent leader for ever.
+        let peer = self.peers.values().find(|peer| peer.sender.id == leader)?;
+        self.fresh_report(peer.sender.region)?.stream
     }
 
     fn leadership(&self) -> Option<Leadership> {

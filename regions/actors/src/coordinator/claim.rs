@@ -14,9 +14,9 @@ use tombolo_replication::read_router::Hop;
 use super::forwarding::{Forwarded, misdirected};
 use super::write::leaderless;
 use super::{Coordinator, Served, Written};
+use crate::Leadership;
 use crate::error::{RequestError, TableError};
 use crate::forwarding::ForwardRequest;
-use crate::ordering::Leadership;
 use crate::replicas::RETRY;
 
 const NO_MAJORITY: &str = "no majority of the regions can be reached";

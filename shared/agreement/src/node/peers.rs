@@ -57,7 +57,7 @@ impl Node {
         })
     }
 
-    fn fresh_report(&self, region: RegionId) -> Option<&Report> {
+    pub(super) fn fresh_report(&self, region: RegionId) -> Option<&Report> {
         let peer = self.peers.get(&region)?;
         let is_fresh = self.ticks - peer.heard_at_tick <= self.options.election_ticks;
         peer.report.as_ref().filter(|_| is_fresh)

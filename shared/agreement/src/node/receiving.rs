@@ -31,8 +31,9 @@ impl Node {
         if packet.outdated == Some(self.own.process) {
             self.retire();
         }
-        let is_new = self.id_of(from.region).is_none()
-            || self.peers.get(&from.region).is_some_and(|it| it.sender.process != from.process);
+        let known = self.peers.get(&from.region).map(|peer| peer.sender);
+        let restarted = known.filter(|known| known.process != from.process);
+        let is_new = restarted.is_some() || !self.hears(from.region);
         if !self.admit(from) {
             return Ok(());
         }
@@ -41,6 +42,9 @@ impl Node {
             if is_new {
                 self.greet(from.region)?;
             }
+        }
+        if let (Some(before), Some(group)) = (restarted, &mut self.group) {
+            group.forget_leader(before.id);
         }
         if packet.group != self.snapshot().map(|snapshot| snapshot.group) {
             return Ok(());
