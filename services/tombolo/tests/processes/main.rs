@@ -25,6 +25,7 @@ mod forks;
 mod hostile;
 mod identity;
 mod kill;
+mod linearizable;
 mod members;
 mod mixed_load;
 mod named_requests;
