@@ -3,16 +3,18 @@
 //! No item state travels here. A probe names changes, and the log brings them, so causal delivery holds
 //! for quorum reads as for all others.
 
+mod amnesia;
 mod probing;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use arc_swap::ArcSwap;
 use tokio::time::{Instant, timeout_at};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_storage::View;
 
-pub(crate) use self::probing::RETRY;
+pub(crate) use self::probing::{Probed, RETRY};
 use crate::catch_up_state::CatchUpState;
 use crate::clock::monotonic_ms;
 use crate::error::Shortfall;
@@ -29,6 +31,8 @@ pub(crate) struct Replicas {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) state: Arc<CatchUpState>,
     pub(crate) published: watch::Receiver<u64>,
+    /// See [`Self::has_amnesia`].
+    pub(crate) amnesia: AtomicBool,
     /// The start of the region, in monotonic ms.
     pub(crate) started_ms: u64,
     pub(crate) silence_ms_max: u64,

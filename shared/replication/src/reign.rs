@@ -103,15 +103,22 @@ impl Reign {
         Redundancy { copies: followers + 1, members: members.len() }
     }
 
+    /// Whether `takeover` may complete without all acknowledged writes.
+    pub fn may_strand(&self, takeover: Takeover) -> bool {
+        match takeover {
+            Takeover::First | Takeover::Forced => true,
+            Takeover::Unplanned => !self.holder.is_some_and(|holder| holder.survives_failover),
+            Takeover::Planned => false,
+        }
+    }
+
     /// The regions that must answer a takeover without the former home, the new home included.
     pub fn answers_needed(&self, takeover: Takeover, members: usize) -> usize {
-        let survives = self.holder.is_some_and(|holder| holder.survives_failover);
-        match (takeover, self.holder) {
-            (Takeover::First | Takeover::Forced, _) => 1,
-            (Takeover::Unplanned, _) if !survives => 1,
+        match self.holder {
+            _ if self.may_strand(takeover) => 1,
             // Any region may have written before the table had a home.
-            (_, None) => members,
-            (_, Some(Holder { redundancy, .. })) => {
+            None => members,
+            Some(Holder { redundancy, .. }) => {
                 let lacking = members.max(redundancy.members).saturating_sub(redundancy.copies);
                 members.min(lacking + 1)
             }

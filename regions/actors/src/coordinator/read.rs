@@ -87,10 +87,15 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             return Ok(Served::Elsewhere(reply));
         }
         if let Some(r) = r {
+            let mut is_quorum = r > 1;
             if let Strategy::Quorum(quorum) = strategy {
-                self.note_quorum(Quorum { r, ..quorum.among(self.members()) });
+                let quorum = Quorum { r, ..quorum.among(self.members()) };
+                is_quorum |= quorum.overlaps();
+                self.note_quorum(quorum);
             }
-            Box::pin(self.read_quorum(item(), r, Instant::now() + self.asked.timeout)).await?;
+            if is_quorum {
+                Box::pin(self.read_quorum(item(), r, Instant::now() + self.asked.timeout)).await?;
+            }
         }
         Ok(Served::Here(self.region.view()))
     }
@@ -102,7 +107,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         r: usize,
         deadline: Instant,
     ) -> Result<(), RequestError> {
-        if r <= 1 {
+        if r <= 1 && !self.region.0.replicas.has_amnesia() {
             return Ok(());
         }
         let _waiting = self.may_wait()?;

@@ -107,7 +107,9 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let w = self.asked.w.unwrap_or(quorum.w);
         self.note_quorum(Quorum { w, ..quorum });
         // Increments commute, so they need no order.
-        if command.condition.is_some() || !matches!(command.operation, Operation::Increment(_)) {
+        let commutes =
+            command.condition.is_none() && matches!(command.operation, Operation::Increment(_));
+        if !commutes && quorum.is_ordered && self.client.weak_quorum.is_none() {
             self.read_quorum(Some(command.item.clone()), quorum.read_before_write(w), deadline)
                 .await?;
         }

@@ -34,7 +34,11 @@ impl Homes {
         let others = replicas.links.all().into_iter().map(|link| link.peer);
         let others = others.filter(|peer| *peer != home && replicas.is_usable(*peer));
         let replies = join_all(others.map(|peer| replicas.probe(peer, &probe, deadline))).await;
-        let agreeing = replies.into_iter().flatten().filter(|reply| reply.silence_ms >= after_ms);
+        let agreeing = replies
+            .into_iter()
+            .flatten()
+            .map(|probed| probed.reply)
+            .filter(|reply| reply.silence_ms >= after_ms);
         let suspects = agreeing.map(|reply| reply.replica.region).chain([own]).collect();
         let is_next = successor(&table.reign, &members, &suspects) == Some(own);
         is_next.then_some(Reconfiguration::Home(own, Takeover::Unplanned))

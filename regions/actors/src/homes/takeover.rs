@@ -14,7 +14,7 @@ use tombolo_replication::{
 };
 
 use super::{Homes, ROUND};
-use crate::replicas::RETRY;
+use crate::replicas::{Probed, RETRY};
 
 impl Homes {
     /// The opening of the reign; nothing while too few regions answer.
@@ -59,6 +59,7 @@ impl Homes {
     ) -> Option<BTreeSet<ReplicaId>> {
         let (reign, links) = (&table.reign, self.replicas.links.all());
         let mut answered = BTreeSet::from([self.replicas.own]);
+        let mut counted = usize::from(!self.replicas.has_amnesia());
         let mut asked: FuturesUnordered<_> =
             links.iter().map(|link| self.inherit(link.peer, table.settled_by())).collect();
         let is_former =
@@ -66,24 +67,29 @@ impl Homes {
         while takeover != Takeover::First && !answered.iter().any(is_former) {
             let Some(answer) = asked.next().await else {
                 let members = self.replicas.roster.members().members().len();
-                let is_enough = answered.len() >= reign.answers_needed(takeover, members)
+                let is_enough = reign.may_strand(takeover)
+                    || counted >= reign.answers_needed(takeover, members)
+                    || answered.len() >= members
                     || answered.iter().any(|replica| reign.is_complete_at(*replica));
                 return is_enough.then_some(answered);
             };
-            answered.extend(answer);
+            if let Some(Probed { reply, counts }) = answer {
+                answered.insert(reply.replica);
+                counted += usize::from(counts);
+            }
         }
         Some(answered)
     }
 
     /// Waits until this region shows all that `peer` had when it showed `fence`.
-    async fn inherit(&self, peer: RegionId, fence: Dot) -> Option<ReplicaId> {
+    async fn inherit(&self, peer: RegionId, fence: Dot) -> Option<Probed> {
         let (replicas, deadline) = (&self.replicas, Instant::now() + ROUND);
-        let reply = loop {
+        let probed = loop {
             if replicas.is_silent(peer) || Instant::now() >= deadline {
                 return None;
             }
             match replicas.probe(peer, &Probe::default(), deadline).await {
-                Ok(reply) if reply.vector.contains(&fence) => break reply,
+                Ok(probed) if probed.reply.vector.contains(&fence) => break probed,
                 _ => sleep(RETRY).await,
             }
         };
@@ -91,10 +97,11 @@ impl Homes {
         // A backlog may take many rounds. Give up only when none of it arrives.
         loop {
             let before = shown();
-            if replicas.shows(&reply.vector, Instant::now() + ROUND).await {
-                return Some(reply.replica);
+            if replicas.shows(&probed.reply.vector, Instant::now() + ROUND).await {
+                return Some(probed);
             }
-            if reply
+            if probed
+                .reply
                 .vector
                 .iter()
                 .all(|(stream, seq)| shown().get(&stream).min(seq) <= before.get(&stream))

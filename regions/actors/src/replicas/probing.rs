@@ -12,12 +12,22 @@ use tombolo_replication::ItemKey;
 use tombolo_storage::View;
 
 use super::Replicas;
+use super::amnesia::AMNESIA;
 use crate::error::Shortfall;
 use crate::forwarding::{Answer, Answerer, ForwardReply, ForwardRequest, NOT_DONE};
 
 /// The pause before a peer is asked again.
 pub(crate) const RETRY: Duration = Duration::from_millis(25);
 const ANSWERED: u16 = 200;
+/// The status of a reply from a region with amnesia.
+const NOT_AUTHORITATIVE: u16 = 203;
+
+/// The answer of a peer.
+pub(crate) struct Probed {
+    pub(crate) reply: ProbeReply,
+    /// Whether the peer has all that it ever acknowledged, and so counts towards a quorum.
+    pub(crate) counts: bool,
+}
 
 impl Replicas {
     /// Asks `peer` once. The error is the cause in words.
@@ -26,7 +36,7 @@ impl Replicas {
         peer: RegionId,
         probe: &Probe,
         deadline: Instant,
-    ) -> Result<ProbeReply, String> {
+    ) -> Result<Probed, String> {
         let request = ForwardRequest {
             method: Probe::METHOD.to_owned(),
             target: String::new(),
@@ -39,7 +49,10 @@ impl Replicas {
         let asked = forwarder.ok_or_else(|| self.cause(peer))?.ask(request).await;
         let reply = asked.map_err(|_| self.cause(peer))?;
         match reply.status {
-            ANSWERED => ProbeReply::decode(&reply.body).map_err(|error| error.to_string()),
+            ANSWERED | NOT_AUTHORITATIVE => Ok(Probed {
+                reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
+                counts: reply.status == ANSWERED,
+            }),
             NOT_DONE => Err("it is not ready".to_owned()),
             _ => Err("it runs an earlier release: upgrade it".to_owned()),
         }
@@ -58,7 +71,9 @@ impl Replicas {
         let probe = Probe { item, suspect: None };
         let ask = async |peer| loop {
             match self.probe(peer, &probe, deadline).await {
-                Ok(reply) if self.shows(&reply.vector, deadline).await => return (peer, Ok(())),
+                Ok(Probed { reply, counts }) if self.shows(&reply.vector, deadline).await => {
+                    return (peer, Ok(counts));
+                }
                 Ok(_) => return (peer, Err("its writes did not arrive in time".to_owned())),
                 Err(_) if Instant::now() < retry_until => sleep(RETRY).await,
                 Err(cause) => return (peer, Err(cause)),
@@ -66,14 +81,21 @@ impl Replicas {
         };
         let mut asked: FuturesUnordered<_> =
             self.links.all().iter().map(|link| ask(link.peer)).collect();
-        let (mut received, mut causes) = (vec![self.own.region], Vec::new());
-        while received.len() < needed {
+        let (mut received, mut uncounted, mut causes) = (Vec::new(), Vec::new(), Vec::new());
+        let members = asked.len() + 1;
+        if self.has_amnesia() { &mut uncounted } else { &mut received }.push(self.own.region);
+        // All members together have every write that still exists.
+        while received.len() < needed && received.len() + uncounted.len() < members {
             match timeout_at(deadline, asked.next()).await {
-                Ok(Some((peer, Ok(())))) => received.push(peer),
+                Ok(Some((peer, Ok(true)))) => received.push(peer),
+                Ok(Some((peer, Ok(false)))) => uncounted.push(peer),
                 Ok(Some((peer, Err(cause)))) => causes.push((peer, cause)),
                 Ok(None) | Err(_) => {
                     let mut shortfall = self.shortfall(needed, received);
                     shortfall.causes.extend(causes);
+                    shortfall
+                        .causes
+                        .extend(uncounted.into_iter().map(|region| (region, AMNESIA.to_owned())));
                     return Err(shortfall);
                 }
             }
@@ -106,8 +128,9 @@ impl Replicas {
 
 impl Answerer for Replicas {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> Answer {
+        let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
         Box::pin(core::future::ready(match self.reply_to(&request.body) {
-            Ok(body) => ForwardReply { status: ANSWERED, headers: Vec::new(), body },
+            Ok(body) => ForwardReply { status, headers: Vec::new(), body },
             Err(error) => {
                 tracing::debug!(%from, %error, "a probe is refused");
                 ForwardReply::without_content(NOT_DONE)

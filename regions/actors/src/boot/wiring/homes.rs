@@ -20,6 +20,7 @@ impl Wiring<'_> {
         answers: &Answers,
         journal: &JournalReader,
         thread: &Thread,
+        has_amnesia: bool,
     ) -> (Arc<Replicas>, Arc<Homes>) {
         let replicas = Arc::new(Replicas {
             own: self.replica,
@@ -28,6 +29,7 @@ impl Wiring<'_> {
             views: Arc::clone(self.views),
             state: Arc::clone(self.state),
             published: open.published.clone(),
+            amnesia: has_amnesia.into(),
             started_ms: monotonic_ms(),
             silence_ms_max: ms(self.settings.replication.silence_max),
         });
