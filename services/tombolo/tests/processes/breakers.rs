@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
+use tombolo_wan::LinkShape;
 
-use crate::support::{Asked, Cluster, PATIENCE, Region, until};
+use crate::support::{Asked, Cluster, Distance, PATIENCE, Region, eventually, item, until};
 
 /// How soon the breakers towards a stopped region must open.
 const OPEN_WITHIN: Duration = Duration::from_secs(2);
@@ -26,11 +27,32 @@ fn wait_for(within: Duration, regions: &[&Region], causes: [Option<&str>; 3]) ->
     })
 }
 
+/// Defines a quorum table and a table at home in `b`, and uses both request paths from `a` to `b`.
+fn define_tables(a: &Region) {
+    for (table, strategy) in [
+        ("carts", json!({"mode": "quorum", "preset": "balanced"})),
+        ("orders", json!({"mode": "leader_follower", "home": "b", "acks": "async"})),
+    ] {
+        let definition = json!({"type": "register", "strategy": strategy});
+        a.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.put(table, "k", 0);
+    }
+}
+
+/// A write for `b` is refused without being sent, and a quorum does without `b`.
+fn assert_b_is_avoided(a: &Region) {
+    let refused = a.ask("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
+    assert_eq!([&refused["code"], &refused["outcome"]], ["home_unavailable", "not_applied"]);
+    a.put("carts", "k", 1);
+    assert_eq!(a.value("carts", "k"), 1);
+}
+
 #[test]
 fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
+    define_tables(a);
     wait_for(PATIENCE, &[a, c], CLOSED);
 
     b.process().signal(Signal::STOP);
@@ -41,6 +63,7 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
     for region in [a, c] {
         region.put("notes", "k?w=2", 1);
     }
+    assert_b_is_avoided(a);
     let openings = r#"tombolo_breaker_openings_total{peer="b",path="replication",cause="silence"}"#;
     assert!(a.metric(openings) >= 1.0);
     assert!(a.metric(r#"tombolo_breaker_state{peer="b",path="quorum",state="open"}"#) > 0.0);
@@ -57,6 +80,7 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
         assert_eq!(breaker["history"][0]["at"], breaker["since"]);
         assert_eq!(breaker["history"][1]["state"], "open");
     }
+    a.put("orders", "k", 2);
     let history = Asked::of(a, &["links", "history"]).expect(0).out;
     assert!(history.matches("it was silent for too long").count() >= 3, "{history}");
 }
@@ -73,4 +97,25 @@ fn a_pause_and_a_crash_are_told_from_silence() {
     wait_for(PATIENCE, &others, CLOSED);
     b.kill();
     wait_for(PATIENCE, &others, [Some("errors"); 3]);
+}
+
+#[test]
+fn a_slow_region_is_avoided_while_its_replication_goes_on() {
+    let delayed = |ms| LinkShape::with_delay(Duration::from_millis(ms));
+    let cluster = Cluster::start_with(Distance::Relay(delayed(1)), &|_| {});
+    let a = cluster.at("a");
+    define_tables(a);
+    // The delay grows in steps, since one leap would be a silence.
+    for ms in (1..=7).map(|step| step * 100) {
+        cluster.wan().slow("a", "b", delayed(ms)).unwrap();
+        eventually("the round trip shows it", || {
+            let rtt = Duration::from_secs_f64(a.link("b")["rtt_ms"].as_f64().unwrap_or(0.0) / 1e3);
+            rtt >= Duration::from_millis(2 * ms - 50)
+        });
+    }
+    wait_for(PATIENCE, &[a], [None, Some("slowness"), Some("slowness")]);
+    assert_b_is_avoided(a);
+    cluster.wan().slow("a", "b", delayed(1)).unwrap();
+    wait_for(PATIENCE, &[a], CLOSED);
+    a.put("orders", "k", 2);
 }

@@ -22,6 +22,7 @@ mod demo;
 mod disks;
 mod every_type;
 mod forks;
+mod getting_started;
 mod hostile;
 mod identity;
 mod kill;
