@@ -1,7 +1,7 @@
 //! The asking end: sends requests to one peer.
 //!
-//! The first request makes the connection. From then on health checks keep it open, and it is made again
-//! when it breaks, so later requests pay for no handshake.
+//! The first request makes the connection. From then on it stays open, and it is made again
+//! when it breaks, so later requests pay for no handshake. An idle connection carries no frames.
 
 use core::cell::{Cell, RefCell};
 use core::time::Duration;

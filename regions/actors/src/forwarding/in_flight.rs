@@ -37,6 +37,8 @@ pub(super) struct InFlight<'a> {
     slow_ms: u64,
     forwards_max: usize,
     last_request: u64,
+    /// The number of the latest health check.
+    last_check: Option<u64>,
     requests: BTreeMap<u64, Sent>,
     /// The number of the unanswered health check, and when it was sent.
     check: Option<(u64, u64)>,
@@ -54,6 +56,7 @@ impl<'a> InFlight<'a> {
             slow_ms,
             forwards_max,
             last_request: 0,
+            last_check: None,
             requests,
             check: None,
             transfer_at_ms: 0,
@@ -76,14 +79,15 @@ impl<'a> InFlight<'a> {
         Some(Forward { request, timeout_ms, method, target, headers, body })
     }
 
-    /// Registers a health check and returns its frame, unless the last one is unanswered.
+    /// Registers a health check and returns its frame, unless the last one is unanswered or the connection is idle.
     pub(super) fn send_check(&mut self, now_ms: u64) -> Option<Forward> {
         // A peer of the previous release reads nothing at its limit of requests, and would seem stalled.
         let forwards = self.requests.values().filter(|sent| sent.path == Path::Forwarding);
-        if self.check.is_some() || forwards.count() >= self.forwards_max {
+        if self.check.is_some() || self.is_idle() || forwards.count() >= self.forwards_max {
             return None;
         }
         self.last_request += 1;
+        self.last_check = Some(self.last_request);
         self.check = Some((self.last_request, now_ms));
         self.breakers.update_both(|breaker| breaker.check_sent(now_ms));
         Some(Forward {
@@ -155,6 +159,13 @@ impl<'a> InFlight<'a> {
     /// Whether the peer has ever answered on this connection.
     pub(super) fn was_answered(&self) -> bool {
         self.read_bytes > 0
+    }
+
+    /// Whether nothing was asked since the last health check, and nothing waits for an answer or a trial.
+    fn is_idle(&self) -> bool {
+        self.last_check == Some(self.last_request)
+            && self.requests.is_empty()
+            && Path::ALL.iter().all(|path| self.breakers.reason(*path).is_none())
     }
 
     fn note_download(&mut self, now_ms: u64, read_bytes: u64) {

@@ -23,7 +23,7 @@ pub(crate) enum Path {
 }
 
 impl Path {
-    const ALL: [Self; 2] = [Self::Forwarding, Self::Quorum];
+    pub(crate) const ALL: [Self; 2] = [Self::Forwarding, Self::Quorum];
 
     /// The path of a request with this method.
     pub(crate) fn of(method: &str) -> Self {

@@ -113,6 +113,8 @@ fn a_slow_region_is_avoided_while_its_replication_goes_on() {
             rtt >= Duration::from_millis(2 * ms - 50)
         });
     }
+    // The quorum does not wait for the probe to `b`, which is judged all the same.
+    assert_eq!(a.value("carts", "k"), 0);
     wait_for(PATIENCE, &[a], [None, Some("slowness"), Some("slowness")]);
     assert_b_is_avoided(a);
     cluster.wan().slow("a", "b", delayed(1)).unwrap();

@@ -105,3 +105,14 @@ async fn waiting_behind_a_large_body_is_not_slowness() {
     in_flight.tick(6_001, PROGRESS_BYTES as u64);
     assert_eq!(causes(&breakers), [Some(Cause::Slowness); 2]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_connection_is_checked_again_with_its_next_request() {
+    let breakers = breakers();
+    let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+    let check = in_flight.send_check(0).unwrap().request;
+    in_flight.receive(1, 1, answer(check, 204));
+    assert_eq!(in_flight.send_check(250), None);
+    send(&mut in_flight, "PUT", 60_000, 0);
+    assert!(in_flight.send_check(500).is_some());
+}
