@@ -259,6 +259,8 @@ impl Group {
         };
         let change = ConfChange { change_type, node_id: id.0.get(), ..ConfChange::default() };
         self.node.apply_conf_change(&change)?;
+        // A newcomer is sent its snapshot when it answers a heartbeat.
+        self.ping();
         // The library would let a leader without a vote go on, and panic later.
         if self.leads() && !self.snapshot().is_voter(self.id) {
             let term = self.term();

@@ -165,20 +165,23 @@ impl Node {
             self.informed.clear();
             self.reads.repeat();
         }
-        // Each voter has a timeout of its own, so that votes are seldom split.
-        let election_ticks = self.options.election_ticks;
-        let timeout_ticks = election_ticks + (1 + self.rank()) * election_ticks.div_ceil(5);
+        let timeout_ticks = self.timeout_ticks();
         if let Some(group) = &mut self.group {
             group.tick(timeout_ticks);
         }
     }
 
-    /// Its place among the successors of the last leader. Witnesses come last.
+    /// Each voter has a timeout of its own, so that votes are seldom split. Two can still tie while their
+    /// lists of members differ, so each term adds another bit of the voter's id.
+    fn timeout_ticks(&self) -> usize {
+        let election_ticks = self.options.election_ticks;
+        let bit = usize::from((self.own.id.0.get() >> (self.term() % 64)) & 1 == 1);
+        election_ticks + 1 + self.rank() * (election_ticks / 5).max(2) + bit
+    }
+
+    /// Its place among the members. Witnesses come last.
     fn rank(&self) -> usize {
-        let own = self.own.region;
-        let mut successors =
-            self.participants().filter(|it| *it == own || Some(*it) != self.last_leader);
-        let place = successors.position(|region| region == own).unwrap_or_default();
+        let place = self.participants().position(|it| it == self.own.region).unwrap_or_default();
         let voters = self.snapshot().map_or(0, |snapshot| snapshot.voters().count());
         if self.is_witness() { voters + place } else { place }
     }

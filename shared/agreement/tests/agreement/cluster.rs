@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use tombolo_agreement::{Facts, Node, Options, Packet, Proposal, Status, Step, Stored};
+use tombolo_agreement::{Facts, GroupId, Node, Options, Packet, Proposal, Status, Step, Stored};
 use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, VersionVector};
 
 pub(crate) const ELECTION_TICKS: usize = 10;
@@ -34,8 +34,8 @@ pub(crate) struct Cluster {
     /// From, to, and the packet.
     pub(crate) under_way: VecDeque<(usize, usize, Packet)>,
     nonces: u64,
-    /// By the group's term and the change's number: its call.
-    history: BTreeMap<(u64, u64), u64>,
+    /// By the group and the change's number: its call.
+    history: BTreeMap<(GroupId, u64), u64>,
     leaders: BTreeMap<u32, RegionId>,
 }
 
@@ -69,7 +69,7 @@ impl Cluster {
             witnesses: self.witnesses.iter().copied().map(name).collect(),
             election_ticks: ELECTION_TICKS,
             nonce,
-            recovery_term: 1_000_000,
+            recovery_term: u32::try_from(nonce).unwrap(),
             is_confirmed: false,
         };
         self.regions[at].node = Some(Node::new(options, self.regions[at].disk.clone()).unwrap());
@@ -129,7 +129,7 @@ impl Cluster {
         }
         let Some(snapshot) = &status.snapshot else { return };
         for (number, agreed) in (1..=snapshot.changes).rev().zip(snapshot.recent.iter().rev()) {
-            let first = self.history.entry((snapshot.group.term, number)).or_insert(agreed.call);
+            let first = self.history.entry((snapshot.group, number)).or_insert(agreed.call);
             assert_eq!(*first, agreed.call, "two histories");
         }
         if let Some(due) = &status.due {

@@ -6,7 +6,7 @@ mod cluster;
 mod mistakes;
 mod storms;
 
-use tombolo_agreement::Stored;
+use tombolo_agreement::{Packet, Stored};
 use tombolo_causality::VersionVector;
 
 use self::cluster::{Cluster, name};
@@ -57,7 +57,7 @@ fn a_witness_that_wins_hands_on_its_changes_and_the_lead() {
     cluster.kill(0);
     cluster.cuts.clear();
     cluster.run(4);
-    assert_eq!(cluster.leader(1), Some(1));
+    assert_eq!(cluster.leader(1), Some(1), "{:?}", cluster.regions[2].status);
     assert_eq!(cluster.regions[1].shown, cluster.regions[0].shown);
     assert!(cluster.agrees(1));
 }
@@ -128,4 +128,23 @@ fn a_leader_without_a_majority_keeps_few_proposals() {
     cluster.isolate(0);
     assert!((0..20).all(|_| !cluster.agrees(0)));
     assert_eq!(cluster.regions[0].disk.log.as_ref().unwrap().entries.len(), 8);
+}
+
+#[test]
+fn a_packet_that_no_peer_would_send_is_invalid() {
+    let mut cluster = Cluster::new(3, 0);
+    cluster.propose(0);
+    let (.., append) = cluster.under_way.pop_front().unwrap();
+    let flaws: [fn(&mut Packet); 5] = [
+        |it| it.messages[0].term = u64::MAX,
+        |it| it.messages[0].index = u64::MAX,
+        |it| it.messages[0].log_term = 0,
+        |it| it.messages[0].context = vec![0; 25],
+        |it| it.messages = vec![it.messages[0].clone(); 5],
+    ];
+    for flaw in flaws {
+        let mut packet = append.clone();
+        flaw(&mut packet);
+        assert!(!packet.is_valid(), "{packet:?}");
+    }
 }

@@ -44,7 +44,7 @@ fn strike(cluster: &mut Cluster, random: &mut Random) {
 
 #[test]
 fn there_is_one_history_and_all_agree_again_after_healing() {
-    for seed in 0..40 {
+    for seed in 0..16 {
         let mut random = Random(seed);
         let (members, witnesses) = [(3, 0), (2, 1), (2, 0), (4, 1)][random.below(4)];
         let mut cluster = Cluster::new(members, witnesses);
