@@ -1,7 +1,6 @@
 //! Failures under load: which writes go on, which reads are answered, and which writes go missing.
 //!
-//! A lost region is cut off and killed at the same moment. Its peers get no reset and must detect silence,
-//! and data on the wire does not arrive.
+//! A lost region is cut off and then killed. Its peers get no reset and must detect silence.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,8 +24,10 @@ const WARM_UP: Duration = Duration::from_secs(2);
 pub(super) const WINDOW: Duration = Duration::from_secs(8);
 /// The time after the loss of the home at which an operator fails the async table over.
 pub(super) const OPERATOR_DELAY: Duration = Duration::from_secs(4);
-/// The pause between two writes of a client. It is below every one-way delay, so some write is always on the wire.
+/// The pause between two writes of a client.
 pub(super) const PAUSE: Duration = Duration::from_millis(25);
+/// A lost region runs on for this long without its links, so that writes with one copy do go missing.
+pub(super) const ISOLATION: Duration = Duration::from_millis(300);
 /// The time that the last writes get to reach the observer.
 const SETTLING: Duration = Duration::from_secs(1);
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
@@ -65,7 +66,7 @@ impl Failure {
         match self {
             Self::Follower => "A follower is lost",
             Self::Home => "The home is lost",
-            Self::Link => "A link is cut",
+            Self::Link => "Link to home is cut",
         }
     }
 
@@ -139,6 +140,7 @@ impl Failure {
         let failed_at = Instant::now();
         self.cut_links().try_for_each(|[one, other]| distance.set_contact(one, other, false))?;
         if let Some(victim) = self.victim() {
+            sleep(ISOLATION).await;
             cluster.regions[victim].process.kill()?;
         }
         if self == Self::Home {

@@ -104,7 +104,7 @@ impl Canvas {
     fn outcome(&mut self, (x, y): (f64, f64), failure: Failure, outcome: &Outcome) {
         let is_manual = failure == Failure::Home && outcome.configuration == ASYNC;
         let (writes, colour) = match &outcome.writes[OBSERVER] {
-            Err(_) => ("refused".to_owned(), "#ffdcd7"),
+            Err(_) => ("fail".to_owned(), "#ffdcd7"),
             Ok(_) if is_manual => ("need an operator".to_owned(), "#fff1c2"),
             Ok(after) if after.as_secs() > 0 => {
                 (format!("go on after {:.1} s", after.as_secs_f64()), "#fff1c2")
@@ -113,7 +113,12 @@ impl Canvas {
         };
         self.rectangle((x, y + 6.0), (BOX_WIDTH - 4.0, ROW_HEIGHT - 11.0), colour);
         self.text((x + 8.0, y + 24.0), PLAIN, &writes);
+        let has_victim_written = failure == Failure::Home
+            || (failure == Failure::Follower && !outcome.configuration.has_home());
         match outcome.missing {
+            0 if has_victim_written && outcome.configuration.copies() == 1 => {
+                self.text((x + 8.0, y + 40.0), SMALL, "0 missing, by luck")
+            }
             0 => self.text((x + 8.0, y + 40.0), SMALL, "none missing"),
             missing => self.text((x + 8.0, y + 40.0), HEADING, &format!("{missing} missing")),
         }

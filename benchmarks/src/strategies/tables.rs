@@ -2,7 +2,7 @@
 
 use super::client::WRITE_TIMEOUT_MS;
 use super::configuration::{REGIONS, STALENESS_BOUND_MS};
-use super::failures::{Failure, OBSERVER, OPERATOR_DELAY, Outcome, PAUSE, WINDOW};
+use super::failures::{Failure, ISOLATION, OBSERVER, OPERATOR_DELAY, Outcome, PAUSE, WINDOW};
 use super::healthy::Measured;
 use crate::cluster::one_way;
 use crate::report::{Cell, Report, Table};
@@ -105,22 +105,24 @@ fn explanation(failure: Failure) -> String {
     let (home, observer, follower) = (REGIONS[0], REGIONS[OBSERVER], REGIONS[2]);
     match failure {
         Failure::Follower => format!(
-            "{follower} is cut off and killed, and later started again on its disk. Meanwhile one client per\n\
+            "{follower} is cut off, killed {ISOLATION:?} later, and finally restarted on its disk. One client per\n\
              region and table writes new keys, with pauses of {PAUSE:?} and `timeout_ms={WRITE_TIMEOUT_MS}`. Each failure\n\
              happens once. The columns of this table and the next two are:\n\n\
              - writes after: the time from the failure until a new write is acknowledged and none is refused\n  \
                any more. An error code means that writes were still refused after {WINDOW:?}.\n\
              - reads refused: the levels that {observer} does not answer at the end of that time.\n\
-             - missing: the acknowledged writes that {observer} lacks then. A lost disk would take them along.\n\
+             - missing: the acknowledged writes that {observer} lacks then. A lost disk would take them along.\n  \
+               A configuration that acknowledges with one copy can show 0 by luck.\n\
              - stranded: the writes that `tombolo failover` lists after recovery, acknowledged or not.\n\
              - lost: the acknowledged writes that are still missing after recovery."
         ),
         Failure::Home => format!(
-            "{home} is cut off and killed. `semi_sync` and `sync` tables fail over by themselves. The `async`\n\
+            "{home} is lost in the same way. `semi_sync` and `sync` tables fail over by themselves. The `async`\n\
              table does not, so its time includes {OPERATOR_DELAY:?} until an operator moves it to {observer}."
         ),
         Failure::Link => format!(
-            "The link between {home} and {observer} drops everything. Both still reach {follower}."
+            "The link between {home} and {observer} drops everything. Both still reach {follower}, which\n\
+             relays changes. It does not relay forwarded requests or quorum probes."
         ),
     }
 }

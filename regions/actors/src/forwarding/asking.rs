@@ -159,7 +159,7 @@ async fn receive(
         counted = bytes_read.get();
         match frame {
             Ok(Frame::Forwarded(answer)) => {
-                in_flight.borrow_mut().receive(monotonic_ms(), counted, answer)
+                in_flight.borrow_mut().receive(monotonic_ms(), counted, answer);
             }
             Ok(Frame::Refused { code, detail }) => {
                 return ConnectionError::Refused { code, detail };
