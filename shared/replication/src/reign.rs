@@ -133,6 +133,11 @@ impl Reign {
         })
     }
 
+    /// Whether the successor of `epoch` is known to have begun without the change `dot`.
+    pub fn has_stranded(&self, epoch: u32, dot: Dot) -> bool {
+        self.ends.iter().any(|end| end.epoch == epoch) && !self.has_inherited(epoch, dot)
+    }
+
     /// Whether the successor of `epoch` had the change `dot` when it began to serve.
     pub fn has_inherited(&self, epoch: u32, dot: Dot) -> bool {
         let end = self.ends.iter().find(|end| end.epoch == epoch);

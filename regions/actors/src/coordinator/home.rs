@@ -11,6 +11,7 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::leader::{Command, Condition, Refusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
+use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
 use super::forwarding::{Forwarded, misdirected};
@@ -18,7 +19,7 @@ use super::session::Demand;
 use super::{Coordinator, Served, Written};
 use crate::error::{RequestError, Shortfall, SubmitError};
 use crate::forwarding::ForwardRequest;
-use crate::leader::Answer;
+use crate::leader::{After, Answer};
 use crate::replicas::{RETRY, Replicas};
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
@@ -39,6 +40,13 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let _waiting = self.may_wait()?;
         let is_named = command.request.is_some();
         match self.submit(command.clone()).await {
+            Ok(answer) if self.may_have_lost(&table, &answer)? => {
+                let cause = "a failover stranded this write, and a later epoch has written the item: read it, and use a new idempotency key";
+                let causes = [(answer.dot.replica.region, cause.to_owned())].into();
+                let shortfall =
+                    Shortfall { needed: self.copies(&table), received: Vec::new(), causes };
+                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_named: false })
+            }
             Ok(answer) => match self.commit(&table, &answer, deadline).await {
                 Ok(holders) => Ok(Served::Here(Written { answer, holders: Some(holders) })),
                 Err(shortfall) => {
@@ -57,6 +65,23 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether `answer` repeats a stranded write that may never have been visible, so that it would lie.
+    fn may_have_lost(
+        &self,
+        table: &TableDefinition,
+        answer: &Answer,
+    ) -> Result<bool, RequestError> {
+        let After::Repeated(kept) = &answer.after else { return Ok(false) };
+        let epoch = kept.stamp.epoch().reign;
+        if table.shape.resolver != ResolverKind::LastWriteWins
+            || !table.reign.has_stranded(epoch, answer.dot)
+        {
+            return Ok(false);
+        }
+        let latest = self.region.view().get(&answer.item)?.and_then(|state| state.latest_stamp());
+        Ok(latest.is_none_or(|latest| latest.epoch().reign > epoch))
     }
 
     pub(super) async fn read_at_home(
@@ -171,6 +196,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             let counts = copies == 1
                 || now.reign.epoch == table.reign.epoch
                 || now.shape.strategy.home().is_none()
+                    && !now.reign.has_stranded(table.reign.epoch, dot)
                 || now.reign.has_inherited(table.reign.epoch, dot);
             (counts && holders.len() >= copies).then_some(holders)
         };

@@ -151,7 +151,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     /// Has this region's leader decide, and tells the session.
     pub(super) async fn submit(&mut self, command: Command) -> Result<Answer, RequestError> {
         let item = command.item.clone();
-        let must_stand = self.client.is_decided_globally && command.condition.is_some();
+        let must_stand = command.claim > 0;
         match self.region.submit(command).await {
             Ok(answer) if must_stand && answer.is_repeated() && self.was_outranked(&answer)? => {
                 Err(SubmitError::Refused(Refusal::VersionMismatch).into())
@@ -172,7 +172,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// Whether the write was stranded and has lost. Its recorded answer was never confirmed.
+    /// Whether a claim has lost to one of a later term. Its recorded answer was never confirmed.
     fn was_outranked(&self, answer: &Answer) -> Result<bool, RequestError> {
         let resolver = self.table(answer.item.table)?.shape.resolver.resolver();
         let Some(state) = self.region.view().get(&answer.item)? else { return Ok(false) };

@@ -70,7 +70,7 @@ pub enum RequestError {
     ConcernUnmet {
         /// The regions that hold it, and why others do not.
         shortfall: Shortfall,
-        /// Whether a quorum decides about it, so that a read may or may not show it.
+        /// Whether a read may or may not show it: a quorum decides, or a failover stranded it.
         is_leaderless: bool,
         /// Whether it has an idempotency key, which makes a repetition safe.
         is_named: bool,
