@@ -8,6 +8,7 @@ use tombolo_causality::RegionId;
 use super::Node;
 use crate::Fault;
 use crate::group::Group;
+use crate::limits::REGIONS_MAX;
 use crate::state::{Command, Role, Seat, VoterId};
 
 /// The fewest voters that survive the loss of one.
@@ -47,7 +48,9 @@ impl Node {
         }
         let voters = self.wanted_voters(group);
         let mut heard = self.participants().filter_map(|it| Some((self.id_of(it)?, it)));
-        if let Some((id, region)) = heard.find(|(id, _)| !snapshot.seats.contains_key(id)) {
+        if snapshot.seats.len() < REGIONS_MAX
+            && let Some((id, region)) = heard.find(|(id, _)| !snapshot.seats.contains_key(id))
+        {
             return Some(Move::Seat(id, Some(self.seat_for(region, Role::Learner))));
         }
         let changes = snapshot.seats.iter().filter_map(|(id, seat)| {
@@ -60,7 +63,7 @@ impl Node {
             (wanted != Some(*seat) && is_possible).then_some((order, *id, wanted))
         });
         let (_, id, seat) = changes.min_by_key(|(order, ..)| *order)?;
-        if id == self.own.id && !voters.contains(&id) {
+        if id == self.own.id && seat.is_none_or(|seat| seat.role != Role::Voter) {
             return self.successor(group).filter(|it| voters.contains(it)).map(Move::Transfer);
         }
         Some(Move::Seat(id, seat))

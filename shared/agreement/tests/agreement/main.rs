@@ -74,6 +74,18 @@ fn a_removed_leader_hands_over_and_one_voter_always_stays() {
 }
 
 #[test]
+fn a_removed_sole_voter_keeps_its_seat_until_a_successor_is_heard() {
+    let mut cluster = Cluster::new(2, 0);
+    cluster.isolate(1);
+    cluster.members.remove(0);
+    cluster.settle();
+    assert_eq!(cluster.voters(0), [0]);
+    cluster.cuts.clear();
+    cluster.run(1);
+    assert_eq!(cluster.voters(1), [1]);
+}
+
+#[test]
 fn the_second_of_two_leads_only_once_the_first_is_declared_lost() {
     let mut cluster = Cluster::new(2, 0);
     let term = cluster.regions[0].status.term;
