@@ -64,7 +64,7 @@ impl Benchmark for Options {
         for failure in Failure::ALL {
             progress(failure.title());
             let (mut cluster, distance) = start(run, &format!("{failure:?}")).await?;
-            let found = failure.measure(&mut cluster, &distance).await?;
+            let found = Box::pin(failure.measure(&mut cluster, &distance)).await?;
             broken.extend(found.iter().filter_map(|outcome| outcome.broken(failure)));
             let section = tables::failure(failure, &found);
             section.add_to(&mut run.report);

@@ -117,7 +117,7 @@ impl Canvas {
             || (failure == Failure::Follower && !outcome.configuration.has_home());
         match outcome.missing {
             0 if has_victim_written && outcome.configuration.copies() == 1 => {
-                self.text((x + 8.0, y + 40.0), SMALL, "0 missing, by luck")
+                self.text((x + 8.0, y + 40.0), SMALL, "0 missing, by luck");
             }
             0 => self.text((x + 8.0, y + 40.0), SMALL, "none missing"),
             missing => self.text((x + 8.0, y + 40.0), HEADING, &format!("{missing} missing")),
