@@ -58,7 +58,7 @@ fn what_no_region_can_answer_can_be_repeated_later() {
     let later = |code| (503, code, Retry::Later, Outcome::NotApplied);
     assert_eq!(answered(RequestError::Route(RouteError::Stale)), later("stale_replica"));
     let peer = RegionId::new("eu-west").unwrap();
-    assert_eq!(answered(RouteError::TooOld { peer }), later("stale_replica"));
+    assert_eq!(answered(RequestError::from(RouteError::TooOld { peer })), later("stale_replica"));
     assert_eq!(answered(RequestError::Route(RouteError::Overloaded)), later("overloaded"));
     assert_eq!(answered(RequestError::Route(RouteError::Stopping)), later("stopping"));
 }
