@@ -6,6 +6,7 @@
 mod breakers;
 mod forwarder;
 mod passage;
+mod replacing;
 mod replication_handle;
 mod status;
 
@@ -340,21 +341,6 @@ impl Link {
         heard && closed && !facts.paused_by_peer && !self.is_closed()
     }
 
-    /// A connection for forwarding takes the place of the one before, which is told.
-    pub(crate) fn take_forwarding(&self) -> watch::Receiver<u64> {
-        take(&self.forwarding)
-    }
-
-    /// The same of a connection for comparing.
-    pub(crate) fn take_verifying(&self) -> watch::Receiver<u64> {
-        take(&self.verifying)
-    }
-
-    /// The same of a connection for catching up.
-    pub(crate) fn take_catching_up(&self) -> watch::Receiver<u64> {
-        take(&self.catching_up)
-    }
-
     /// The peer says at the beginning of a connection who it is and what it has: less than before,
     /// where it has lost its directory.
     pub(crate) fn begin_from(&self, replica: ReplicaId, vector: &VersionVector) {
@@ -449,10 +435,4 @@ impl Link {
         let outbox = self.facts().outbox.as_ref().map(|(_, sender)| sender.clone());
         outbox.is_some_and(|sender| sender.try_send(frame).is_ok())
     }
-}
-
-/// Counts one more connection; whoever has one before is told.
-fn take(connections: &watch::Sender<u64>) -> watch::Receiver<u64> {
-    connections.send_modify(|connections| *connections += 1);
-    connections.subscribe()
 }
