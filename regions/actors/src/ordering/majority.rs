@@ -82,7 +82,13 @@ impl Ordering {
     /// Answers the regions that were left out.
     pub(crate) async fn promote(&self, patience: Duration) -> Result<Vec<RegionId>, MemberError> {
         self.check_open().await?;
-        if self.read_index(patience).await.is_ok() {
+        // A sole voter that waits for a member confirms reads, but takes no proposals.
+        let works = async || {
+            self.until(|status| status.stream).await?;
+            self.confirm_leader().await
+        };
+        if let Ok(confirmed) = timeout(patience, works()).await {
+            confirmed?;
             return Ok(Vec::new());
         }
         let silent = self.agreement.status().silent.clone();
@@ -95,11 +101,12 @@ impl Ordering {
         for region in &silent {
             self.agreement.send(Input::DeclareLost(*region)).await?;
         }
-        let confirmed = self.read_index(self.wait).await;
+        let confirmed = timeout(self.wait, works()).await;
         for region in &silent {
             self.agreement.send(Input::WithdrawLoss(*region)).await?;
         }
-        confirmed.map(|_| silent).map_err(|NoMajority| MemberError::NotPromoted)
+        confirmed.map_err(|_| MemberError::NotPromoted)??;
+        Ok(silent)
     }
 
     /// Waits until `find` finds something in the status.

@@ -35,6 +35,10 @@ fn defines(region: &Region, table: &str) -> bool {
     region.ask("GET", &path, None).status == 200
 }
 
+fn promote(region: &Region) {
+    eventually("it is promoted", || region.ask_admin("POST", "/v1/promotion").status == 200);
+}
+
 /// `a` and `b` hold data. `c` is their witness, or does not run.
 fn two_regions(has_witness: bool) -> Cluster {
     let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
@@ -128,10 +132,18 @@ fn an_operator_promotes_the_second_of_two_regions() {
     cluster.at_mut("a").kill();
     let b = cluster.at("b");
     assert!(!defines(b, "notes"));
+    promote(b);
     Asked::of(b, &["members", "promote"]).expect(0);
     assert_eq!(agreement(b)["voters"], json!(["b"]));
     assert!(agreement(b)["term"].as_u64() > needless["agreement"]["term"].as_u64());
     eventually("it agrees alone", || defines(b, "notes"));
+
+    // After a restart it cannot know that the first is still down.
+    cluster.at_mut("b").kill();
+    cluster.at_mut("b").start();
+    assert!(!defines(cluster.at("b"), "again"));
+    promote(cluster.at("b"));
+    eventually("it agrees alone again", || defines(cluster.at("b"), "again"));
 
     cluster.at_mut("a").start();
     let [a, b, _] = cluster.all();
