@@ -66,7 +66,7 @@ pub(crate) struct Voter {
 }
 
 impl Agreement {
-    /// Makes the handle and its driver, which the caller runs on a thread that may block.
+    /// Makes the handle and its driver, which the caller runs.
     pub(crate) fn new(
         settings: &Settings,
         Voter { own, stored, is_confirmed }: Voter,

@@ -19,7 +19,7 @@ use crate::agreement::{Agreement, Transport, Voter, read_record};
 use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::data_directory::{check_owner, mint};
 use crate::error::StartError;
-use crate::host::{Connection, Socket, Thread};
+use crate::host::{Connection, Socket};
 use crate::links::Links;
 use crate::vital::Vital;
 use crate::{AgreementNow, watch};
@@ -46,7 +46,7 @@ impl Witness {
         let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
         let (fails, failed) = watch::channel(false);
         let vital = Vital::of(&fails);
-        Thread::start("agreement").run(move || driver.run(None, vital));
+        actix_rt::spawn(driver.run(None, vital));
         let witness = Self { agreement, settings: Arc::new(settings), address, failed };
         actix_rt::spawn(witness.clone().listen(socket));
         Ok(witness)

@@ -14,7 +14,7 @@ use tombolo_storage::{ROOM_SOUGHT_EVERY, StorageError, voter_record};
 
 use super::{Agreement, INPUTS_MAX, Input, Member};
 use crate::vital::Vital;
-use crate::watch;
+use crate::{host, watch};
 
 /// See the module.
 #[derive(Debug)]
@@ -33,6 +33,8 @@ enum Failure {
     Machine(#[from] Fault),
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error(transparent)]
+    Thread(#[from] tokio::task::JoinError),
 }
 
 impl Driver {
@@ -89,7 +91,7 @@ impl Driver {
         loop {
             match self.node.poll()? {
                 Step::Persist(stored) => {
-                    self.persist(&stored).await?;
+                    self.persist(stored.into()).await?;
                     self.node.synced();
                 }
                 Step::Proceed(packets, status) => {
@@ -103,9 +105,10 @@ impl Driver {
         }
     }
 
-    async fn persist(&mut self, stored: &Stored) -> Result<(), StorageError> {
+    async fn persist(&mut self, stored: Arc<Stored>) -> Result<(), Failure> {
         loop {
-            match voter_record::write(&*self.disk, stored) {
+            let (disk, stored) = (Arc::clone(&self.disk), Arc::clone(&stored));
+            match host::blocking(move || voter_record::write(&*disk, &stored)).await? {
                 Err(error) if error.exhausted().is_some() => {
                     let before = Status::clone(&self.agreement.status());
                     self.show(Status { leadership: None, stream: None, ..before });
@@ -113,7 +116,7 @@ impl Driver {
                     // They would be stale by then, and their senders repeat them.
                     while self.inputs.try_recv().is_ok() {}
                 }
-                written => return written,
+                written => return Ok(written?),
             }
         }
     }
