@@ -22,8 +22,8 @@ const WRITES_AGAIN_WITHIN: Duration = Duration::from_secs(5);
 fn cluster(acks: &str) -> Cluster {
     let near = LinkShape::with_delay(Duration::from_millis(3));
     let cluster = Cluster::start_with(Distance::Relay(near), &|_| {});
-    let replication = json!({"mode": "leader_follower", "home": "a", "acks": acks});
-    let definition = json!({"type": "register", "replication": replication});
+    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": acks});
+    let definition = json!({"type": "register", "strategy": strategy});
     cluster.at("a").ask("PUT", &format!("/v1/tables/{TABLE}"), Some(&definition)).expect(201);
     cluster
 }
