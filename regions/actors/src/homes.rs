@@ -10,6 +10,7 @@
 mod calls;
 mod events;
 mod following;
+mod repetition;
 mod serving;
 mod stranded;
 mod takeover;

@@ -11,7 +11,6 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::leader::{Command, Condition, Refusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
-use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
 use super::forwarding::{Forwarded, misdirected};
@@ -19,7 +18,7 @@ use super::session::Demand;
 use super::{Coordinator, Served, Written};
 use crate::error::{RequestError, Shortfall, SubmitError};
 use crate::forwarding::ForwardRequest;
-use crate::leader::{After, Answer};
+use crate::leader::Answer;
 use crate::replicas::{RETRY, Replicas};
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
@@ -40,7 +39,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let _waiting = self.may_wait()?;
         let is_named = command.request.is_some();
         match self.submit(command.clone()).await {
-            Ok(answer) if self.may_have_lost(&table, &answer)? => {
+            Ok(answer) if self.region.homes().may_have_lost(&table, &answer).await? => {
                 let cause = "a failover stranded this write, and a later epoch has written the item: read it, and use a new idempotency key";
                 let causes = [(answer.dot.replica.region, cause.to_owned())].into();
                 let shortfall =
@@ -65,23 +64,6 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             }
             Err(error) => Err(error),
         }
-    }
-
-    /// Whether `answer` repeats a stranded write that may never have been visible, so that it would lie.
-    fn may_have_lost(
-        &self,
-        table: &TableDefinition,
-        answer: &Answer,
-    ) -> Result<bool, RequestError> {
-        let After::Repeated(kept) = &answer.after else { return Ok(false) };
-        let epoch = kept.stamp.epoch().reign;
-        if table.shape.resolver != ResolverKind::LastWriteWins
-            || !table.reign.has_stranded(epoch, answer.dot)
-        {
-            return Ok(false);
-        }
-        let latest = self.region.view().get(&answer.item)?.and_then(|state| state.latest_stamp());
-        Ok(latest.is_none_or(|latest| latest.epoch().reign > epoch))
     }
 
     pub(super) async fn read_at_home(

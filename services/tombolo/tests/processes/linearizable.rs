@@ -10,7 +10,7 @@ use tombolo_topology::places::PLACES;
 use tombolo_wan::LinkShape;
 
 use self::clients::Clients;
-use crate::support::{Cluster, Distance, Region, Seed, eventually};
+use crate::support::{Cluster, Distance, Region, Seed, eventually, item};
 
 const TABLE: &str = "accounts";
 /// The writes between two events of a test.
@@ -91,4 +91,58 @@ fn a_killed_home_is_replaced_within_five_seconds_across_the_world_and_nothing_is
         // The former home is still dead, so it cannot bring a lost write back.
         clients.assert_linearizable(cluster.at("b"));
     }
+}
+
+#[test]
+fn a_repetition_never_confirms_a_stranded_write_that_lost() {
+    let cluster = cluster("semi_sync");
+    let ([a, b, _], wan) = (cluster.all(), cluster.wan());
+    let put = |region: &Region, name| {
+        region.client().send("PUT", &item(TABLE, "k"), &[("Idempotency-Key", name)], b"1").unwrap()
+    };
+    put(a, "first").expect(201);
+    wan.cut("a", "b").unwrap();
+    wan.cut("a", "c").unwrap();
+    put(a, "stranded").expect(504);
+    eventually("the new home writes", || put(b, "later").status == 200);
+    wan.heal("a", "b").unwrap();
+    wan.heal("a", "c").unwrap();
+    cluster.level();
+    let (path, order) =
+        (format!("/v1/tables/{TABLE}/home"), json!({"region": "a", "kind": "planned"}));
+    eventually("the home moves back", || a.tell_admin("POST", &path, Some(&order)).status == 200);
+    assert_eq!(put(a, "stranded").expect(504)["outcome"], "unknown");
+    for name in ["again", "last", "again"] {
+        put(a, name).expect(200);
+    }
+    put(a, "first").expect(201);
+    put(a, "stranded").expect(504);
+}
+
+#[test]
+fn a_region_that_lost_its_disk_completes_no_quorum_that_misses_a_write() {
+    let mut cluster = cluster("semi_sync");
+    let definition =
+        json!({"type": "register", "strategy": {"mode": "quorum", "preset": "balanced"}});
+    cluster.at("a").ask("PUT", "/v1/tables/votes", Some(&definition)).expect(201);
+    cluster.wan().cut("a", "c").unwrap();
+    cluster.wan().cut("b", "c").unwrap();
+    let path = item("votes", "k");
+    eventually("a and b hold it", || {
+        cluster.at("a").ask("PUT", &path, Some(&json!(1))).status < 300
+    });
+    cluster.at_mut("b").kill();
+    cluster.at_mut("c").kill();
+    std::fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
+    cluster.wan().cut("a", "b").unwrap();
+    cluster.wan().sever("b", "c").unwrap();
+    cluster.wan().heal("b", "c").unwrap();
+    cluster.at_mut("c").start();
+    cluster.at_mut("b").start_anew();
+    let read = || cluster.at("c").ask("GET", &path, None);
+    eventually("b answers, and does not count", || {
+        read().expect(503).to_string().contains("directory is new")
+    });
+    cluster.wan().heal("a", "b").unwrap();
+    eventually("b has caught up, and counts", || read().body["value"] == 1);
 }
