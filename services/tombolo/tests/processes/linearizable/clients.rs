@@ -143,6 +143,9 @@ impl Record {
         let ended_us = Some(self.now_us());
         match (reply.as_ref().map(|reply| reply.status), action) {
             (Ok(200 | 201 | 204), _) => return self.note(key, action, began_us, ended_us),
+            (Ok(404), Action::Write(None)) => {
+                return self.note(key, Action::Read(None), began_us, ended_us);
+            }
             (Ok(412), Action::Swap(from, _)) => {
                 return self.note(key, Action::Mismatch(from), began_us, ended_us);
             }
