@@ -73,6 +73,10 @@ impl World {
             let name = self.regions[region].name;
             self.around.tell(|| format!("{name}: {}", faults[nth]));
             self.around.coverage.fault(faults[nth]);
+            if self.around.plan.has_strategies && faults[nth] == FaultKind::DirectoryLost {
+                // Two copies outlive one disk only.
+                self.around.plan.faults.retain(|fault| *fault != faults[nth]);
+            }
         }
         if self.around.plan.allows(FaultKind::RowSetBack) && self.around.random.one_in(3) {
             let asker = self.any_region();
@@ -152,10 +156,6 @@ impl World {
             FaultKind::ChangeForged if !alone => return self.is_deceived(region),
             FaultKind::DirectoryLost if !alone && !self.may_lose_the_list(region) => {
                 self.loses_directory(region, true);
-                if self.around.plan.has_strategies {
-                    // Two copies outlive one disk only.
-                    self.around.plan.faults.retain(|other| *other != fault);
-                }
             }
             FaultKind::ClockSkewed
             | FaultKind::ClockJumpedAhead

@@ -65,7 +65,7 @@ impl World {
                 self.lets_go(client, &ends);
             }
             Happened::Asked(region, request, client) => {
-                self.workload_asks(region, *request, client)
+                self.workload_asks(region, *request, client);
             }
             Happened::Judged(verdict) => {
                 self.workload = None;
