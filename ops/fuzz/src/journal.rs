@@ -39,7 +39,7 @@ pub fn journal(bytes: &[u8]) {
 fn voter_record(bytes: &[u8]) {
     match decode_voter_record(bytes) {
         Ok(record) => {
-            check_comes_back(&record, encode_voter_record, |bytes| decode_voter_record(bytes))
+            check_comes_back(&record, encode_voter_record, |bytes| decode_voter_record(bytes));
         }
         Err(error) => check_clear(&error),
     }

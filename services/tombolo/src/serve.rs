@@ -133,6 +133,6 @@ async fn witness(
         biased;
         () = signals.next() => Ok(()),
         () = witness.failed() => bail!("the witness could not go on"),
-        served = server => Ok(served?),
+        ended = server => Ok(ended?),
     }
 }

@@ -204,8 +204,8 @@ impl Group {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
             effects.must_sync |= ready.must_sync();
-            let reads = ready.take_read_states().into_iter();
-            effects.reads.extend(reads.map(|read| (read.request_ctx, read.index)));
+            let confirmed = ready.take_read_states().into_iter();
+            effects.reads.extend(confirmed.map(|read| (read.request_ctx, read.index)));
             let store = self.node.mut_store();
             if !ready.snapshot().is_empty() {
                 store.snapshot = Arc::new(postcard::from_bytes(&ready.snapshot().data)?);
