@@ -49,11 +49,10 @@ impl Node {
         2 * gone >= latest.voters().count() || lacks_changes
     }
 
+    /// A removed region counts as gone even while it is heard: it may be unable to hand its vote over.
     fn is_gone(&self, id: VoterId, region: RegionId) -> bool {
-        match self.id_of(region) {
-            Some(present) => present != id,
-            None => self.is_lost(region) || !self.participates(region),
-        }
+        let is_replaced = self.id_of(region).is_some_and(|present| present != id);
+        is_replaced || self.is_lost(region) || !self.participates(region)
     }
 
     fn members_are_level(&self) -> bool {

@@ -168,7 +168,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     for (purpose, frame) in [
         // Of another type, and of a change of `a` that `a` has not stamped so.
         (Purpose::Verify, offer("other", flag)),
-        (Purpose::Verify, offer("other", written(own, 2, u64::MAX >> 20))),
+        (Purpose::Verify, offer("other", written(own, 1, u64::MAX >> 20))),
         (Purpose::Verify, Frame::Pull(Pull { request, what: Wanted::Head })),
         (Purpose::Verify, Frame::Compared(Compared { request, vector, answer: Comparison::Same })),
         (Purpose::CatchUp, offer("k", Held::Nothing)),
