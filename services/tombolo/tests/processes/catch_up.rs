@@ -83,10 +83,10 @@ pub(crate) fn reunite(cluster: &Cluster) {
     let [a, b, _] = cluster.all();
     // Writes may go on meanwhile, so the two vectors need never be equal.
     for (author, reader) in [(a, b), (b, a)] {
-        let written = Level::of(author).vector;
+        let written = author.about()["version_vector"].as_object().unwrap().clone();
         eventually("a and b have each other's writes", || {
-            let shown = Level::of(reader).vector;
-            written.iter().all(|(replica, seq)| shown.get(replica) >= Some(seq))
+            let shown = &reader.about()["version_vector"];
+            written.iter().all(|(replica, seq)| shown[replica].as_u64() >= seq.as_u64())
         });
     }
     eventually("the logs of a and b have moved on", || has_moved_on(a) && has_moved_on(b));
