@@ -158,7 +158,8 @@ impl Cluster {
         Ok(())
     }
 
-    async fn wait_linked(&self) -> anyhow::Result<()> {
+    /// Returns when every link is up.
+    pub(crate) async fn wait_linked(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         for region in &self.regions {
             while !region.links().await?.iter().all(|link| link.state == "up") {

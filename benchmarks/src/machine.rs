@@ -64,21 +64,22 @@ impl Circumstances {
             started_at: date(unix_seconds(SystemTime::now())),
         }
     }
+
+    /// The time, the commit and the machine, fit to be published.
+    pub(crate) fn without_paths(&self) -> String {
+        let Self { started_at, commit, cores, processor, kernel, filesystem, .. } = self;
+        let changes = if self.has_uncommitted_changes { " with uncommitted changes" } else { "" };
+        format!(
+            "{started_at}, commit {commit}{changes}\n\
+             {cores} cores of {processor}, {} GiB, Linux {kernel}, {filesystem}",
+            self.memory_bytes >> 30
+        )
+    }
 }
 
 impl fmt::Display for Circumstances {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let changes = if self.has_uncommitted_changes { " with uncommitted changes" } else { "" };
-        writeln!(f, "{}, commit {}{changes}", self.started_at, self.commit)?;
-        writeln!(
-            f,
-            "{} cores of {}, {} GiB, Linux {}, {}",
-            self.cores,
-            self.processor,
-            self.memory_bytes >> 30,
-            self.kernel,
-            self.filesystem
-        )?;
+        writeln!(f, "{}", self.without_paths())?;
         write!(f, "{}, built {}", self.binary, self.built_at)?;
         if self.is_older_than_commit {
             write!(f, ", WHICH IS BEFORE THE COMMIT: build it anew, or these are old figures")?;

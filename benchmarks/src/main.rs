@@ -4,7 +4,8 @@
 //! `growth` what more and more items cost; `latency` how long writes take in their region and until
 //! others show them; `heal` what a region that is cut off costs the others, and how it comes back;
 //! `wire` how many bytes regions tell each other; `peers` what other stores do with the same work;
-//! `workloads` those of YCSB; `ratios` all that is wanted of them; `compare` sets two runs side by side.
+//! `workloads` those of YCSB; `strategies` the cost and the guarantees of each replication strategy;
+//! `ratios` all that is wanted of them; `compare` sets two runs side by side.
 //! They start the release binary as it is, ask it over its public listeners only, check that what was
 //! acknowledged is there, and leave no process and no file behind. Linux only: processes are watched
 //! through `/proc`.
@@ -26,6 +27,7 @@ mod peers;
 mod ratios;
 mod report;
 mod run;
+mod strategies;
 mod surroundings;
 mod tether;
 mod turn;
@@ -83,6 +85,8 @@ enum Measure {
     Peers(Command<peers::Options>),
     /// The core workloads of YCSB, from several regions at once.
     Workloads(Command<workloads::Options>),
+    /// Latency, staleness and failures of every strategy; writes docs/strategies-measured.md.
+    Strategies(Command<strategies::Options>),
     /// All that is wanted of Tombolo: runs the other benchmarks, and fails unless every goal is met.
     Ratios(Command<ratios::Options>),
 }
@@ -145,6 +149,7 @@ impl Measure {
             Self::Latency(command) => command.run().await,
             Self::Peers(command) => command.run().await,
             Self::Workloads(command) => command.run().await,
+            Self::Strategies(command) => command.run().await,
             Self::Ratios(command) => command.run().await,
         }
     }

@@ -107,7 +107,7 @@ impl<B: Benchmark> Command<B> {
 }
 
 /// Whether `file` can be written. Changes nothing.
-fn check_file(file: &Path) -> io::Result<()> {
+pub(crate) fn check_file(file: &Path) -> io::Result<()> {
     if file.exists() {
         return File::options().append(true).open(file).map(drop);
     }

@@ -76,6 +76,16 @@ impl Table {
         self.rows.push(Row { name: name.into(), decimals: Some(decimals), cells });
     }
 
+    /// The table in Markdown.
+    pub(crate) fn markdown(&self) -> String {
+        let line = |name: &str, cells: Vec<String>| format!("| {name} | {} |\n", cells.join(" | "));
+        let head =
+            line(&self.heading, self.columns.iter().map(|column| column.name.clone()).collect());
+        let rule = format!("|---|{}\n", "--:|".repeat(self.columns.len()));
+        let rows = self.rows.iter().map(|row| line(&row.name, self.texts(row).collect()));
+        [head, rule].into_iter().chain(rows).collect()
+    }
+
     /// The text of each cell of `row`, column by column.
     pub(super) fn texts<'a>(&'a self, row: &'a Row) -> impl Iterator<Item = String> + 'a {
         let cells = row.cells.iter().chain(std::iter::repeat(&Cell::Nothing));

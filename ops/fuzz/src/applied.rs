@@ -68,7 +68,7 @@ fn tables(change: &Change, resolver: usize) -> Catalog {
         let Ok(name) = TableName::new(&format!("t{nth}")) else { continue };
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
         let shape = TableShape { data_type, resolver, strategy, consistency };
-        catalog.define(TableDefinition { id: item.table, name, shape, altered: None });
+        catalog.define(TableDefinition::new(item.table, name, shape));
     }
     catalog
 }

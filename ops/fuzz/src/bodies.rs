@@ -33,7 +33,7 @@ pub fn bodies(bytes: &[u8]) {
         }
         Err(refusal) => check_refusal(&refusal),
     }
-    if let Err(refusal) = parse_alteration(bytes) {
+    if let Err(refusal) = parse_alteration(bytes, &regions) {
         check_refusal(&refusal);
     }
 }

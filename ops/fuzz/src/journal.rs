@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use tombolo_protocol::{
     JoinedItem, JournalFrame, Record, change_dot, decode_catalog, decode_change, decode_exceptions,
-    decode_joined_item, decode_kept_record, decode_position, decode_row, encode_catalog,
-    encode_exceptions, encode_joined_item, encode_kept_record, encode_position, encode_row,
-    row_is_contested,
+    decode_joined_item, decode_kept_record, decode_position, decode_row, decode_voter_record,
+    encode_catalog, encode_exceptions, encode_joined_item, encode_kept_record, encode_position,
+    encode_row, encode_voter_record, row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::disk::Disk;
@@ -29,9 +29,20 @@ const CRC_AT: usize = 12;
 /// Reads `bytes` as everything that a region keeps.
 pub fn journal(bytes: &[u8]) {
     stored(bytes);
+    voter_record(bytes);
+    voter_record(&[bytes, &crc32c::crc32c(bytes).to_le_bytes()].concat());
     payload(bytes);
     file(bytes);
     file(&mended(bytes));
+}
+
+fn voter_record(bytes: &[u8]) {
+    match decode_voter_record(bytes) {
+        Ok(record) => {
+            check_comes_back(&record, encode_voter_record, |bytes| decode_voter_record(bytes));
+        }
+        Err(error) => check_clear(&error),
+    }
 }
 
 /// What the state file and the heads of segments hold.

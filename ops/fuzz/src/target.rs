@@ -35,6 +35,7 @@ impl Target {
             name: "journal",
             run: journal,
             golden: &[
+                "voter-record",
                 "journal-frame",
                 "position",
                 "request-record",

@@ -8,11 +8,12 @@ use crate::manifest::{Dependency, Kind, Manifest, manifests};
 use crate::{Finding, Tree};
 
 /// Within shared: a crate may know those before it.
-const SHARED_ORDER: [&str; 5] = [
+const SHARED_ORDER: [&str; 6] = [
     "shared/causality",
     "shared/datatypes",
     "shared/resolvers",
     "shared/replication",
+    "shared/agreement",
     "shared/protocol",
 ];
 const SIMULATION: &str = "regions/simulation";

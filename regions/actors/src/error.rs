@@ -1,12 +1,16 @@
 //! What a region answers when it cannot do what it was asked.
 
+mod request;
+
 use std::io;
 use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::Refusal;
+use tombolo_replication::leader::{Command, Refusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
+
+pub use self::request::{RequestError, Shortfall};
 
 /// Why a region did not start.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +48,9 @@ pub enum StartError {
         /// Who knows it.
         peer: RegionId,
     },
+    /// The voter's record cannot be used.
+    #[error(transparent)]
+    Agreement(#[from] tombolo_agreement::Fault),
     /// A thread could not be started or has ended.
     #[error("a thread of the region ended while it was starting")]
     Thread,
@@ -101,6 +108,9 @@ pub enum SubmitError {
     /// The region is stopping. Nothing was done.
     #[error("the region is stopping")]
     Stopping,
+    /// The table has another home, or a takeover is under way. The caller gets its command back.
+    #[error("this region is not the table's home")]
+    NotHome(Box<Command>),
     /// Refused. Nothing was done.
     #[error(transparent)]
     Refused(#[from] Refusal),
@@ -147,6 +157,12 @@ pub enum TableError {
     /// Done, and another call has dropped the table since.
     #[error("the table was dropped by another call at the same time")]
     Gone,
+    /// The call needs agreement, which these regions' release lacks. Nothing was done.
+    #[error("{regions:?} must be upgraded first")]
+    UpgradeNeeded {
+        /// The members that run an earlier release.
+        regions: Vec<RegionId>,
+    },
     /// Done, but not yet confirmed by these regions.
     #[error("not yet confirmed by {regions:?}")]
     Pending {
@@ -158,6 +174,12 @@ pub enum TableError {
     #[error("it is not known yet what {regions:?} have of what was ordered before")]
     Unsettled {
         /// Who has not said, or has more than is here.
+        regions: Vec<RegionId>,
+    },
+    /// Proposed, and not agreed in time. It may still be.
+    #[error("no majority has agreed on it yet; {regions:?} are not heard")]
+    Undecided {
+        /// The members and witnesses that are not heard.
         regions: Vec<RegionId>,
     },
     /// The region that orders definitions cannot be reached. Nothing was done, or nobody knows.
@@ -211,6 +233,21 @@ pub enum MemberError {
         /// Which.
         region: RegionId,
     },
+    /// Proposed, and not agreed in time. It may still be.
+    #[error("no majority has agreed on it yet; {regions:?} are not heard")]
+    Undecided {
+        /// The members and witnesses that are not heard.
+        regions: Vec<RegionId>,
+    },
+    /// A promotion would leave out regions that are alive. Nothing was done.
+    #[error("{regions:?} do not vote but are still connected: upgrade, repair or stop them first")]
+    StillConnected {
+        /// Those regions.
+        regions: Vec<RegionId>,
+    },
+    /// A promotion has not ended in time.
+    #[error("the regions that are heard have not agreed yet; one of them may be catching up")]
+    NotPromoted,
     /// The region that orders members cannot be reached. Nothing was done, or nobody knows.
     #[error("{region}, which orders members, cannot be reached")]
     OrdererUnreachable {

@@ -6,22 +6,27 @@
 
 mod answering;
 mod asking;
+mod in_flight;
 
 use core::fmt::Debug;
 use core::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
+use tombolo_protocol::Probe;
 
-pub(crate) use self::answering::Answering;
+pub(crate) use self::answering::{Answering, is_safe};
 pub(crate) use self::asking::Asking;
 pub use crate::links::{ForwardError, ForwardReply, ForwardRequest};
 
 /// The status of an answer that has nothing else, where nothing was done.
-const NOT_DONE: u16 = 503;
+pub(crate) const NOT_DONE: u16 = 503;
 
 /// The same where it may have been done, and what came of it is too long to be sent.
 const UNKNOWN: u16 = 504;
+
+/// The method of a health check. Any answer passes it, also the refusal of an older release.
+const HEALTH_CHECK: &str = "PING";
 
 /// An answer that is being made.
 pub type Answer = Pin<Box<dyn Future<Output = ForwardReply>>>;
@@ -32,20 +37,27 @@ pub trait Answerer: Debug + Send + Sync {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> Answer;
 }
 
-/// Who answers, once there is somebody and for as long as there is.
+/// The answerers of clients' requests and of probes, for as long as they live.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answers(Arc<OnceLock<Weak<dyn Answerer>>>);
+pub(crate) struct Answers {
+    requests: Arc<OnceLock<Weak<dyn Answerer>>>,
+    probes: Arc<OnceLock<Weak<dyn Answerer>>>,
+}
 
 impl Answers {
-    /// From now on `answerer` answers; the first that is named stays.
+    /// Has `answerer` answer clients' requests. The first one stays.
     pub(crate) fn by(&self, answerer: &Arc<dyn Answerer>) {
-        if self.0.set(Arc::downgrade(answerer)).is_err() {
-            tracing::debug!("forwarded requests are answered by somebody else already");
-        }
+        self.requests.get_or_init(|| Arc::downgrade(answerer));
     }
 
-    fn get(&self) -> Option<Arc<dyn Answerer>> {
-        self.0.get()?.upgrade()
+    /// Has `answerer` answer probes. The first one stays.
+    pub(crate) fn probes_by(&self, answerer: Weak<dyn Answerer>) {
+        self.probes.get_or_init(|| answerer);
+    }
+
+    fn get(&self, method: &str) -> Option<Arc<dyn Answerer>> {
+        let answerer = if method == Probe::METHOD { &self.probes } else { &self.requests };
+        answerer.get()?.upgrade()
     }
 }
 

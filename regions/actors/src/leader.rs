@@ -6,6 +6,7 @@
 
 mod answer;
 mod applying;
+mod drafting;
 mod elsewhere;
 mod joining;
 mod journaling;
@@ -27,6 +28,7 @@ use tombolo_storage::journal::Position;
 use tombolo_storage::{Overlay, ROOM_SOUGHT_EVERY, Room, SealedLayer, StorageError, with_causes};
 
 pub use self::answer::{After, Answer};
+pub(crate) use self::drafting::{CheckOpen, DraftChange, Drafted};
 pub(crate) use self::joining::{Join, JoinError, Joined};
 use self::journaling::Closed;
 pub(crate) use self::journaling::Release;
@@ -193,6 +195,11 @@ impl Leader {
                 self.meters.refused_overlay.increment();
             }
             return answer(reply, Err(error));
+        }
+        if self.machine.is_fenced(&command.item) {
+            // Wait until the view shows the new home, so that the caller finds it there.
+            let fenced = SubmitError::NotHome(Box::new(command));
+            return self.when_durable(move |result| answer(reply, result.and(Err(fenced))));
         }
         if let Some(request) = &command.request {
             match self.machine.repeated(request) {

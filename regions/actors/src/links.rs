@@ -3,8 +3,10 @@
 //! Locks are held for a few instructions and never across a wait. Which peers there are changes as
 //! members are added and removed: whoever holds a link keeps it, and learns that it has ended.
 
+mod breakers;
 mod forwarder;
 mod passage;
+mod replacing;
 mod replication_handle;
 mod status;
 
@@ -14,15 +16,17 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use arc_swap::ArcSwap;
 use tokio::sync::{Semaphore, mpsc};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::Frame;
+use tombolo_protocol::{Frame, Protocols};
 use tombolo_replication::acknowledgements::{Contact, Known};
 use tombolo_replication::circuit_breaker;
 use tombolo_replication::clock_skew::ClockSkew;
 use tombolo_replication::collection::Said;
 use tombolo_replication::lag::Lag;
 
+pub use self::breakers::BreakerStatus;
+pub(crate) use self::breakers::{Breakers, Path};
+pub(crate) use self::forwarder::{Caller, Forwarder, Job, PROBES_IN_FLIGHT_MAX};
 pub use self::forwarder::{ForwardError, ForwardReply, ForwardRequest};
-pub(crate) use self::forwarder::{Forwarder, Job};
 use self::passage::Passage;
 pub(crate) use self::replication_handle::{
     Ask, ConnectAnew, PauseChanged, PeerCalled, Question, ReplicationHandle,
@@ -57,6 +61,7 @@ pub(crate) struct Link {
     /// The change that added it, where one has.
     pub(crate) since: Option<Dot>,
     facts: Mutex<Facts>,
+    pub(crate) breakers: Arc<Breakers>,
     /// Told when the link is paused here, no longer is, or has ended.
     passage: watch::Sender<Passage>,
     /// What keeps the connection to the peer, once the region is open.
@@ -103,6 +108,8 @@ pub(crate) struct Facts {
     pub(crate) said: Said,
     /// Who orders tables and members by its settings, as it has last said.
     pub(crate) orderer: Option<RegionId>,
+    /// The protocol of its last greeting.
+    pub(crate) protocol: Option<u8>,
     pub(crate) in_flight_bytes: u64,
     pub(crate) bytes_sent: u64,
     pub(crate) bytes_received: u64,
@@ -134,6 +141,7 @@ impl Links {
             address,
             since,
             facts: Mutex::new(Facts::new()),
+            breakers: Arc::new(Breakers::new(peer)),
             passage: watch::Sender::new(Passage::of(paused)),
             replication: OnceLock::new(),
             forwarder: OnceLock::new(),
@@ -230,6 +238,7 @@ impl Facts {
             lives_since_ms: 0,
             said: Said::default(),
             orderer: None,
+            protocol: None,
             in_flight_bytes: 0,
             bytes_sent: 0,
             bytes_received: 0,
@@ -261,6 +270,11 @@ impl Link {
     /// The facts, for a moment.
     pub(crate) fn facts(&self) -> MutexGuard<'_, Facts> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the peer is known to run a release without agreement.
+    pub(crate) fn lacks_agreement(&self) -> bool {
+        self.facts().protocol.is_some_and(|protocol| protocol < Protocols::WITH_AGREEMENT)
     }
 
     pub(crate) fn is_paused(&self) -> bool {
@@ -325,21 +339,6 @@ impl Link {
             facts.last_heard_ms.is_some_and(|at| now_ms.saturating_sub(at) <= silence_ms_max);
         let closed = facts.breaker == circuit_breaker::State::Closed;
         heard && closed && !facts.paused_by_peer && !self.is_closed()
-    }
-
-    /// A connection for forwarding takes the place of the one before, which is told.
-    pub(crate) fn take_forwarding(&self) -> watch::Receiver<u64> {
-        take(&self.forwarding)
-    }
-
-    /// The same of a connection for comparing.
-    pub(crate) fn take_verifying(&self) -> watch::Receiver<u64> {
-        take(&self.verifying)
-    }
-
-    /// The same of a connection for catching up.
-    pub(crate) fn take_catching_up(&self) -> watch::Receiver<u64> {
-        take(&self.catching_up)
     }
 
     /// The peer says at the beginning of a connection who it is and what it has: less than before,
@@ -436,10 +435,4 @@ impl Link {
         let outbox = self.facts().outbox.as_ref().map(|(_, sender)| sender.clone());
         outbox.is_some_and(|sender| sender.try_send(frame).is_ok())
     }
-}
-
-/// Counts one more connection; whoever has one before is told.
-fn take(connections: &watch::Sender<u64>) -> watch::Receiver<u64> {
-    connections.send_modify(|connections| *connections += 1);
-    connections.subscribe()
 }

@@ -1,18 +1,18 @@
-//! Adding and removing members: decided in the region that orders definitions, agreed when all members
-//! hold it durably.
+//! Adding and removing members: agreed by a majority, confirmed when all members hold it durably.
 //!
-//! Until it is agreed it is pending, and whoever asks for the same again waits for the same.
+//! Until it is confirmed it is pending, and a repeated call waits for the same change.
 
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tombolo_causality::RegionId;
 use tombolo_protocol::{MemberAction, MemberReply, calls};
+use tombolo_replication::leader::CatalogCommand;
 use tombolo_replication::{Before, MemberCommand};
 
 use crate::error::{MemberError, SubmitError};
 use crate::leader::{DecideMembers, MembersDecision};
 use crate::links::Question;
-use crate::ordering::{Caller, Orderer, Ordering, Reach, Unready};
+use crate::ordering::{Agreed, Caller, Orderer, Ordering, Reach, Unready};
 
 /// Whether a call has changed the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,14 +32,18 @@ pub(crate) struct Members {
 impl Members {
     /// Has a call decided, and waits until it is agreed.
     pub(crate) async fn call(&self, command: MemberCommand) -> Result<MemberAnswer, MemberError> {
-        self.ordering.heeds_loss(&command);
-        let orderer = self.ordering.orderer()?;
         if gone(&command) == Some(self.ordering.links.own()) {
+            self.ordering.orderer()?;
             return Err(MemberError::AskedToLeave);
         }
-        let decision = match orderer {
-            Orderer::Here => self.decide_here(command, Caller::Here).await?,
-            Orderer::There(orderer) => self.ask(orderer, &command).await?,
+        self.ordering.heeds_loss(&command).await?;
+        let decision = if self.ordering.is_by_majority().await {
+            self.agree(command).await?
+        } else {
+            match self.ordering.orderer()? {
+                Orderer::Here => self.decide_here(command, Caller::Here).await?,
+                Orderer::There(orderer) => self.ask(orderer, &command).await?,
+            }
         };
         let (dot, answer) = match decision {
             MembersDecision::Done(dot) => (Some(dot), MemberAnswer::Changed),
@@ -55,7 +59,9 @@ impl Members {
     pub(crate) async fn decide_for_peer(&self, asked: MemberAction) -> MemberReply {
         let refused = |code: &str| MemberReply::Refused { code: code.to_owned() };
         let Some(command) = asked.into_command() else { return refused(calls::MALFORMED) };
-        self.ordering.heeds_loss(&command);
+        if let Err(error) = self.ordering.heeds_loss(&command).await {
+            return refused(error.code_for_peer());
+        }
         match self.decide_here(command, Caller::Peer).await {
             Ok(MembersDecision::Done(dot)) => MemberReply::Done { dot },
             Ok(MembersDecision::AsIs(dot)) => MemberReply::AsIs { dot },
@@ -67,19 +73,22 @@ impl Members {
         }
     }
 
+    async fn agree(&self, command: MemberCommand) -> Result<MembersDecision, MemberError> {
+        self.ordering.removal_confirmed(&command).await?;
+        Ok(match self.ordering.agree(CatalogCommand::Members(command)).await? {
+            Agreed::Done(dot) => MembersDecision::Done(dot),
+            Agreed::AsIs(by) => MembersDecision::AsIs(by),
+        })
+    }
+
     async fn decide_here(
         &self,
         command: MemberCommand,
         caller: Caller,
     ) -> Result<MembersDecision, MemberError> {
-        self.ordering.ready(Some(&command), caller).await.map_err(|unready| match unready {
-            Unready::Before(Before::Settled(regions)) => MemberError::Unsettled { regions },
-            Unready::Before(Before::RemovalAgreed(regions)) => {
-                MemberError::RemovalPending { regions }
-            }
-            Unready::Elsewhere(region) => MemberError::OrdererUnreachable { region },
-            Unready::Refused(error) => error.into(),
-        })?;
+        let Some(_sequencing) = self.ordering.sequence(Some(&command), caller).await? else {
+            return self.agree(command).await;
+        };
         let (reply, answer) = oneshot::channel();
         let sent = self.ordering.leader.send(DecideMembers { command, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
@@ -119,6 +128,18 @@ impl Members {
     fn not_known_to_have_removal(&self, command: &MemberCommand) -> Vec<RegionId> {
         let removal = self.ordering.roster.members().removal_before(command);
         removal.map_or_else(Vec::new, |removal| self.ordering.missing(&removal, Reach::Everywhere))
+    }
+}
+
+impl From<Unready> for MemberError {
+    fn from(unready: Unready) -> Self {
+        match unready {
+            Unready::Before(Before::Settled(regions)) => Self::Unsettled { regions },
+            Unready::Before(Before::RemovalAgreed(regions)) => Self::RemovalPending { regions },
+            Unready::Elsewhere(region) => Self::OrdererUnreachable { region },
+            Unready::Undecided(regions) => Self::Undecided { regions },
+            Unready::Refused(error) => error.into(),
+        }
     }
 }
 

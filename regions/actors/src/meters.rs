@@ -35,6 +35,12 @@ pub struct Meters {
     pub conditions_unmet: Counter,
     /// Writes that too few regions were known to hold in time.
     pub concerns_unmet: Counter,
+    /// Reads that too few regions answered.
+    pub quorums_unmet: Counter,
+    /// Requests that were refused because their table's home did not serve.
+    pub homes_unavailable: Counter,
+    /// Takeovers that this region has seen begin.
+    pub takeovers: Counter,
     /// How long requests waited for what their session has seen.
     pub freshness_wait: Histogram,
     /// Requests that a peer has answered in this region's place.
@@ -85,6 +91,9 @@ impl Meters {
             repeated: Counter::default(),
             conditions_unmet: Counter::default(),
             concerns_unmet: Counter::default(),
+            quorums_unmet: Counter::default(),
+            homes_unavailable: Counter::default(),
+            takeovers: Counter::default(),
             freshness_wait: durations(),
             forwards_answered: Counter::default(),
             forwards_unanswered: Counter::default(),

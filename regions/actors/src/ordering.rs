@@ -1,10 +1,17 @@
-//! What one region orders for all: who that is, and when all have it.
+//! The order of catalog changes, and their confirmation by all members.
+//!
+//! A majority agrees on the order. Until agreement has begun, the first member orders alone as the
+//! sequencer. It also proposes the collection horizon, which needs every member anyway.
+
+mod majority;
+mod proposing;
 
 use core::time::Duration;
 use std::sync::Arc;
 
 use actix::Addr;
 use arc_swap::ArcSwap;
+use tokio::sync::MutexGuard;
 use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::calls;
@@ -12,6 +19,9 @@ use tombolo_replication::acknowledgements::Contact;
 use tombolo_replication::{Before, MemberCommand};
 use tombolo_storage::View;
 
+pub use self::majority::NoMajority;
+pub(crate) use self::proposing::Agreed;
+use crate::agreement::{Agreement, Input};
 use crate::error::{SubmitError, Unconfirmed};
 use crate::leader::Leader;
 use crate::links::{Links, Question};
@@ -55,6 +65,8 @@ pub(crate) enum Unready {
     Before(Before),
     /// That region decides it.
     Elsewhere(RegionId),
+    /// It is proposed and may still be agreed. These regions are not heard.
+    Undecided(Vec<RegionId>),
     /// Nothing can be ordered, or the region is stopping.
     Refused(SubmitError),
 }
@@ -86,9 +98,19 @@ enum Waited<T> {
     Stopping,
 }
 
+impl From<Waited<Before>> for Unready {
+    fn from(waited: Waited<Before>) -> Self {
+        match waited {
+            Waited::Still(before) => Self::Before(before),
+            Waited::Stopping => Self::Refused(SubmitError::Stopping),
+        }
+    }
+}
+
 /// See the module. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Ordering {
+    pub(crate) agreement: Arc<Agreement>,
     pub(crate) roster: Arc<Roster>,
     pub(crate) standing: Arc<Standing>,
     pub(crate) leader: Addr<Leader>,
@@ -130,15 +152,48 @@ impl Ordering {
 
     /// An operator says that `command` removes a region that is lost for good: that its settings may have been
     /// wrong hinders nobody any more. One that is still connected is not lost, and its settings count.
-    pub(crate) fn heeds_loss(&self, command: &MemberCommand) {
+    pub(crate) async fn heeds_loss(&self, command: &MemberCommand) -> Result<(), SubmitError> {
         if let MemberCommand::Remove { region, is_lost: true } = command
             && let Some(link) = self.links.get(region)
+            && !link.facts().is_connected()
         {
-            let mut facts = link.facts();
-            if !facts.is_connected() {
-                facts.orderer = None;
-            }
+            link.facts().orderer = None;
+            self.agreement.send(Input::DeclareLost(*region)).await?;
         }
+        Ok(())
+    }
+
+    /// Waits until the sequencer may decide here, and keeps agreement from beginning while the guard
+    /// lives. Nothing if agreement has begun.
+    pub(crate) async fn sequence(
+        &self,
+        command: Option<&MemberCommand>,
+        caller: Caller,
+    ) -> Result<Option<MutexGuard<'_, ()>>, Unready> {
+        if self.has_begun() {
+            return Ok(None);
+        }
+        self.ready(command, caller).await?;
+        // Members of this release may have begun without this directory. Their reports tell.
+        let unheard = || {
+            let status = self.agreement.status();
+            let is_known = status.has_heard_all || !self.earlier_releases().is_empty();
+            (!is_known && !self.has_begun()).then(|| Before::Settled(status.silent.clone()))
+        };
+        self.until_none(unheard, self.wait / 2).await?;
+        let guard = timeout(self.wait, self.agreement.sequencing.lock()).await;
+        let guard = guard.map_err(|_| Unready::Refused(SubmitError::Overloaded))?;
+        Ok(Some(guard).filter(|_| !self.has_begun()))
+    }
+
+    /// Waits until all members know of the earlier removal of a region that `command` adds.
+    pub(crate) async fn removal_confirmed(&self, command: &MemberCommand) -> Result<(), Unready> {
+        let lacking = || {
+            let removal = self.roster.members().removal_before(command)?;
+            let lacking = self.missing(&removal, Reach::Everywhere);
+            (!lacking.is_empty()).then_some(Before::RemovalAgreed(lacking))
+        };
+        Ok(self.until_none(lacking, self.wait).await?)
     }
 
     /// Passes a question on to `orderer`; false where that cannot be.
@@ -183,12 +238,9 @@ impl Ordering {
             members.before(own, command, has_no_more, |region, dot| self.has(region, dot))
         };
         let wait = if caller == Caller::Peer { self.wait / 2 } else { self.wait };
-        match self.until_none(before, wait).await {
-            // Meanwhile it may have heard that another one does.
-            Ok(()) => self.is_here(),
-            Err(Waited::Stopping) => Err(Unready::Refused(SubmitError::Stopping)),
-            Err(Waited::Still(before)) => Err(Unready::Before(before)),
-        }
+        self.until_none(before, wait).await?;
+        // Meanwhile it may have heard that another one does.
+        self.is_here()
     }
 
     /// Waits until the change `dot` has arrived.
@@ -211,12 +263,14 @@ impl Ordering {
     ) -> Result<(), Waited<T>> {
         let mut published = self.published.clone();
         let mut acknowledged = self.links.watch_acknowledged();
+        let mut status = self.agreement.status.clone();
         let none = async {
             while missing().is_some() {
                 let told = tokio::select! {
                     biased;
                     told = published.changed() => told,
                     told = acknowledged.changed() => told,
+                    told = status.changed() => told,
                 };
                 told.map_err(|_| Waited::Stopping)?;
             }

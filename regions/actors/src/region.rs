@@ -1,5 +1,6 @@
 //! The handle of a running region: what the API and the binary hold.
 
+mod agreement;
 mod members;
 mod staleness;
 mod waiting;
@@ -20,6 +21,7 @@ use tombolo_topology::Settings;
 
 use crate::backing_up::{BackedUp, BackupError, LastBackups};
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
+use crate::homes::Homes;
 use crate::leader::{Answer, Recall, Stop, Submit};
 use crate::links::{Link, LinkStatus};
 use crate::meters::Meters;
@@ -30,12 +32,13 @@ use crate::tables::TableAnswer;
 use crate::verifying::{Verified, VerifyError};
 use crate::{boot, clock};
 
+pub use self::agreement::AgreementNow;
 pub use self::members::MembersNow;
-pub use self::waiting::{ConcernUnmet, MayWait, Routed};
+pub use self::waiting::{MayWait, Routed};
 
 /// A running region. Cloning shares it.
 #[derive(Clone, Debug)]
-pub struct Region(Arc<Running>);
+pub struct Region(pub(crate) Arc<Running>);
 
 impl Region {
     /// Opens the region's directory, makes sure of who it is, and starts its actors.
@@ -191,7 +194,12 @@ impl Region {
         command: TableCommand,
         reach: Reach,
     ) -> Result<TableAnswer, TableError> {
-        self.0.tables.call(command, reach).await
+        self.0.homes.call_table(command, reach).await
+    }
+
+    /// The homes of leader-follower tables.
+    pub fn homes(&self) -> &Homes {
+        &self.0.homes
     }
 
     /// All links, by peer.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use actix::prelude::*;
 use tokio::sync::mpsc;
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::circuit_breaker::{CircuitBreaker, State};
+use tombolo_replication::circuit_breaker::{Cause, CircuitBreaker, Fault, State};
 use tombolo_replication::shipper::{Limits, Shipper};
 use tombolo_storage::journal::JournalReader;
 
@@ -73,6 +73,7 @@ impl Replication {
         }
         self.turn += 1;
         if self.shipping.link.is_closed() {
+            self.shipping.link.breakers.link_down(&Fault::new(Cause::Paused, "paused here"));
             return;
         }
         let Some(at_ms) = self.breaker.attempt_at_ms() else { return };
@@ -111,6 +112,7 @@ impl Replication {
     fn ended(&mut self, ended: &ConnectionError, ctx: &mut Context<Self>) {
         self.connection = None;
         let link = Arc::clone(&self.shipping.link);
+        link.breakers.link_down(&Fault::from(ended));
         {
             let mut facts = link.facts();
             let changed = facts.reason.as_deref() != Some(&*ended.to_string());
@@ -165,6 +167,7 @@ impl Handler<Connected> for Replication {
             return;
         }
         self.breaker.heard(monotonic_ms());
+        self.shipping.link.breakers.link_up();
         {
             let mut facts = self.shipping.link.facts();
             facts.reason = None;
@@ -213,6 +216,7 @@ impl Handler<ConnectAnew> for Replication {
         if let Some((handle, _)) = self.connection.take() {
             ctx.cancel_future(handle);
             self.breaker.failed(monotonic_ms(), 0);
+            link.breakers.link_down(&Fault::new(Cause::Errors, "it needs a snapshot"));
             tracing::info!(peer = %link.peer, reason = "made anew", "the link is down");
         }
         self.breaker.try_now(monotonic_ms());

@@ -25,6 +25,8 @@ pub(crate) struct Roster {
     views: Arc<ArcSwap<View>>,
     /// Told the epoch of every list that is shown.
     shown: watch::Sender<u64>,
+    /// The catalog that is shown.
+    catalog: watch::Sender<Arc<Catalog>>,
 }
 
 impl Roster {
@@ -40,6 +42,7 @@ impl Roster {
             own: settings.region.name,
             founding: Arc::new(Membership::founding(founding)),
             configured: configured.collect(),
+            catalog: watch::Sender::new(Arc::clone(views.load().catalog())),
             views,
             shown: watch::Sender::default(),
         }
@@ -50,6 +53,20 @@ impl Roster {
     pub(crate) fn shows(&self) {
         let epoch = self.views.load().catalog().members().map_or(0, |members| members.epoch());
         self.shown.send_if_modified(|shown| core::mem::replace(shown, epoch) != epoch);
+        let view = self.views.load();
+        if !Arc::ptr_eq(&self.catalog.borrow(), view.catalog()) {
+            self.catalog.send_replace(Arc::clone(view.catalog()));
+        }
+    }
+
+    /// Whether any agreed change is shown.
+    pub(crate) fn has_agreed(&self) -> bool {
+        self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
+    }
+
+    /// Changes when another catalog is shown.
+    pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {
+        self.catalog.subscribe()
     }
 
     /// Changes when another list is shown.

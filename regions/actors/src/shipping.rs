@@ -67,6 +67,13 @@ impl Shipping {
             Ok(Err(error)) => return error,
             Err(_) => return ConnectionError::Silent,
         };
+        self.link.facts().protocol = Some(welcome.protocol);
+        if self.roster.has_agreed()
+            && let Err((code, detail)) =
+                Protocols::require_agreement(self.link.peer, welcome.protocol)
+        {
+            return ConnectionError::Refusing { code, detail };
+        }
         if let Err(error) = self.check_life(&welcome) {
             return error;
         }

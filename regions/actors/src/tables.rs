@@ -1,9 +1,8 @@
-//! Defining, altering and dropping tables: decided in the region that orders definitions, confirmed
+//! Defining, altering and dropping tables: agreed by a majority, confirmed
 //! when all regions hold them durably.
 //!
 //! A call that its client has named is decided once. Its answer is in the change that did it, so
-//! every region that holds the change gives it again, also where the one that orders definitions
-//! cannot be reached.
+//! every region that holds the change gives it again, even without a majority.
 
 use std::sync::Arc;
 
@@ -12,14 +11,14 @@ use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId};
 use tombolo_protocol::{TableReply, TableRequest, calls};
 use tombolo_replication::idempotency::{KeptRecord, RequestIdentity, Told};
-use tombolo_replication::leader::{TableCommand, TableOperation};
+use tombolo_replication::leader::{CatalogCommand, Refusal, TableCommand, TableOperation};
 use tombolo_replication::{Before, TableDefinition};
 
 use crate::error::{SubmitError, TableError};
 use crate::leader::{DecideTable, Recall, TableDecision};
 use crate::links::Question;
 use crate::meters::Meters;
-use crate::ordering::{Caller, Orderer, Ordering, Reach, Unready};
+use crate::ordering::{Agreed, Caller, Orderer, Ordering, Reach, Unready};
 
 /// What became of a call on a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,9 +54,17 @@ impl Tables {
             self.ordering.confirm(kept.dot, reach).await?;
             return Ok(TableAnswer::of(&kept));
         }
-        let decision = match self.ordering.orderer()? {
-            Orderer::Here => self.decide_here(command).await?,
-            Orderer::There(region) => self.ask(region, command.into()).await?,
+        let decision = if self.ordering.is_by_majority().await {
+            self.agree(command).await?
+        } else {
+            match self.ordering.orderer()? {
+                Orderer::Here => self.decide_here(command).await?,
+                Orderer::There(region) => {
+                    let request = TableRequest::of(command);
+                    self.ask(region, request.ok_or(TableError::OrdererUnreachable { region })?)
+                        .await?
+                }
+            }
         };
         let (TableDecision::Done(dot) | TableDecision::Existing(dot)) = decision;
         self.ordering.confirm(dot, reach).await?;
@@ -101,14 +108,21 @@ impl Tables {
         Ok(answer.await.unwrap_or(Err(SubmitError::Stopping))?)
     }
 
+    async fn agree(&self, command: TableCommand) -> Result<TableDecision, TableError> {
+        let agreed = self.ordering.agree(CatalogCommand::Table(Box::new(command))).await;
+        if matches!(agreed, Err(Unready::Refused(SubmitError::Refused(Refusal::VersionMismatch)))) {
+            self.meters.conditions_unmet.increment();
+        }
+        match agreed? {
+            Agreed::Done(dot) => Ok(TableDecision::Done(dot)),
+            Agreed::AsIs(by) => by.map(TableDecision::Existing).ok_or(TableError::Gone),
+        }
+    }
+
     async fn decide_here(&self, command: TableCommand) -> Result<TableDecision, TableError> {
-        self.ordering.ready(None, Caller::Here).await.map_err(|unready| match unready {
-            Unready::Before(Before::Settled(regions) | Before::RemovalAgreed(regions)) => {
-                TableError::Unsettled { regions }
-            }
-            Unready::Elsewhere(region) => TableError::OrdererUnreachable { region },
-            Unready::Refused(error) => error.into(),
-        })?;
+        let Some(_sequencing) = self.ordering.sequence(None, Caller::Here).await? else {
+            return self.agree(command).await;
+        };
         let (reply, answer) = oneshot::channel();
         let sent = self.ordering.leader.send(DecideTable { command, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
@@ -128,6 +142,19 @@ impl Tables {
                 Err(SubmitError::told_by(region, &code).map_or(unreachable, Into::into))
             }
             Ok(Err(_)) | Err(_) => Err(unreachable),
+        }
+    }
+}
+
+impl From<Unready> for TableError {
+    fn from(unready: Unready) -> Self {
+        match unready {
+            Unready::Before(Before::Settled(regions) | Before::RemovalAgreed(regions)) => {
+                Self::Unsettled { regions }
+            }
+            Unready::Elsewhere(region) => Self::OrdererUnreachable { region },
+            Unready::Undecided(regions) => Self::Undecided { regions },
+            Unready::Refused(error) => error.into(),
         }
     }
 }

@@ -7,15 +7,15 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_actors::{
-    Answerer, ForwardError, ForwardRequest, MemberError, Reach, Region, RouteError, Routed,
-    SubmitError, TableError,
+    Answerer, Client, Coordinator, ForwardRequest, Guarantees, MemberError, Reach, Region,
+    RequestError, RouteError, Served, SubmitError, TableError,
 };
-use tombolo_causality::VersionVector;
+use tombolo_causality::Session;
 use tombolo_datatypes::{Operation, Outcome, Settlement, Verdict};
 use tombolo_replication::leader::{Command, Condition};
-use tombolo_replication::read_router::{Hop, required};
 use tombolo_replication::{ItemKey, Key, SpanContext};
 use tombolo_resolvers::Shown;
+use tombolo_storage::View;
 
 pub(crate) use self::passed_on::PassedOn;
 use crate::coverage::PathKind;
@@ -87,105 +87,106 @@ impl Api {
     pub(crate) async fn ask(self: Arc<Self>, request: Request) {
         let (client, number) = (request.client, request.number);
         let mut asked = Asked { events: self.events.clone(), client, number, reply: None };
-        asked.reply = Some(self.reply_to(request).await);
+        asked.reply = Some(match self.reply_to(&request).await {
+            Served::Here(reply) => reply,
+            Served::Elsewhere(reply) => {
+                self.went(PathKind::Forwarded);
+                self.passed_on.reply(&reply)
+            }
+        });
     }
 
-    async fn reply_to(&self, mut request: Request) -> Reply {
+    async fn reply_to(&self, request: &Request) -> Served<Reply> {
         let rests_on_state = !matches!(request.what, What::Order(Order::Member(_)));
         if rests_on_state && self.region.is_catching_up() {
-            return Reply::CatchingUp;
+            return Served::Here(Reply::CatchingUp);
         }
-        match self.reach(&mut request).await {
-            Some(reply) => reply,
-            None => self.serve(request).await,
-        }
-    }
-
-    /// Returns nothing once this region shows enough for the session; otherwise the answer.
-    async fn reach(&self, request: &mut Request) -> Option<Reply> {
-        let mut required = required(request.consistency, &request.session);
+        let mut client = Client::new(request.hop, request.session.clone());
         if self.mutant == Some(Mutant::SessionIgnored) {
-            required = VersionVector::new();
+            client.session = Session::new();
         }
-        let forward_timeout = self.region.settings().replication.forward_timeout;
-        let wait = Duration::from_millis(request.wait_ms);
-        let wait = match request.hop {
-            Hop::First => wait,
-            Hop::Forwarded => wait.min(forward_timeout / 2),
-        };
-        if !self.region.view().vector().descends(&required) {
+        if !self
+            .region
+            .view()
+            .vector()
+            .descends(&request.consistency.level().required(&client.session))
+        {
             self.went(PathKind::WaitedForSession);
         }
-        let mut router = self.region.router(required, wait, request.hop);
-        loop {
-            let found = self.region.route(&mut router).await;
-            if request.session.end_at(router.ends()) > 0 {
-                let (client, ends) = (request.client, router.ends().clone());
-                self.events.push(Happened::LetGo { client, ends });
-            }
-            let peer = match found {
-                Ok(Routed::Here) => return None,
-                Ok(Routed::There(peer)) => peer,
-                Err(RouteError::Stale) => return Some(Reply::Stale),
-                Err(RouteError::Overloaded) => return Some(Reply::Overloaded),
-                Err(_) => return Some(Reply::Unreachable),
-            };
-            let changes = !matches!(request.what, What::Read { .. });
-            let id = self.passed_on.ask(request);
-            let passed_on = ForwardRequest {
-                method: if changes { "POST" } else { "GET" }.to_owned(),
-                target: id.to_string(),
-                headers: Vec::new(),
-                body: Vec::new(),
-                timeout: forward_timeout,
-            };
-            let forwarded = self.region.forward(peer, passed_on).await;
-            let reply = self.passed_on.reply(id);
-            match forwarded {
-                Ok(answer) if answer.status == passed_on::DONE => {
-                    self.went(PathKind::Forwarded);
-                    return reply;
-                }
-                Err(ForwardError::Unanswered) if changes => return Some(Reply::Unknown),
-                // The peer has not done it, and another may.
-                _ => router.failed(peer),
-            }
+        let served = self.serve(request, &mut client).await;
+        if !client.lost.is_empty() {
+            self.events.push(Happened::LetGo { client: request.client, ends: client.lost });
         }
+        served.unwrap_or_else(|error| Served::Here(failed(error)))
     }
 
     fn went(&self, path: PathKind) {
         self.events.push(Happened::Went(self.index, path));
     }
 
-    async fn serve(&self, request: Request) -> Reply {
-        let by = (request.client, request.number);
-        match request.what {
-            What::Read { table, key } => self.read(table, key),
-            What::Write { table, key, operation, condition, named } => {
-                let Some(item) = self.item(table, key) else { return Reply::NoSuchTable };
+    async fn serve(
+        &self,
+        request: &Request,
+        client: &mut Client,
+    ) -> Result<Served<Reply>, RequestError> {
+        let asked = Guarantees {
+            consistency: Some(request.consistency),
+            is_global: matches!(request.what, What::Write { is_global: true, .. }),
+            wait: Duration::from_millis(request.wait_ms),
+            ..Guarantees::default()
+        };
+        let to_forward = |timeout| self.passed_on.ask(request, timeout);
+        let mut coordinator = Coordinator::new(&self.region, client, asked, to_forward);
+        if let What::Write { table, .. } | What::Settle { table, .. } = request.what
+            && let Some(reply) = coordinator.prepare_write(Some(table), None).await?
+        {
+            return Ok(Served::Elsewhere(reply));
+        }
+        let command = match request.what.clone() {
+            What::Order(order) => return Ok(Served::Here(self.order(order).await)),
+            What::Read { table, key } => {
+                return Ok(match coordinator.read(Some(table), Some(&key), None).await? {
+                    Served::Here(view) => Served::Here(self.read(&view, table, key)),
+                    Served::Elsewhere(reply) => Served::Elsewhere(reply),
+                });
+            }
+            What::Write { table, key, operation, condition, named, .. } => {
                 let request = named.map(Into::into);
-                let command = Command { item, operation, condition, request, span: None };
-                self.submit(by, command).await
+                self.item(table, key).map(|item| Command {
+                    condition,
+                    request,
+                    ..Command::new(item, operation)
+                })
             }
-            What::Settle { table, key, verdict } => {
-                let Some(item) = self.item(table, key) else { return Reply::NoSuchTable };
-                match self.settlement(&item, verdict) {
-                    Some(settlement) => {
-                        let command = Command::new(item, Operation::Settle(settlement));
-                        self.submit(by, command).await
-                    }
-                    None => Reply::NothingToSettle,
-                }
+            What::Settle { table, key, verdict } => self.item(table, key).and_then(|item| {
+                let settlement = self.settlement(&item, verdict).ok_or(Reply::NothingToSettle)?;
+                Ok(Command::new(item, Operation::Settle(settlement)))
+            }),
+        };
+        match command {
+            Ok(command) => {
+                self.submit(coordinator, (request.client, request.number), command).await
             }
-            What::Order(Order::Table(command)) => {
-                match self.region.call_table(command, Reach::Everywhere).await {
-                    Ok(_) | Err(TableError::Gone) => Reply::Ordered,
-                    Err(TableError::Pending { .. }) => Reply::Pending,
-                    Err(TableError::Submit(error)) => refused(error),
-                    Err(_) => Reply::Unreachable,
-                }
+            Err(reply) => Ok(Served::Here(reply)),
+        }
+    }
+
+    async fn order(&self, order: Order) -> Reply {
+        match order {
+            Order::Table(command) => match self.region.call_table(command, Reach::Everywhere).await
+            {
+                Ok(_) | Err(TableError::Gone) => Reply::Ordered,
+                Err(TableError::Pending { .. }) => Reply::Pending,
+                Err(TableError::Submit(error)) => refused(error),
+                Err(_) => Reply::Unreachable,
+            },
+            Order::Home { table, to, takeover } => {
+                let table = self.region.view().catalog().by_name(table).cloned();
+                let Some(table) = table else { return Reply::NoSuchTable };
+                let moved = self.region.homes().move_home(&table, to, takeover).await;
+                moved.map_or_else(failed, |_| Reply::Ordered)
             }
-            What::Order(Order::Member(command)) => match self.region.call_members(command).await {
+            Order::Member(command) => match self.region.call_members(command).await {
                 Ok(_) => Reply::Ordered,
                 Err(MemberError::Pending { .. }) => Reply::Pending,
                 Err(MemberError::Submit(error)) => refused(error),
@@ -194,14 +195,13 @@ impl Api {
         }
     }
 
-    fn item(&self, table: &str, key: Key) -> Option<ItemKey> {
+    fn item(&self, table: &str, key: Key) -> Result<ItemKey, Reply> {
         let view = self.region.view();
-        let definition = view.catalog().by_name(table)?;
-        Some(ItemKey { table: definition.id, key })
+        let definition = view.catalog().by_name(table).ok_or(Reply::NoSuchTable)?;
+        Ok(ItemKey { table: definition.id, key })
     }
 
-    fn read(&self, table: &str, key: Key) -> Reply {
-        let view = self.region.view();
+    fn read(&self, view: &View, table: &str, key: Key) -> Reply {
         let Some(definition) = view.catalog().by_name(table) else { return Reply::NoSuchTable };
         let item = ItemKey { table: definition.id, key };
         // A state that cannot be read ends the region.
@@ -232,7 +232,12 @@ impl Api {
         Some(Settlement { element, dot, verdict })
     }
 
-    async fn submit(&self, by: (usize, u64), mut command: Command) -> Reply {
+    async fn submit(
+        &self,
+        mut coordinator: Coordinator<'_, impl Fn(Duration) -> ForwardRequest>,
+        by: (usize, u64),
+        mut command: Command,
+    ) -> Result<Served<Reply>, RequestError> {
         let named = match &command.condition {
             Some(Condition::Versions(versions)) => Some(versions.clone()),
             _ => None,
@@ -252,21 +257,34 @@ impl Api {
             _ => None,
         };
         command.span = Some(span(by.0, by.1));
-        let answer = match self.region.submit(command).await {
-            Ok(answer) => answer,
-            Err(error) => return refused(error),
+        let answer = match coordinator.write(command).await? {
+            Served::Here(written) => written.answer,
+            Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
         };
         match settles {
             Some(Verdict::Undo) => self.went(PathKind::SettlementUndone),
             Some(_) => self.went(PathKind::ConflictSettled),
             None => {}
         }
-        Reply::Wrote {
+        Ok(Served::Here(Reply::Wrote {
             dot: answer.dot,
             context: answer.context().clone(),
             shown: answer.tells_value.then(|| texts(&answer.shown())),
             repeated: answer.is_repeated(),
+        }))
+    }
+}
+
+fn failed(error: RequestError) -> Reply {
+    match error {
+        RequestError::Submit(error) => refused(error),
+        RequestError::Route(RouteError::Stale) => Reply::Stale,
+        RequestError::Route(RouteError::Overloaded) => Reply::Overloaded,
+        RequestError::Route(_) | RequestError::Unreadable(_) => Reply::Unreachable,
+        RequestError::ConcernUnmet { .. } | RequestError::ForwardUnanswered { .. } => {
+            Reply::Unknown
         }
+        error => Reply::Unavailable(error.to_string()),
     }
 }
 

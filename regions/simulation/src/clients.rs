@@ -183,7 +183,7 @@ impl Client {
             _ => None,
         };
         let named = random.one_in(3).then(|| self.name());
-        What::Write { table, key, operation, condition, named }
+        What::Write { table, key, operation, condition, named, is_global: false }
     }
 
     fn name(&self) -> NamedRequest {

@@ -137,6 +137,20 @@ counted! {
         ForkRewritten => "forked history written anew under other names",
         ForkGivenUp => "forked history given up, since no log tells of it any more",
         ForkRecovered => "forked history recovered",
+        HomeMoved => "home moved by an operator",
+        FailoverSeen => "unplanned failover seen by a region",
+        StrategyChanged => "strategy or acks changed online",
+        StrongRead => "strong read answered",
+        QuorumRead => "quorum read answered",
+        WriteUnconfirmed => "write left unconfirmed",
+        ClaimGranted => "global claim granted",
+    }
+}
+
+impl PathKind {
+    /// Whether only the worlds of [`Plan::strategies`](crate::Plan::strategies) take it.
+    pub fn is_of_strategies(self) -> bool {
+        (Self::HomeMoved..=Self::ClaimGranted).contains(&self)
     }
 }
 

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tombolo_actors::{NotRecovered, Rewritten, StartError, Verified, VerifyError};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::ItemKey;
 
 use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
+use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::region::Opened;
-use crate::request::Reply;
+use crate::request::{Reply, Request};
 use crate::truth::Decision;
 
 /// A process of a region.
@@ -40,6 +41,10 @@ pub(crate) enum Happened {
     Read { item: ItemKey, shown: Vec<String>, vector: VersionVector },
     /// A session no longer requires what lies beyond these ends of streams.
     LetGo { client: usize, ends: BTreeMap<ReplicaId, u64> },
+    /// The workload of the strategies asks a region.
+    Asked(RegionIndex, Box<Request>, oneshot::Sender<Reply>),
+    /// That workload has ended with this verdict.
+    Judged(Result<(), Violation>),
     /// A client is told.
     Replied { client: usize, number: u64, reply: Reply },
     /// The same of a second process on a copied directory, the `number`th of the world.

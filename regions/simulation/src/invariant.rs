@@ -29,6 +29,14 @@ pub enum Invariant {
     I11,
     /// A change is shown whole, and after what its author had seen.
     I12,
+    /// Writes and `strong` reads at a home are linearizable.
+    Linearizable,
+    /// A read whose quorum overlaps that of the writes misses none that was acknowledged.
+    Overlap,
+    /// At most one global claim is granted, and it stands.
+    ClaimedOnce,
+    /// After healing every table serves in every region.
+    Available,
     /// A region goes on, as long as its disk does.
     Alive,
 }
@@ -49,6 +57,10 @@ impl Invariant {
             Self::I10 => "I10: a refusal is never visible later",
             Self::I11 => "I11: after healing lag goes, and nothing runs hot",
             Self::I12 => "I12: a change is shown after what its author had seen",
+            Self::Linearizable => "writes and strong reads are linearizable",
+            Self::Overlap => "no acknowledged write is missed",
+            Self::ClaimedOnce => "at most one global claim is granted, and it stands",
+            Self::Available => "after healing every table serves",
             Self::Alive => "a region goes on as long as its disk does",
         }
     }

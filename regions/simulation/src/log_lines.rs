@@ -14,7 +14,8 @@ use crate::events::{Events, Happened};
 use crate::network::RegionIndex;
 
 /// A line begins with this, and its reason or code contains that.
-const WAYS: [(&str, &str, PathKind); 32] = [
+const WAYS: [(&str, &str, PathKind); 33] = [
+    ("a home takes over", "Unplanned", PathKind::FailoverSeen),
     ("the incarnation lives on", "", PathKind::IncarnationConfirmed),
     ("a new incarnation begins", "", PathKind::IncarnationBegun),
     ("a sync has failed in this directory", "", PathKind::Renewed),

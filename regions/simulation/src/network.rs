@@ -98,8 +98,8 @@ pub(crate) struct Network {
     waiting: Vec<(RegionIndex, Delivery)>,
     /// Old frames, to be replayed.
     overheard: Vec<(RegionIndex, RegionIndex, Vec<u8>)>,
-    /// From and to: how many frames were sent.
-    frames: Vec<Vec<u64>>,
+    /// From and to: how many frames of replication and of the agreement were sent.
+    frames: Vec<Vec<[u64; 2]>>,
 }
 
 const OVERHEARD_MAX: usize = 32;
@@ -116,7 +116,7 @@ fn unknown_frame() -> Vec<u8> {
 
 impl Network {
     pub(crate) fn new(delays_us: Vec<Vec<u64>>, weather: Weather) -> Self {
-        let frames = vec![vec![0; delays_us.len()]; delays_us.len()];
+        let frames = vec![vec![[0; 2]; delays_us.len()]; delays_us.len()];
         Self {
             delays_us,
             weather,
@@ -136,8 +136,8 @@ impl Network {
         self.delays_us[from][to] * self.slow.get(&(from, to)).copied().unwrap_or(1)
     }
 
-    /// How many frames one has sent to another so far.
-    pub(crate) fn frames(&self, from: RegionIndex, to: RegionIndex) -> u64 {
+    /// How many frames one has sent to another so far: of replication, and of the agreement.
+    pub(crate) fn frames(&self, from: RegionIndex, to: RegionIndex) -> [u64; 2] {
         self.frames[from][to]
     }
 
@@ -217,7 +217,8 @@ impl Network {
         coverage: &mut Coverage,
     ) -> Vec<(u64, Delivery)> {
         let Some(to) = self.other_end(id, from) else { return Vec::new() };
-        self.frames[place(from)][place(to)] += 1;
+        self.frames[place(from)][place(to)]
+            [usize::from(crate::versions::is_of_agreement(&frame))] += 1;
         let weather = self.weather;
         let strikes = |one_in: u64, random: &mut Random| one_in > 0 && random.one_in(one_in);
         let mut frames = Vec::new();

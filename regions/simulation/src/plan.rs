@@ -1,9 +1,12 @@
 //! What a seed decides: how large a world is, what goes wrong in it, and how its regions are set.
 
+mod strategies;
+
 use crate::Random;
 use crate::coverage::FaultKind;
 use crate::mutant::Mutant;
 use crate::network::Weather;
+use crate::strategies::Weakening;
 
 /// How the regions of a world are set.
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +51,10 @@ pub struct Plan {
     pub tells: bool,
     /// A bug that is planted.
     pub mutant: Option<Mutant>,
+    /// A guarantee that the workload of the strategies does not ask for.
+    pub weakening: Option<Weakening>,
+    /// Whether that workload takes the place of the multi-leader clients.
+    pub(crate) has_strategies: bool,
     pub(crate) weather: Weather,
     /// How coarse the regions' wall clocks are, in ms.
     pub(crate) clock_tick_ms: u64,
@@ -131,6 +138,8 @@ impl Plan {
             fault_every_ms: 20_000,
             tells: false,
             mutant: None,
+            weakening: None,
+            has_strategies: false,
             clock_tick_ms: 1,
             weather: Weather {
                 duplicate_one_in: 2_000,

@@ -32,6 +32,17 @@ impl Random {
         u64::try_from(product >> 64).unwrap_or(0)
     }
 
+    /// An index into `len` elements.
+    pub(crate) fn index(&mut self, len: usize) -> usize {
+        usize::try_from(self.below(len as u64)).unwrap_or(0)
+    }
+
+    /// One of `choices`, which must not be empty.
+    pub(crate) fn pick<T: Copy>(&mut self, choices: impl AsRef<[T]>) -> T {
+        let choices = choices.as_ref();
+        choices[self.index(choices.len())]
+    }
+
     /// True once in `n` times on average.
     pub fn one_in(&mut self, n: u64) -> bool {
         self.below(n) == 0

@@ -275,6 +275,11 @@ impl Region {
         });
         let links = links.collect::<Vec<_>>().join(", ");
         let silent = if open.is_catching_up() { ", catches up" } else { "" };
-        format!("{}{silent}: {:?}; {links}", open.replica(), open.view().vector())
+        format!(
+            "{}{silent}: {:?}; {links}; {:?}",
+            open.replica(),
+            open.view().vector(),
+            open.agreement()
+        )
     }
 }

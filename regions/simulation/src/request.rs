@@ -5,13 +5,15 @@ use tombolo_datatypes::{Operation, Verdict};
 use tombolo_replication::idempotency::NamedRequest;
 use tombolo_replication::leader::{Condition, Refusal, TableCommand};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::{Consistency, Key, MemberCommand};
+use tombolo_replication::{Consistency, Key, MemberCommand, Takeover};
 
 /// Something that one region orders for all.
 #[derive(Clone, Debug)]
 pub(crate) enum Order {
     /// To define a table, or to drop one.
     Table(TableCommand),
+    /// To move the home of a table.
+    Home { table: &'static str, to: RegionId, takeover: Takeover },
     /// To add a member, or to remove one.
     Member(MemberCommand),
 }
@@ -41,6 +43,8 @@ pub(crate) enum What {
         operation: Operation,
         condition: Option<Condition>,
         named: Option<NamedRequest>,
+        /// Whether the condition must hold for the whole cluster.
+        is_global: bool,
     },
     /// To settle the first open conflict of an item, or to undo that of the first settled one, where
     /// there is one.
@@ -85,6 +89,8 @@ pub(crate) enum Reply {
     NoSuchTable,
     /// The region was removed.
     NotAMember,
+    /// The home or a quorum cannot be reached, for this reason. Nothing was done.
+    Unavailable(#[expect(dead_code, reason = "the history prints it")] String),
     /// Nobody listens.
     Unreachable,
     /// It may be done, now or later, or not at all.

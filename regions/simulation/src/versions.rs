@@ -31,6 +31,11 @@ const KIND: usize = VERSION + 1;
 /// The longest frame that a region of the simulation sends, in bytes.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 10;
 
+/// Whether a frame carries a packet of the agreement.
+pub(crate) fn is_of_agreement(frame: &[u8]) -> bool {
+    frame.get(KIND) == Some(&50)
+}
+
 /// A frame out of the bytes of one, where they are whole.
 fn decode(bytes: &[u8]) -> Option<Frame> {
     let (head, payload) = bytes.split_at_checked(FRAME_HEADER_BYTES)?;

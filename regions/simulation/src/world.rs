@@ -15,6 +15,7 @@ mod processes;
 mod recording;
 mod settling;
 mod verifying;
+mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -102,6 +103,8 @@ pub(crate) struct World {
     with: Surroundings,
     regions: Vec<Region>,
     clients: Vec<Client>,
+    /// The workload of the strategies, while it runs.
+    workload: Option<workload::Waiting>,
     images: Vec<Option<Copied>>,
     /// The last backup of each region that is to be restored.
     backups: BTreeMap<RegionIndex, Copied>,
@@ -237,6 +240,7 @@ impl World {
             with: Surroundings { wire, tasks, events, passed_on },
             regions,
             clients,
+            workload: None,
             refused: BTreeSet::new(),
             tables_left: (0..TABLES.len()).rev().collect(),
             wishes: BTreeMap::new(),
@@ -261,11 +265,15 @@ impl World {
         for region in &self.regions {
             self.around.queue.plan(0, Event::Restart(region.process()));
         }
+        if self.around.plan.has_strategies {
+            self.begin_workload();
+        }
         for client in 0..self.clients.len() {
             let at_us = 1_000 + self.around.random.below(self.around.plan.think_ms * 1_000);
             self.around.queue.plan(at_us, Event::Client { client });
         }
-        let first_us = self.until_next_accident();
+        let calm_us = if self.workload.is_some() { workload::DEFINED_US } else { 0 };
+        let first_us = calm_us + self.until_next_accident();
         self.around.queue.plan(first_us, Event::Accident);
         self.around.queue.plan(self.around.plan.run_ms * 1_000, Event::Heal);
     }
@@ -281,7 +289,7 @@ impl World {
                 self.events += 1;
                 self.around.trace.word(self.around.now_us);
                 self.happens(event);
-            } else if self.healed && self.is_over() {
+            } else if self.healed && self.workload.is_none() && self.is_over() {
                 break;
             } else {
                 self.rest().await;

@@ -29,12 +29,12 @@ fn assert_found(bug: Bug, first: u64) {
 
 #[test]
 fn a_write_that_is_acknowledged_before_the_sync_is_found() {
-    assert_found(Bug::AcknowledgedEarly, 24);
+    assert_found(Bug::AcknowledgedEarly, 88);
 }
 
 #[test]
 fn a_tie_that_the_latecomer_wins_is_found() {
-    assert_found(Bug::TieToTheLatecomer, 84);
+    assert_found(Bug::TieToTheLatecomer, 101);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_deletion_that_has_lost_what_it_removes_is_found() {
 
 #[test]
 fn a_removal_that_is_collected_early_is_found() {
-    assert_found(Bug::CollectedEarly, 1_333);
+    assert_found(Bug::CollectedEarly, 1_557);
 }
 
 #[test]
@@ -64,5 +64,5 @@ fn a_list_of_members_whose_epoch_is_skipped_is_found() {
 
 #[test]
 fn a_difference_that_an_xor_hides_is_found() {
-    assert_found(Bug::XorDigests, 67);
+    assert_found(Bug::XorDigests, 71);
 }

@@ -10,6 +10,7 @@
 //! that a simulated disk can stand in. redb's types stay inside this crate.
 
 mod alarm;
+mod amnesia;
 pub mod applied_at;
 pub mod backup;
 mod catching_up;
@@ -44,9 +45,11 @@ mod store;
 mod suspect;
 mod versions;
 mod view;
+pub mod voter_record;
 mod yielding;
 
 pub use alarm::Alarm;
+pub use amnesia::Amnesia;
 pub use catching_up::CatchingUp;
 pub use error::{StorageError, with_causes};
 pub use exhausted::Exhausted;

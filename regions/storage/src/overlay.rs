@@ -222,10 +222,10 @@ impl Overlay {
         self.frame.add(replica, self.position.streams.get(&replica), &sealed.bytes)?;
         self.position.streams.advance(replica, &sealed.bytes);
         let floor: &mut HybridTimestamp = &mut self.position.stamp_floor;
-        *floor = sealed.change.stamp.max(*floor);
+        *floor = sealed.change.stamp.time().max(*floor);
         self.active_journaled_bytes += sealed.bytes.len();
         if let Some(record) = &sealed.change.idempotency {
-            let (dot, stamp) = (sealed.change.dot, sealed.change.stamp);
+            let (dot, stamp) = (sealed.change.dot, sealed.change.stamp.time());
             self.active.add_request(self.commit, KeptRecord { record: record.clone(), dot, stamp });
         }
         let mut changes_items = false;

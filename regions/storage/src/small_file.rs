@@ -13,12 +13,21 @@ const BYTES_MAX: u64 = 64 << 10;
 
 /// The content of a file; nothing where there is none.
 pub(crate) fn read(disk: &dyn Disk, name: &str) -> io::Result<Option<Vec<u8>>> {
+    read_up_to(disk, name, BYTES_MAX)
+}
+
+/// The same with another bound.
+pub(crate) fn read_up_to(
+    disk: &dyn Disk,
+    name: &str,
+    bytes_max: u64,
+) -> io::Result<Option<Vec<u8>>> {
     if !disk.exists(name)? {
         return Ok(None);
     }
     let file = disk.open(name)?;
     let length = file.len_bytes()?;
-    if length > BYTES_MAX {
+    if length > bytes_max {
         return Err(io::Error::new(io::ErrorKind::InvalidData, format!("{name} is too large")));
     }
     let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];

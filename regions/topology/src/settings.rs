@@ -88,6 +88,11 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Whether this region votes and holds no data.
+    pub fn is_witness(&self) -> bool {
+        self.cluster.witnesses.iter().any(|witness| witness.name == self.region.name)
+    }
+
     /// Reads the file at `path`, lays `environment` over it (`TOMBOLO__SECTION__KEY`; other
     /// variables are none of its business) and checks the whole.
     ///

@@ -31,7 +31,6 @@ use crate::digests::Digests;
 use crate::guarantees::Promises;
 use crate::metrics::Requests;
 use crate::openapi::Documents;
-use crate::own_hosts;
 use crate::problem::{Problem, excerpt};
 use crate::query::Query;
 use crate::reply::{Letterhead, accepts_patches_of_json};
@@ -43,6 +42,7 @@ use crate::{
     backups, history, items, links, members, metrics, openapi, pages, region, tables, unread,
     verify,
 };
+use crate::{guarantees, homes, own_hosts};
 
 /// The REST API of one region. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -177,15 +177,19 @@ impl Api {
         caller.span = asked.span;
         let token = self.0.sessions.read(asked.headers, asked.query());
         let token = token.map(|session| {
-            caller.has_token = session.is_some();
-            caller.session = session.unwrap_or_default();
+            caller.client.session = session.unwrap_or_default();
         });
         let answered = self.dispatch(asked, own_host, token, &mut caller, payload).await;
         let mut reply = answered.unwrap_or_else(|problem| problem.reply(self.letterhead()));
         if reply.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && asked.method == Method::PATCH {
             accepts_patches_of_json(&mut reply);
         }
-        self.0.sessions.sign(&mut reply, (&caller.session, caller.lost), self.region());
+        guarantees::remark(&mut reply, &caller.client);
+        self.0.sessions.sign(
+            &mut reply,
+            (&caller.client.session, caller.client.lost.len()),
+            self.region(),
+        );
         (reply, caller.times)
     }
 
@@ -260,6 +264,9 @@ impl Api {
             Route::Table { table } => {
                 Box::pin(tables::answer(self, table, verb, (query, headers), caller, payload)).await
             }
+            Route::Home { table } => {
+                Box::pin(homes::answer(self, table, verb, headers, payload)).await
+            }
             Route::Tables => Box::pin(tables::list(self, (query, headers), caller)).await,
             Route::History { table, key } => {
                 Box::pin(history::show(self, (table, key), query, headers, caller)).await
@@ -275,10 +282,13 @@ impl Api {
             Route::OpenApi => Ok(self.0.documents.show(self, door)),
             Route::Page(page) => Ok(pages::show(self, page)),
             Route::Metrics => Ok(metrics::show(self)),
-            Route::Digests => Box::pin(self.0.digests.show(self, query, &mut caller.session)).await,
+            Route::Digests => {
+                Box::pin(self.0.digests.show(self, query, &mut caller.client.session)).await
+            }
             Route::Verify => Box::pin(verify::run(self)).await,
             Route::Backups => Box::pin(backups::write(self, headers, payload)).await,
             Route::Links => Ok(links::list(self)),
+            Route::Promotion => Box::pin(crate::agreement::promote(self)).await,
             Route::Members => Box::pin(members::answer(self, verb, headers, payload)).await,
             Route::Member { region } => Box::pin(members::remove(self, region, query)).await,
             Route::Link { peer, action } => Box::pin(links::act(self, peer, action)).await,

@@ -5,7 +5,8 @@
 
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, Operation};
-use tombolo_replication::{Consistency, TableShape};
+use tombolo_replication::leader::TableOperation;
+use tombolo_replication::{Strategy, TableShape};
 
 use crate::body::parse_json;
 use crate::problem::Problem;
@@ -33,9 +34,10 @@ pub fn parse_definition(body: &[u8], regions: &[RegionId]) -> Result<TableShape,
     definition::parse(&json(body)?, regions).map_err(|problem| refusal(&problem))
 }
 
-/// What the body of a table's PATCH changes: the default consistency, where it names one.
-pub fn parse_alteration(body: &[u8]) -> Result<Option<Consistency>, BodyRefusal> {
-    definition::alteration::parse(&json(body)?).map_err(|problem| refusal(&problem))
+/// The change that the body of a PATCH asks of a multi-leader table, in a cluster of `regions`.
+pub fn parse_alteration(body: &[u8], regions: &[RegionId]) -> Result<TableOperation, BodyRefusal> {
+    definition::alteration::parse(&json(body)?, Strategy::MultiLeader, regions)
+        .map_err(|problem| refusal(&problem))
 }
 
 fn json(body: &[u8]) -> Result<JsonText, BodyRefusal> {
@@ -59,6 +61,6 @@ mod tests {
         let expected = [(400, "malformed_json"), (400, "bad_patch"), (422, "wrong_type_operation")];
         assert_eq!(seen, expected);
         assert_eq!(parse_definition(b"{}", &[]).unwrap_err().code, "bad_definition");
-        assert_eq!(parse_alteration(b"{}").unwrap_err().code, "bad_definition");
+        assert_eq!(parse_alteration(b"{}", &[]).unwrap_err().code, "bad_definition");
     }
 }

@@ -6,8 +6,8 @@
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use tombolo_actors::Region;
 use tombolo_actors::meters::WriteTimes;
+use tombolo_actors::{Client, Region};
 use tombolo_causality::{Session, VersionVector};
 use tombolo_protocol::{SessionKey, SessionToken, decode_session, encode_session};
 use tombolo_replication::SpanContext;
@@ -29,14 +29,8 @@ pub(crate) struct Caller<'a> {
     pub(crate) method: &'a Method,
     /// Path and query, as they were sent.
     pub(crate) target: &'a str,
-    /// Whether another region passed it on.
-    pub(crate) hop: Hop,
-    /// What was written and read, this request included as it goes on.
-    pub(crate) session: Session,
-    /// Of how many replicas it had seen more than there is any more.
-    pub(crate) lost: usize,
-    /// Whether a token was sent.
-    pub(crate) has_token: bool,
+    /// The session, and the remarks for the answer.
+    pub(crate) client: Client,
     /// The span in which the request is answered, where it is traced.
     pub(crate) span: Option<SpanContext>,
     /// How far the write came when, once there was one.
@@ -46,8 +40,7 @@ pub(crate) struct Caller<'a> {
 impl<'a> Caller<'a> {
     /// One who has seen nothing.
     pub(crate) fn new(method: &'a Method, target: &'a str, hop: Hop) -> Self {
-        let (session, has_token) = (Session::new(), false);
-        Self { method, target, hop, session, lost: 0, has_token, span: None, times: None }
+        Self { method, target, client: Client::new(hop, Session::new()), span: None, times: None }
     }
 }
 

@@ -38,16 +38,6 @@ pub(crate) fn read_with(
     }
 }
 
-/// All that the versions of a condition name: what must be here before it is checked.
-pub(crate) fn named(condition: &Condition) -> Option<VersionVector> {
-    let Condition::Versions(versions) = condition else { return None };
-    let mut named = VersionVector::new();
-    for version in versions {
-        named.join(version);
-    }
-    Some(named)
-}
-
 /// What an item must be, for whoever reads it.
 pub(crate) fn of_reader(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     of_reader_with(headers, &|tag| decode_version(tag).ok())
@@ -83,6 +73,13 @@ pub(crate) fn scoped(mut reply: HttpResponse) -> HttpResponse {
 pub(crate) fn scoped_globally(mut reply: HttpResponse) -> HttpResponse {
     reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("global"));
     reply
+}
+
+/// Says of a checked condition that it was decided for the whole cluster.
+pub(crate) fn widen_scope(reply: &mut HttpResponse) {
+    if let Some(scope) = reply.headers_mut().get_mut(&SCOPE) {
+        *scope = HeaderValue::from_static("global");
+    }
 }
 
 /// A tag that no version was ever written as matches nothing, and is no mistake of form: it may

@@ -12,6 +12,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderMap;
 use actix_web::{HttpResponse, web};
 use serde::Serialize;
+use tombolo_actors::Served;
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_replication::Key;
@@ -21,10 +22,11 @@ use self::page::{Asked, Found};
 pub(crate) use self::record::{Record, raw};
 use crate::api::Api;
 use crate::caller::Caller;
+use crate::forwarding::{coordinator, passed_back};
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::turns::{PAGES, Turns};
-use crate::{freshness, guarantees, tables};
+use crate::{guarantees, tables};
 
 const LIMIT: &str = "limit";
 const LIMIT_DEFAULT: u64 = 100;
@@ -60,13 +62,17 @@ impl Conflicts {
         headers: &HeaderMap,
         caller: &mut Caller<'_>,
     ) -> Result<HttpResponse, Problem> {
-        let fresh = guarantees::check_read(query, api.promises())?;
-        if let Some(answered) = freshness::reach(api, caller, headers, fresh, &[]).await? {
-            return Ok(answered);
-        }
+        let fresh = guarantees::check_read(query, api.promises(), || api.regions().len())?;
+        let name = query.given("table")?.filter(|_| fresh.consistency.is_some());
+        let read =
+            coordinator(api, caller, fresh, headers, &[]).read(name.as_deref(), None, None).await?;
+        let view = match read {
+            Served::Here(view) => view,
+            Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+        };
+
         let turn = self.pages.take().await?;
-        let view = api.region().view();
-        caller.session.saw(view.vector());
+        caller.client.session.saw(view.vector());
         let asked = asked(&view, query)?;
         let page = web::block(move || {
             // The turn ends with the page, also where the asker has gone.

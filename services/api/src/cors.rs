@@ -21,7 +21,7 @@ const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
 /// What a page may read beside what browsers always show.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
     "accept-patch, allow, etag, location, retry-after, tombolo-acks, tombolo-condition-scope, tombolo-region, \
-     tombolo-served-by, tombolo-session, tombolo-session-lost",
+     tombolo-served-by, tombolo-session, tombolo-session-lost, tombolo-warning",
 );
 /// The request headers on which answers depend if only some sites are allowed.
 const VARY: HeaderValue = HeaderValue::from_static("origin, tombolo-session");

@@ -4,6 +4,7 @@
 //! then what this version does not have yet (422 `not_supported_yet`).
 
 pub(crate) mod alteration;
+pub(crate) mod strategy;
 
 use serde_json::{Map, Value};
 use tombolo_causality::RegionId;
@@ -22,7 +23,7 @@ struct Asked<'a> {
     strategy: Option<&'a Map<String, Value>>,
     regions: Option<Vec<&'a str>>,
     has_fields: bool,
-    consistency: &'a str,
+    consistency: Option<Consistency>,
 }
 
 /// Reads the definition in `text` for a cluster of `regions`.
@@ -54,7 +55,7 @@ impl<'a> Asked<'a> {
         let strategy = object_of(members, "strategy")?;
         let mode = strategy.map_or(Ok(language::STRATEGY_MODES[0]), mode_of)?;
         strategy.map_or(Ok(()), |strategy| check_words(strategy, mode))?;
-        let consistency = consistency_of(members)?.unwrap_or(language::CONSISTENCIES[0]);
+        let consistency = consistency_of(members)?;
         let regions = regions_of(members)?;
         let has_fields = object_of(members, "fields")?.is_some_and(|fields| !fields.is_empty());
         Ok(Self { data_type, resolver, mode, strategy, regions, has_fields, consistency })
@@ -96,8 +97,13 @@ impl<'a> Asked<'a> {
         let data_type = name.parse::<DataType>().map_err(|()| not_yet(format!("type {name:?}")))?;
         let resolver = self.resolver.parse::<ResolverKind>();
         let resolver = resolver.map_err(|_| not_yet(format!("resolver {:?}", self.resolver)))?;
-        let strategy = built_strategy(self.mode)?;
-        let consistency = built_consistency(self.consistency)?;
+        let strategy =
+            self.strategy.map(|asked| strategy::parse(asked, Strategy::default(), cluster));
+        let strategy = strategy.transpose()?.unwrap_or_default();
+        let consistency = self.consistency.unwrap_or(Consistency::default_of(strategy));
+        if !consistency.fits(strategy) {
+            return Err(Problem::StrongNeedsHome);
+        }
         if self.regions.as_ref().is_some_and(|named| named.len() < cluster.len()) {
             return Err(not_yet("a table that only some regions hold"));
         }
@@ -115,13 +121,9 @@ fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
 }
 
 /// The default consistency where it is named, a word of the contract.
-fn consistency_of(members: &Map<String, Value>) -> Result<Option<&str>, Problem> {
-    match text_of(members, "consistency")? {
-        Some(word) if !language::CONSISTENCIES.contains(&word) => {
-            Err(unknown_word("consistency", word, &language::CONSISTENCIES))
-        }
-        named => Ok(named),
-    }
+fn consistency_of(members: &Map<String, Value>) -> Result<Option<Consistency>, Problem> {
+    let Some(word) = text_of(members, "consistency")? else { return Ok(None) };
+    word.parse().map(Some).map_err(|_| unknown_word("consistency", word, &language::CONSISTENCIES))
 }
 
 /// What a strategy of `mode` has beside that.
@@ -149,21 +151,6 @@ fn check_members(strategy: &Map<String, Value>, mode: &str) -> Result<(), Proble
         Some(name) => Err(Problem::UnknownMember { name: format!("strategy.{}", excerpt(name)) }),
         None => Ok(()),
     }
-}
-
-fn built_strategy(mode: &str) -> Result<Strategy, Problem> {
-    let strategy = Strategy::MultiLeader;
-    if mode == strategy.mode() {
-        return Ok(strategy);
-    }
-    Err(not_yet(format!("strategy mode {mode:?}")))
-}
-
-fn built_consistency(word: &str) -> Result<Consistency, Problem> {
-    if word == "strong" {
-        return Err(Problem::StrongNeedsHome);
-    }
-    word.parse().map_err(|_| not_yet(format!("default consistency {word:?}")))
 }
 
 fn text_of<'a>(members: &'a Map<String, Value>, name: &str) -> Result<Option<&'a str>, Problem> {

@@ -1,141 +1,117 @@
-//! What a request asks beyond the operation itself: consistency, durability, conditions.
-//!
-//! What this version cannot promise is refused before anything is read or written: a promise that
-//! is silently not kept is worse than none.
+//! Reads the guarantees that a query asks for, and tells in the answer how far they were given.
 
 use core::time::Duration;
 
-use tombolo_replication::Consistency;
+use actix_web::HttpResponse;
+use actix_web::http::header::{HeaderName, HeaderValue};
+use tombolo_actors::{Client, Guarantees};
+use tombolo_replication::{Consistency, Quorum};
 
-use crate::freshness::Freshness;
+use crate::conditions;
 use crate::language::CONSISTENCIES;
 use crate::problem::{Problem, excerpt};
 use crate::query::Query;
 
-/// How long a request waits for what its session has seen, where it does not say.
-const WAIT: Duration = Duration::from_secs(1);
-/// The bound of a `bounded` read that names none.
-const STALENESS: Duration = Duration::from_secs(5);
-/// How long a write waits for other regions, where it does not say.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// Names a promise that the answer does not make.
+static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
-/// What there is to be promised.
+/// The longest waits that a request can ask for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Promises {
-    /// How long a request may wait for what its session has seen.
+    /// The wait for the session's changes.
     pub(crate) wait_max: Duration,
-    /// How long a write may wait for other regions.
+    /// The wait for other regions.
     pub(crate) timeout_max: Duration,
 }
 
-/// What a write asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct WriteAsked {
-    /// After what it is to be decided.
-    pub(crate) freshness: Freshness,
-    /// How many regions must hold it when it is answered.
-    pub(crate) regions_min: usize,
-    /// How long that is waited for.
-    pub(crate) timeout: Duration,
-}
-
-/// What a read asks for, where this region can answer it so.
-pub(crate) fn check_read(query: Query<'_>, promises: Promises) -> Result<Freshness, Problem> {
+/// The guarantees of a read in a cluster of `regions`.
+pub(crate) fn check_read(
+    query: Query<'_>,
+    promises: Promises,
+    regions: impl FnOnce() -> usize,
+) -> Result<Guarantees, Problem> {
+    let asked = common(query, promises)?;
     if query.0.is_empty() {
-        let wait = WAIT.min(promises.wait_max);
-        return Ok(Freshness::of(None, wait));
+        return Ok(asked);
     }
-    let level = level(query)?;
-    let wait = time(query, "wait_ms", WAIT, promises.wait_max)?;
-    if query.number("r")?.is_some() {
-        return Err(not_yet("parameter `r`"));
-    }
-    let staleness_max = query.number("max_staleness_ms")?.map(Duration::from_millis);
-    Ok(match level {
-        // It says nothing of the session.
-        Some(Level::Bounded) => Freshness {
-            staleness_max: staleness_max.or(Some(STALENESS)),
-            ..Freshness::of(Some(Consistency::Eventual), wait)
-        },
-        Some(Level::OfSession(consistency)) => {
-            Freshness { staleness_max, ..Freshness::of(Some(consistency), wait) }
-        }
-        None => Freshness { staleness_max, ..Freshness::of(None, wait) },
-    })
+    let staleness_ms_max = query.number("max_staleness_ms")?;
+    let r = count(query, "r", regions, |r, regions| Problem::ReadQuorumTooLarge { r, regions })?;
+    Ok(Guarantees { staleness_ms_max, r, ..asked })
 }
 
-/// What a write asks for, where this region can do it so; asks how many `regions` there are where
-/// it is to be held by several.
+/// The guarantees of a write in a cluster of `regions`.
 pub(crate) fn check_write(
     query: Query<'_>,
     promises: Promises,
     regions: impl FnOnce() -> usize,
-) -> Result<WriteAsked, Problem> {
-    let consistency = match level(query)? {
-        // Only `session` orders writes; the others speak of reads.
-        None | Some(Level::OfSession(Consistency::Session)) => Consistency::Session,
-        Some(_) => Consistency::Eventual,
+) -> Result<Guarantees, Problem> {
+    let asked = common(query, promises)?;
+    if query.0.is_empty() {
+        return Ok(asked);
+    }
+    let is_global = match query.get("scope")?.as_deref() {
+        None | Some("region") => false,
+        Some("global") => true,
+        Some(word) => return Err(unknown_word("scope", word, &["region", "global"])),
     };
-    let wait = time(query, "wait_ms", WAIT, promises.wait_max)?;
-    let timeout = time(query, "timeout_ms", TIMEOUT, promises.timeout_max)?;
-    let regions_min = match query.number("w")? {
-        // Durable in this region: what every acknowledged write is.
-        None => 1,
-        Some(0) => {
-            let detail = "a write is durable in at least 1 region".to_owned();
-            return Err(Problem::BadParameter { name: "w", detail });
-        }
-        Some(w) => {
-            let regions = regions();
-            let fitting = usize::try_from(w).ok().filter(|w| *w <= regions);
-            let too_large = Problem::WriteConcernTooLarge { w, regions };
-            fitting.ok_or(too_large)?
-        }
-    };
-    let takes = if regions_min > 1 { timeout } else { Duration::ZERO };
-    let freshness = Freshness { takes, ..Freshness::of(Some(consistency), wait) };
-    Ok(WriteAsked { freshness, regions_min, timeout })
+    let w = count(query, "w", regions, |w, regions| Problem::WriteConcernTooLarge { w, regions })?;
+    Ok(Guarantees { w, is_global, ..asked })
 }
 
-/// A word of `consistency`.
-#[derive(Clone, Copy, Debug)]
-enum Level {
-    /// How much of what the session has seen is shown.
-    OfSession(Consistency),
-    /// How old what is shown may be.
-    Bounded,
+fn common(query: Query<'_>, promises: Promises) -> Result<Guarantees, Problem> {
+    let mut asked = Guarantees::default();
+    if !query.0.is_empty() {
+        asked.consistency = level(query)?;
+        asked.wait = query.number("wait_ms")?.map_or(asked.wait, Duration::from_millis);
+        asked.timeout = query.number("timeout_ms")?.map_or(asked.timeout, Duration::from_millis);
+    }
+    asked.wait = asked.wait.min(promises.wait_max);
+    asked.timeout = asked.timeout.min(promises.timeout_max);
+    Ok(asked)
 }
 
-fn level(query: Query<'_>) -> Result<Option<Level>, Problem> {
+fn level(query: Query<'_>) -> Result<Option<Consistency>, Problem> {
     let Some(word) = query.get("consistency")? else { return Ok(None) };
-    if word == "bounded" {
-        return Ok(Some(Level::Bounded));
-    }
-    match word.parse() {
-        Ok(known) => Ok(Some(Level::OfSession(known))),
-        Err(_) if word == "strong" => Err(Problem::StrongNeedsHome),
-        Err(_) if CONSISTENCIES.contains(&&*word) => Err(not_yet(format!("consistency {word:?}"))),
-        Err(_) => {
-            let known = CONSISTENCIES.join(", ");
-            let detail = format!("{:?} is none of {known}", excerpt(&word));
-            Err(Problem::BadParameter { name: "consistency", detail })
-        }
-    }
+    word.parse().map(Some).map_err(|_| unknown_word("consistency", &word, &CONSISTENCIES))
 }
 
-/// A time in ms; a longer one than `max` is cut to it.
-fn time(
+/// A number of regions, from 1 to all.
+fn count(
     query: Query<'_>,
     name: &'static str,
-    otherwise: Duration,
-    max: Duration,
-) -> Result<Duration, Problem> {
-    let given = query.number(name)?.map(Duration::from_millis);
-    Ok(given.unwrap_or(otherwise).min(max))
+    regions: impl FnOnce() -> usize,
+    too_large: impl FnOnce(u64, usize) -> Problem,
+) -> Result<Option<usize>, Problem> {
+    let Some(asked) = query.number(name)? else { return Ok(None) };
+    if asked == 0 {
+        return Err(Problem::BadParameter {
+            name,
+            detail: "it takes at least 1 region".to_owned(),
+        });
+    }
+    let regions = regions();
+    let fitting = usize::try_from(asked).ok().filter(|asked| *asked <= regions);
+    fitting.map(Some).ok_or_else(|| too_large(asked, regions))
 }
 
-fn not_yet(what: impl Into<String>) -> Problem {
-    Problem::NotSupportedYet { what: what.into() }
+fn unknown_word(name: &'static str, word: &str, known: &[&str]) -> Problem {
+    let detail = format!("{:?} is none of {}", excerpt(word), known.join(", "));
+    Problem::BadParameter { name, detail }
+}
+
+/// The promise that quorums do not make when they do not overlap.
+pub(crate) fn warning(Quorum { n, w, r, .. }: Quorum) -> String {
+    format!("W + R <= N ({w} + {r} <= {n}): a read may be stale and miss an acknowledged write")
+}
+
+/// Adds the coordinator's remarks to an answer.
+pub(crate) fn remark(reply: &mut HttpResponse, client: &Client) {
+    if client.is_decided_globally {
+        conditions::widen_scope(reply);
+    }
+    if let Some(Ok(text)) = client.weak_quorum.map(warning).map(HeaderValue::try_from) {
+        reply.headers_mut().insert(WARNING.clone(), text);
+    }
 }
 
 #[cfg(test)]
@@ -145,91 +121,55 @@ mod tests {
     const PROMISES: Promises =
         Promises { wait_max: Duration::from_secs(10), timeout_max: Duration::from_secs(20) };
 
-    fn code<T>(checked: Result<T, Problem>) -> &'static str {
-        checked.err().map_or("ok", |problem| problem.entry().code)
+    fn read(query: &str) -> Result<Guarantees, &'static str> {
+        check_read(Query(query), PROMISES, || 3).map_err(|problem| problem.entry().code)
     }
 
-    fn read(query: &str) -> Result<Freshness, Problem> {
-        check_read(Query(query), PROMISES)
-    }
-
-    fn write(query: &str) -> Result<WriteAsked, Problem> {
-        check_write(Query(query), PROMISES, || 3)
+    fn write(query: &str) -> Result<Guarantees, &'static str> {
+        check_write(Query(query), PROMISES, || 3).map_err(|problem| problem.entry().code)
     }
 
     #[test]
-    fn what_is_not_asked_for_has_its_default() {
-        let wait = Duration::from_secs(1);
+    fn a_plain_request_has_the_defaults() {
+        let default = Guarantees::default();
+        assert_eq!((default.wait.as_secs(), default.timeout.as_secs()), (1, 5));
         for query in ["", "key=k"] {
-            assert_eq!(read(query).unwrap(), Freshness::of(None, wait));
-            let freshness = Freshness::of(Some(Consistency::Session), wait);
-            let timeout = Duration::from_secs(5);
-            let asked = WriteAsked { freshness, regions_min: 1, timeout };
-            assert_eq!(write(query).unwrap(), asked, "{query}");
+            assert_eq!([read(query), write(query)], [Ok(default); 2]);
         }
     }
 
     #[test]
-    fn what_is_asked_for_is_taken_and_times_are_cut_to_what_may_be() {
-        let asked = read("consistency=monotonic_reads&wait_ms=5").unwrap();
-        let (consistency, wait) = (Some(Consistency::MonotonicReads), Duration::from_millis(5));
-        assert_eq!(asked, Freshness::of(consistency, wait));
-        assert_eq!(read("wait_ms=99999999").unwrap().wait, PROMISES.wait_max);
-        let asked = write("w=3&timeout_ms=99999999&wait_ms=0").unwrap();
-        assert_eq!((asked.regions_min, asked.timeout), (3, PROMISES.timeout_max));
-        let (wait, takes) = (asked.freshness.wait, asked.freshness.takes);
-        assert_eq!((wait, takes), (Duration::ZERO, PROMISES.timeout_max));
+    fn parameters_are_taken_and_waits_are_capped() {
+        let asked = read("consistency=quorum&r=3&max_staleness_ms=70&wait_ms=99999999").unwrap();
+        assert_eq!((asked.consistency, asked.r), (Some(Consistency::Quorum), Some(3)));
+        assert_eq!((asked.staleness_ms_max, asked.wait), (Some(70), PROMISES.wait_max));
+        let asked = write("w=3&timeout_ms=99999999&wait_ms=0&scope=global").unwrap();
+        assert_eq!((asked.w, asked.is_global), (Some(3), true));
+        assert_eq!((asked.wait, asked.timeout), (Duration::ZERO, PROMISES.timeout_max));
     }
 
     #[test]
-    fn a_bound_goes_with_every_level_and_is_five_seconds_where_only_the_level_is_named() {
-        let asked = |query: &str| {
-            let Freshness { consistency, staleness_max, .. } = read(query).unwrap();
-            (consistency, staleness_max.map(|max| max.as_millis()))
-        };
-        let eventual = Some(Consistency::Eventual);
-        assert_eq!(asked("consistency=bounded"), (eventual, Some(5_000)));
-        assert_eq!(asked("consistency=bounded&max_staleness_ms=70"), (eventual, Some(70)));
-        assert_eq!(asked("max_staleness_ms=0"), (None, Some(0)));
-        let session = Some(Consistency::Session);
-        assert_eq!(asked("max_staleness_ms=70&consistency=session"), (session, Some(70)));
-    }
-
-    #[test]
-    fn only_session_orders_a_write() {
-        let consistency = |query: &str| write(query).unwrap().freshness.consistency.unwrap();
-        assert_eq!(consistency("consistency=session"), Consistency::Session);
-        for word in ["eventual", "read_your_writes", "monotonic_reads", "bounded"] {
-            assert_eq!(consistency(&format!("consistency={word}")), Consistency::Eventual);
-        }
-    }
-
-    #[test]
-    fn what_cannot_be_kept_is_refused() {
-        for query in ["consistency=quorum", "r=2"] {
-            assert_eq!(code(read(query)), "not_supported_yet", "{query}");
-        }
-        assert_eq!(code(write("consistency=quorum")), "not_supported_yet");
+    fn a_quorum_beyond_the_cluster_is_refused() {
+        assert_eq!(read("r=4"), Err("read_quorum_too_large"));
         for query in ["w=4", "w=18446744073709551615"] {
-            assert_eq!(code(write(query)), "write_concern_too_large", "{query}");
+            assert_eq!(write(query), Err("write_concern_too_large"), "{query}");
         }
     }
 
     #[test]
-    fn what_cannot_be_read_is_a_bad_parameter() {
-        for query in
-            ["consistency=best", "consistency=", "wait_ms=soon", "r=-1", "max_staleness_ms=-1"]
-        {
-            assert_eq!(code(read(query)), "bad_parameter", "{query}");
+    fn an_unreadable_parameter_is_refused() {
+        for query in [
+            "consistency=best",
+            "consistency=",
+            "wait_ms=soon",
+            "r=-1",
+            "r=0",
+            "max_staleness_ms=-1",
+        ] {
+            assert_eq!(read(query), Err("bad_parameter"), "{query}");
         }
-        for query in ["w=0", "w=all", "w=1&w=1", "timeout_ms=1s"] {
-            assert_eq!(code(write(query)), "bad_parameter", "{query}");
+        for query in ["w=0", "w=all", "w=1&w=1", "timeout_ms=1s", "scope=world"] {
+            assert_eq!(write(query), Err("bad_parameter"), "{query}");
         }
-    }
-
-    #[test]
-    fn strong_needs_a_home_which_no_table_has() {
-        assert_eq!(code(read("consistency=strong")), "strong_needs_home");
-        assert_eq!(code(write("consistency=strong")), "strong_needs_home");
     }
 }

@@ -7,6 +7,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderMap;
 use serde::Serialize;
 use serde_json::value::RawValue;
+use tombolo_actors::Served;
 use tombolo_datatypes::{CounterState, ItemState, Tally, TypeState};
 use tombolo_protocol::encode_version;
 use tombolo_replication::{HistoryWrite, ItemKey, Wrote, conflicts, history};
@@ -14,13 +15,14 @@ use tombolo_replication::{HistoryWrite, ItemKey, Wrote, conflicts, history};
 use crate::api::Api;
 use crate::caller::Caller;
 use crate::conflicts::{Record, raw};
+use crate::forwarding::{coordinator, passed_back};
 use crate::items::key_of;
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::reply::tagged;
 use crate::rfc3339;
 use crate::route::KeyPlace;
-use crate::{freshness, guarantees, tables};
+use crate::{guarantees, tables};
 
 /// How many writes are told of, and how many conflicts.
 const WRITES_MAX: usize = 1_000;
@@ -59,15 +61,19 @@ pub(crate) async fn show(
     caller: &mut Caller<'_>,
 ) -> Result<HttpResponse, Problem> {
     let key = key_of(place, query)?;
-    let asked = guarantees::check_read(query, api.promises())?;
-    if let Some(answered) = freshness::reach(api, caller, headers, asked, &[]).await? {
-        return Ok(answered);
-    }
-    let view = api.region().view();
+    let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
+    let name = tables::decoded(table)?;
+    let read =
+        coordinator(api, caller, asked, headers, &[]).read(Some(&name), Some(&key), None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+    };
+
     let table = tables::find(&view, table)?;
     let item = ItemKey { table: table.id, key };
     let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
-    caller.session.saw(state.context());
+    caller.client.session.saw(state.context());
     let resolver = table.shape.resolver;
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);

@@ -37,7 +37,12 @@ pub(crate) const STRATEGY_MEMBERS: [(&str, &[StrategyMember]); 3] = [
     ("multi_leader", &[]),
     (
         "leader_follower",
-        &[("home", &[]), ("acks", &["async", "semi_sync", "sync"]), ("followers", &[])],
+        &[
+            ("home", &[]),
+            ("acks", &["async", "semi_sync", "sync"]),
+            ("followers", &[]),
+            ("failover_after_ms", &[]),
+        ],
     ),
     (
         "quorum",
@@ -45,6 +50,7 @@ pub(crate) const STRATEGY_MEMBERS: [(&str, &[StrategyMember]); 3] = [
             ("n", &[]),
             ("w", &[]),
             ("r", &[]),
+            ("ordered", &[]),
             ("preset", &["balanced", "write_heavy", "read_heavy"]),
         ],
     ),
@@ -55,7 +61,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The parameters of a query string, of all calls.
-pub(crate) const PARAMETERS: [&str; 17] = [
+pub(crate) const PARAMETERS: [&str; 18] = [
     "session",
     "consistency",
     "wait_ms",
@@ -73,6 +79,7 @@ pub(crate) const PARAMETERS: [&str; 17] = [
     "limit",
     "since",
     "lost",
+    "scope",
 ];
 
 /// Those of them that select what a call is about.

@@ -16,6 +16,7 @@
 //! What a framework answers before a request reaches us (a head that is no HTTP or too long) has a
 //! status and no body. Nothing here decides anything about data: that is the region's.
 
+mod agreement;
 mod api;
 mod backups;
 pub mod bodies;
@@ -28,9 +29,10 @@ mod cors;
 mod definition;
 mod digests;
 mod entity_tags;
-mod freshness;
+mod forwarding;
 mod guarantees;
 mod history;
+mod homes;
 mod idempotency;
 mod item_json;
 mod items;
@@ -59,5 +61,6 @@ mod turns;
 mod unread;
 mod verify;
 
+pub use agreement::serve_witness;
 pub use rfc3339::text as rfc3339;
 pub use server::{Listeners, Serving, UNAUTHENTICATED_DIVISOR, Waiting, open, serve};

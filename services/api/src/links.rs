@@ -1,5 +1,7 @@
 //! The links to the other regions: shown, paused, resumed, and their ends compared.
 
+mod breakers;
+
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
@@ -8,6 +10,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::clock_skew::WrongClock;
 use utoipa::ToSchema;
 
+use self::breakers::Breaker;
 use crate::api::Api;
 use crate::percent::{Plus, decode};
 use crate::problem::Problem;
@@ -30,8 +33,11 @@ struct Link {
     /// Why it is not up, where it is not.
     #[schema(required)]
     reason: Option<String>,
-    /// The circuit breaker: `closed`, `open` or `half_open`.
+    /// The replication breaker: `closed`, `open` or `half_open`.
     breaker: String,
+    /// The circuit breakers of replication, forwarding and quorums, in this order.
+    #[schema(max_items = 3)]
+    breakers: Vec<Breaker>,
     /// Time since the peer stood where all that it had is visible here.
     inbound_lag_ms: u64,
     #[schema(required)]
@@ -68,6 +74,7 @@ impl Link {
             state: status.state.to_string(),
             reason: status.reason,
             breaker: status.breaker.to_string(),
+            breakers: status.breakers.iter().map(Breaker::from).collect(),
             inbound_lag_ms: status.inbound_lag_ms,
             last_heard_ms: status.last_heard_ms,
             outbound_pending_changes: status.outbound_pending_changes,

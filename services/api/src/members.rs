@@ -14,6 +14,7 @@ use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_topology::settings::PeerAddress;
 use utoipa::ToSchema;
 
+use crate::agreement::Agreement;
 use crate::api::Api;
 use crate::body::{Media, read_json};
 use crate::percent::{Plus, decode};
@@ -27,11 +28,12 @@ use crate::route::Verb;
 pub(crate) struct List {
     /// How many times the list has changed since the cluster began.
     epoch: u64,
-    /// The region that orders tables and members: the first of them.
+    /// The first member. It orders tables and members until agreement has begun.
     orderer: String,
     members: Vec<Member>,
     /// Regions that were members, and were not added again.
     removed: Vec<RemovedMember>,
+    agreement: Agreement,
 }
 
 /// A member as the contract writes it.
@@ -79,6 +81,7 @@ pub(crate) fn list(api: &Api) -> HttpResponse {
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
+        agreement: api.region().agreement().into(),
     };
     api.letterhead().show(StatusCode::OK, &body)
 }
@@ -142,7 +145,7 @@ fn parse(text: &str) -> Result<(RegionId, MemberAddress), Problem> {
     Ok((region, address?))
 }
 
-fn names(regions: &[RegionId]) -> Vec<String> {
+pub(crate) fn names(regions: &[RegionId]) -> Vec<String> {
     regions.iter().map(ToString::to_string).collect()
 }
 

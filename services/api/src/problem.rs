@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use actix_web::http::Method;
 use tombolo_actors::{
-    BackupError, MemberError, PauseError, ResyncError, RouteError, SubmitError, TableError,
+    BackupError, MemberError, PauseError, RequestError, ResyncError, SubmitError, TableError,
     VerifyError,
 };
 use tombolo_causality::RegionId;
@@ -109,7 +109,7 @@ pub(crate) enum Problem {
         what: String,
     },
     /// A linearizable read of a table without a home.
-    #[error("`strong` is answered by a table's home, and a multi_leader table has none")]
+    #[error("`strong` is answered by a table's home, and only a leader_follower table has one")]
     StrongNeedsHome,
     /// The body is declared to be something else than JSON.
     #[error("send the header Content-Type: {expected}")]
@@ -260,25 +260,29 @@ pub(crate) enum Problem {
         /// How many there are.
         regions: usize,
     },
-    /// Too few regions are known to hold the write.
-    #[error("{w} regions were asked for, and only {holders:?} are known to hold it")]
-    WriteConcernUnmet {
-        /// How many were asked for.
-        w: usize,
-        /// Those that hold it.
-        holders: Vec<RegionId>,
-        /// Whether the request has a name: repeated, it is not done again and waits again.
-        is_named: bool,
+    /// A read asks more regions than there are.
+    #[error("r={r} regions, and there are {regions}")]
+    ReadQuorumTooLarge {
+        /// The number asked for.
+        r: u64,
+        /// The number of members.
+        regions: usize,
     },
-    /// The write was passed on and not answered.
-    #[error("{region} was asked to do it, and has not answered")]
-    ForwardUnanswered {
-        /// Who was asked.
-        region: RegionId,
+    /// A strategy does not fit the cluster.
+    #[error("the strategy does not fit: {detail}")]
+    StrategyMismatch {
+        /// The reason.
+        detail: String,
     },
-    /// The request is answered nowhere.
+    /// A move of a home cannot be read.
+    #[error("send {{\"region\":\"…\",\"kind\":\"planned\"}} or \"unplanned\": {detail}")]
+    BadHome {
+        /// The reason.
+        detail: String,
+    },
+    /// A request did not get its guarantees.
     #[error(transparent)]
-    Route(#[from] RouteError),
+    Request(RequestError),
     /// The region takes no commands.
     #[error("the region {region} takes no commands")]
     NotReady {
@@ -315,6 +319,16 @@ pub(crate) enum Problem {
     /// A call on a table was not done, or is not known to be.
     #[error(transparent)]
     Table(#[from] TableError),
+}
+
+impl From<RequestError> for Problem {
+    fn from(error: RequestError) -> Self {
+        match error {
+            RequestError::Submit(error) => Self::Submit(error),
+            RequestError::Table(error) => Self::Table(error),
+            error => Self::Request(error),
+        }
+    }
 }
 
 /// How a key with slashes is written, after what it was taken for.

@@ -28,6 +28,8 @@ pub(crate) enum Route<'a> {
     Items { table: &'a str },
     /// `/v1/tables/{table}/items/{key}/history`, or `/v1/tables/{table}/item/history?key=`
     History { table: &'a str, key: KeyPlace<'a> },
+    /// `/v1/tables/{table}/home`
+    Home { table: &'a str },
     /// `/v1/conflicts`
     Conflicts,
     /// `/v1/conflicts/{id}/{restore|dismiss|undo}`
@@ -58,6 +60,8 @@ pub(crate) enum Route<'a> {
     Members,
     /// `/v1/members/{region}`
     Member { region: &'a str },
+    /// `/v1/promotion`
+    Promotion,
 }
 
 /// Where an item's key is written.
@@ -175,6 +179,7 @@ impl<'a> Route<'a> {
                 Some("history") => Self::History { table, key: KeyPlace::Path(key) },
                 Some(_) => return None,
             },
+            ("tables", Some(table), Some("home"), None) => Self::Home { table },
             ("conflicts", None, None, None) => Self::Conflicts,
             ("conflicts", Some(id), Some(action), None) => {
                 Self::Conflict { id, action: ConflictAction::parse(action)? }
@@ -187,6 +192,7 @@ impl<'a> Route<'a> {
             ("links", Some(peer), Some(action), None) => {
                 Self::Link { peer, action: LinkAction::parse(action)? }
             }
+            ("promotion", None, None, None) => Self::Promotion,
             ("members", None, None, None) => Self::Members,
             ("members", Some(region), None, None) => Self::Member { region },
             _ => return None,
@@ -202,6 +208,7 @@ impl<'a> Route<'a> {
             | Self::Item { .. }
             | Self::Items { .. }
             | Self::History { .. }
+            | Self::Home { .. }
             | Self::Conflicts
             | Self::Conflict { .. }
             | Self::Digests
@@ -216,6 +223,7 @@ impl<'a> Route<'a> {
             | Self::Links
             | Self::Link { .. }
             | Self::Members
+            | Self::Promotion
             | Self::Member { .. } => false,
         }
     }
@@ -224,10 +232,12 @@ impl<'a> Route<'a> {
     pub(crate) fn takes(self, verb: Verb) -> bool {
         match self {
             Self::Table { .. } | Self::Item { .. } => verb != Verb::Post,
-            Self::Link { .. } | Self::Conflict { .. } | Self::Verify | Self::Backups => {
-                verb == Verb::Post
-            }
-            Self::Members => matches!(verb, Verb::Get | Verb::Post),
+            Self::Link { .. }
+            | Self::Conflict { .. }
+            | Self::Verify
+            | Self::Backups
+            | Self::Promotion => verb == Verb::Post,
+            Self::Members | Self::Home { .. } => matches!(verb, Verb::Get | Verb::Post),
             Self::Member { .. } => verb == Verb::Delete,
             _ => verb == Verb::Get,
         }
@@ -237,8 +247,12 @@ impl<'a> Route<'a> {
     pub(crate) fn allow(self) -> &'static str {
         match self {
             Self::Table { .. } | Self::Item { .. } => "GET, HEAD, PUT, PATCH, DELETE",
-            Self::Link { .. } | Self::Conflict { .. } | Self::Verify | Self::Backups => "POST",
-            Self::Members => "GET, HEAD, POST",
+            Self::Link { .. }
+            | Self::Conflict { .. }
+            | Self::Verify
+            | Self::Backups
+            | Self::Promotion => "POST",
+            Self::Members | Self::Home { .. } => "GET, HEAD, POST",
             Self::Member { .. } => "DELETE",
             _ => "GET, HEAD",
         }

@@ -11,16 +11,18 @@ mod page;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderMap;
 use actix_web::{HttpResponse, web};
+use tombolo_actors::Served;
 use tombolo_protocol::{ScanCursor, decode_cursor};
 use tombolo_storage::KeyRange;
 
 use self::page::{Bounds, page};
 use crate::api::Api;
 use crate::caller::Caller;
+use crate::forwarding::{coordinator, passed_back};
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::turns::{PAGES, Turns};
-use crate::{freshness, guarantees, tables};
+use crate::{guarantees, tables};
 
 /// How many items a page has where it is not said.
 const LIMIT_DEFAULT: usize = 100;
@@ -53,16 +55,18 @@ impl Scans {
     ) -> Result<HttpResponse, Problem> {
         let (range, cursor) = (range(query)?, cursor(query)?);
         let bounds = Bounds { items: limit(query)?, bytes: PAGE_BYTES_MAX, rows: ROWS_MAX };
-        let asked = guarantees::check_read(query, api.promises())?;
-        if let Some(answered) = freshness::reach(api, caller, headers, asked, &[]).await? {
-            return Ok(answered);
-        }
-        tables::find(&api.region().view(), table)?;
+        let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
+        let name = tables::decoded(table)?;
+        let read =
+            coordinator(api, caller, asked, headers, &[]).read(Some(&name), None, None).await?;
+        let view = match read {
+            Served::Here(view) => view,
+            Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+        };
+        let table = tables::named(&view, name)?.clone();
         let turn = self.turns.take().await?;
-        let view = api.region().view();
         // Of what is not there as well: it must not be there again.
-        caller.session.saw(view.vector());
-        let table = tables::find(&view, table)?.clone();
+        caller.client.session.saw(view.vector());
         let range = match cursor {
             Some(cursor) if !cursor.is_of(&table.id) => return Err(Problem::ForeignCursor),
             Some(cursor) => range.after(cursor.into_place()),

@@ -10,10 +10,10 @@ use actix_web::dev::Payload;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderMap;
 use serde::Serialize;
-use tombolo_actors::{ConcernUnmet, Reach, SubmitError, TableError};
+use tombolo_actors::{Guarantees, Reach, RequestError, Served, SubmitError, TableError};
 use tombolo_causality::{RegionId, Session};
 use tombolo_replication::leader::{Condition, Refusal, TableCommand, TableOperation};
-use tombolo_replication::{TableDefinition, TableName};
+use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName};
 use tombolo_storage::View;
 use utoipa::ToSchema;
 
@@ -21,15 +21,16 @@ use self::tag::RegionsTag;
 use crate::api::Api;
 use crate::body::{Media, read_json};
 use crate::caller::Caller;
+use crate::definition::strategy::StrategyBody;
 use crate::definition::{self, alteration};
-use crate::guarantees::WriteAsked;
+use crate::forwarding::{coordinator, passed_back};
 use crate::idempotency::IDEMPOTENCY_KEY;
 use crate::percent::{Plus, decode};
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::reply::{acknowledged_by, tagged};
 use crate::route::Verb;
-use crate::{conditions, freshness, guarantees, idempotency};
+use crate::{conditions, guarantees, idempotency};
 
 /// A table's definition with its defaults filled in.
 #[derive(Serialize, ToSchema)]
@@ -40,17 +41,16 @@ struct Definition<'a> {
     id: String,
     r#type: &'a str,
     resolver: &'a str,
-    strategy: Strategy,
+    strategy: StrategyBody,
     regions: &'a [&'a str],
     fields: Fields,
     consistency: &'a str,
-}
-
-/// How writes are replicated.
-#[derive(Serialize, ToSchema)]
-#[schema(as = TableStrategy)]
-struct Strategy {
-    mode: &'static str,
+    /// The fencing number of its home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    epoch: Option<u32>,
+    /// A promise that its quorums do not make.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
 }
 
 /// What no data type of this version has.
@@ -73,7 +73,14 @@ impl<'a> Definition<'a> {
             id: table.id.to_string(),
             r#type: table.shape.data_type.name(),
             resolver: table.shape.resolver.name(),
-            strategy: Strategy { mode: table.shape.strategy.mode() },
+            strategy: StrategyBody::of(table.shape.strategy, regions.len()),
+            epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
+            warning: match table.shape.strategy {
+                Strategy::Quorum(quorum) => Some(quorum.among(regions.len()))
+                    .filter(|it| !it.overlaps())
+                    .map(guarantees::warning),
+                _ => None,
+            },
             regions,
             fields: Fields {},
             consistency: table.shape.consistency.name(),
@@ -98,7 +105,8 @@ pub(crate) fn named<'v>(
     })
 }
 
-fn decoded(raw: &str) -> Result<Cow<'_, str>, Problem> {
+/// The name in a segment of a path.
+pub(crate) fn decoded(raw: &str) -> Result<Cow<'_, str>, Problem> {
     decode(raw, Plus::Literal)
         .map_err(|source| Problem::BadEncoding { what: "table's name", source })
 }
@@ -109,11 +117,13 @@ pub(crate) async fn list(
     (query, headers): (Query<'_>, &HeaderMap),
     caller: &mut Caller<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let asked = guarantees::check_read(query, api.promises())?;
-    if let Some(answered) = freshness::reach(api, caller, headers, asked, &[]).await? {
-        return Ok(answered);
-    }
-    let view = api.region().view();
+    let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
+    let read = coordinator(api, caller, asked, headers, &[]).read(None, None, None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+    };
+
     let regions = api.regions();
     let regions = names(&regions);
     let tables = view.catalog().iter().map(|table| Definition::of(table, &regions)).collect();
@@ -130,21 +140,26 @@ pub(crate) async fn answer(
     payload: &mut Payload,
 ) -> Result<HttpResponse, Problem> {
     if verb.is_safe() {
-        let asked = guarantees::check_read(query, api.promises())?;
-        if let Some(answered) = freshness::reach(api, caller, headers, asked, &[]).await? {
-            return Ok(answered);
+        let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
+        let read = coordinator(api, caller, asked, headers, &[]).read(None, None, None).await?;
+        if let Served::Elsewhere(reply) = read {
+            return Ok(passed_back(api, reply));
         }
+
         return read_one(api, table, headers);
     }
     let asked = guarantees::check_write(query, api.promises(), || api.regions().len())?;
+    if asked.consistency == Some(Consistency::Strong) {
+        return Err(Problem::StrongNeedsHome);
+    }
     let command = read(api, table, verb, headers, caller, payload).await?;
     let is_conditional = command.condition.is_some();
     let reply = if command.operation == TableOperation::Drop {
-        drop_table(api, command, asked, &mut caller.session).await?
+        drop_table(api, command, asked, &mut caller.client.session).await?
     } else {
         // Every region confirms it, so as many hold it as can be asked for.
         let done = api.region().call_table(command, Reach::Everywhere).await?;
-        caller.session.wrote(done.dot);
+        caller.client.session.wrote(done.dot);
         let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
         let table = done.table.ok_or(TableError::Gone)?;
         let mut reply = show(api, status, &table)?;
@@ -205,7 +220,11 @@ async fn read(
         (Verb::Put, Some(text)) => {
             TableOperation::Define(definition::parse(&text, &api.regions())?)
         }
-        (Verb::Patch, Some(text)) => TableOperation::Alter(alteration::parse(&text)?),
+        (Verb::Patch, Some(text)) => {
+            let table = api.region().view().catalog().by_name(name.as_str()).cloned();
+            let present = table.map(|table| table.shape.strategy).unwrap_or_default();
+            alteration::parse(&text, present, &api.regions())?
+        }
         _ => TableOperation::Drop,
     };
     Ok(TableCommand { name, operation, condition, request })
@@ -216,10 +235,10 @@ async fn read(
 async fn drop_table(
     api: &Api,
     command: TableCommand,
-    asked: WriteAsked,
+    asked: Guarantees,
     session: &mut Session,
 ) -> Result<HttpResponse, Problem> {
-    let (region, w) = (api.region(), asked.regions_min);
+    let (region, w) = (api.region(), asked.w.unwrap_or(1));
     let is_named = command.request.is_some();
     let holders = if w == 1 {
         let done = region.call_table(command, Reach::AtLeastHere).await?;
@@ -230,9 +249,9 @@ async fn drop_table(
         let done = region.call_table(command, Reach::Here).await?;
         session.wrote(done.dot);
         let held = region.held_by(done.dot, w, asked.timeout, may_wait).await;
-        held.map_err(|ConcernUnmet { holders }| Problem::WriteConcernUnmet {
-            w,
-            holders,
+        held.map_err(|shortfall| RequestError::ConcernUnmet {
+            shortfall,
+            is_leaderless: false,
             is_named,
         })?
     };

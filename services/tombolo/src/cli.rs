@@ -6,6 +6,7 @@ mod forks;
 mod items;
 mod operators;
 mod simulate;
+mod strategy;
 
 use std::io;
 use std::path::PathBuf;
@@ -16,15 +17,16 @@ use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use tombolo_causality::RegionId;
 
-pub(crate) use self::asking::{Asking, Format};
+pub(crate) use self::asking::{Asking, DEFAULT_URL, Format};
 pub(crate) use self::backups::{Backup, Restore};
 pub(crate) use self::forks::RecoverFork;
 pub(crate) use self::items::{Delete, Export, FileFormat, Get, Patch, Put, Scan};
 pub(crate) use self::operators::{
-    ConflictAction, Conflicts, Define, LinkAction, Links, MemberAction, Members, Regions,
+    Alter, ConflictAction, Conflicts, Define, LinkAction, Links, MemberAction, Members, Regions,
     TableAction, Tables, Watch,
 };
 pub(crate) use self::simulate::Simulate;
+pub(crate) use self::strategy::{Failover, Strategy};
 
 /// A geo-replicated store in which every region is a leader.
 ///
@@ -57,8 +59,12 @@ pub(crate) enum Command {
     Scan(Scan),
     /// Write the items of a table to standard output, as `put --from` loads them.
     Export(Export),
-    /// Define, show and drop tables.
+    /// Define, show, alter and drop tables.
     Tables(Tables),
+    /// Move the home of a leader-follower table, or show its home, epoch and stranded writes.
+    ///
+    /// With --to alone this is a planned switchover: the present home hands over all its writes.
+    Failover(Failover),
     /// Show, pause, resume and compare the links to the other regions.
     Links(Links),
     /// Show, add and remove the members of the cluster.
@@ -194,6 +200,18 @@ mod tests {
         let admin = ["tombolo", "links", "--url", "a:1", "--admin-url", "b:9"];
         assert_eq!(Cli::parse_from(admin).asking.admin().to_string(), "http://b:9");
         assert_eq!(refused(&["links", "--url", "https://a"]), Some(ErrorKind::ValueValidation));
+    }
+
+    #[test]
+    fn the_options_of_a_failover_need_a_new_home() {
+        assert_eq!(refused(&["failover", "t"]), None);
+        for option in ["--dry-run", "--unplanned", "--force"] {
+            assert_eq!(
+                refused(&["failover", "t", option]),
+                Some(ErrorKind::MissingRequiredArgument)
+            );
+            assert_eq!(refused(&["failover", "t", "--to", "b", option]), None);
+        }
     }
 
     #[test]

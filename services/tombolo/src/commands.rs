@@ -3,6 +3,7 @@
 mod backups;
 mod conflicts;
 mod export;
+mod failover;
 mod forks;
 mod items;
 mod links;
@@ -59,6 +60,7 @@ fn done(asking: &Asking, command: &Command) -> Result<(), Failure> {
         Command::Scan(arguments) => scan::run(&mut desk, arguments),
         Command::Export(arguments) => export::run(&mut desk, arguments),
         Command::Tables(arguments) => tables::run(&mut desk, arguments),
+        Command::Failover(arguments) => failover::run(&mut desk, arguments),
         Command::Links(arguments) => links::run(&mut desk, arguments),
         Command::Members(arguments) => members::run(&mut desk, arguments),
         Command::Regions(arguments) => regions::run(&mut desk, arguments),
@@ -84,6 +86,7 @@ fn done(asking: &Asking, command: &Command) -> Result<(), Failure> {
 fn tell(format: Format, failure: &Failure) {
     let text = match failure {
         Failure::Refused(problem) if format == Format::Json => problem.text.clone(),
+        Failure::Advised { failure, .. } if format == Format::Json => return tell(format, failure),
         _ => None,
     };
     let text = text.unwrap_or_else(|| format!("tombolo: {}", with_causes(failure)));

@@ -6,6 +6,7 @@
 
 mod plan;
 mod regions;
+mod walkthrough;
 
 use std::fs;
 

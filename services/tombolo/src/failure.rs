@@ -29,6 +29,14 @@ pub(crate) enum Failure {
     /// The region refused it.
     #[error("{0}")]
     Refused(Problem),
+    /// A failure, and what to do about it.
+    #[error("{failure}\n{advice}")]
+    Advised {
+        /// The failure, which decides the exit code.
+        failure: Box<Self>,
+        /// The next step, for people.
+        advice: String,
+    },
     /// Nobody was reached, so nothing was done.
     #[error("{url} cannot be reached: {source}")]
     Unreachable {
@@ -161,6 +169,7 @@ impl Failure {
             Self::Usage { .. } | Self::Header { .. } => 2,
             Self::Refused(Problem { status: 404, .. }) => 3,
             Self::Refused(Problem { status: 400..=499, .. }) | Self::Different => 4,
+            Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } => 5,
             Self::Restore(NotRestored::Restore(error)) => match error {
                 RestoreError::NoBackup { .. } => 3,

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-use tombolo_actors::{Region, StartError};
+use tombolo_actors::{Region, StartError, Witness};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_storage::StorageError;
 use tombolo_topology::Settings;
@@ -69,6 +69,9 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         TcpListener::bind(address)
             .with_context(|| format!("cannot listen on {address}, the setting listen.{what}"))
     };
+    if settings.is_witness() {
+        return witness(bind("admin", settings.listen.admin)?, settings, signals).await;
+    }
     let listeners = Listeners {
         api: bind("api", settings.listen.api)?,
         admin: bind("admin", settings.listen.admin)?,
@@ -109,4 +112,27 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         bail!("the region could not go on; what was acknowledged is there when it starts again");
     }
     Ok(())
+}
+
+/// Runs a region that votes and holds no data.
+async fn witness(
+    listener: TcpListener,
+    settings: Settings,
+    mut signals: Signals,
+) -> anyhow::Result<()> {
+    let (name, directory) = (settings.region.name, settings.region.data_dir.clone());
+    let witness = Witness::start(settings).await.map_err(|error| explained(error, &directory))?;
+    let admin = listener.local_addr()?;
+    let server = tombolo_api::serve_witness(witness.clone(), listener)?;
+    logging::say(&format!(
+        "{name} {READY} witness admin=http://{admin} replication={} pid={}",
+        witness.replication_address(),
+        std::process::id(),
+    ))?;
+    tokio::select! {
+        biased;
+        () = signals.next() => Ok(()),
+        () = witness.failed() => bail!("the witness could not go on"),
+        ended = server => Ok(ended?),
+    }
 }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use tombolo_simulation::{
-    Caught, Failed, FaultKind, Mutant, Plan, Tally, campaign, hunt_mutant, known_seeds,
+    Caught, Failed, FaultKind, Mutant, PathKind, Plan, Tally, campaign, hunt_mutant, known_seeds,
     run as run_world, shrink,
 };
 
@@ -29,6 +29,9 @@ const HISTORY_LINES: usize = 60;
 
 /// From so many worlds on everything must have happened at least once.
 const COMPLETE_FROM: u64 = 1_000;
+
+/// The same for the paths of the strategies.
+const STRATEGIES_COMPLETE_FROM: u64 = 100;
 
 /// In how many worlds at most a planted bug must be found.
 const HUNTED: u64 = 500;
@@ -49,8 +52,13 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         }
     };
     let plan = |seed| {
-        let mut plan =
-            if arguments.swarm { Plan::swarm(seed) } else { Plan::single(seed, arguments.minutes) };
+        let mut plan = if arguments.swarm {
+            Plan::swarm(seed)
+        } else if arguments.strategies {
+            Plan::strategies(seed)
+        } else {
+            Plan::single(seed, arguments.minutes)
+        };
         plan.run_ms = arguments.run_ms.unwrap_or(plan.run_ms);
         without.iter().fold(plan, |plan, fault| plan.without(*fault))
     };
@@ -149,9 +157,10 @@ fn many(
     tally.merge(campaign(seeds, jobs, plan, &stop, &told));
     bar.finish_and_clear();
     tell(&tally, began.elapsed())?;
-    let complete = !arguments.swarm || count < COMPLETE_FROM || missing(&tally).is_empty();
+    let missing = missing(arguments, &tally, count);
+    let complete = missing.is_empty();
     if !complete {
-        writeln!(io::stdout().lock(), "never in {count} worlds: {}", missing(&tally).join(", "))?;
+        writeln!(io::stdout().lock(), "never in {count} worlds: {}", missing.join(", "))?;
     }
     for failed in tally.failed.iter().take(TOLD) {
         explain(arguments, &plan(failed.seed), failed)?;
@@ -169,11 +178,17 @@ fn cores() -> usize {
     available_parallelism().map_or(1, usize::from)
 }
 
-/// What never happened.
-fn missing(tally: &Tally) -> Vec<&'static str> {
+/// The faults and paths that `count` worlds should have met, and did not.
+fn missing(arguments: &Simulate, tally: &Tally, count: u64) -> Vec<&'static str> {
     let faults = tally.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f.name());
-    let paths = tally.coverage.paths().filter(|(_, count)| *count == 0).map(|(p, _)| p.name());
-    faults.chain(paths).collect()
+    let paths = tally.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
+    let paths =
+        paths.filter(|path| path.is_of_strategies() == arguments.strategies).map(PathKind::name);
+    match count {
+        COMPLETE_FROM.. if arguments.swarm => faults.chain(paths).collect(),
+        STRATEGIES_COMPLETE_FROM.. if arguments.strategies => paths.collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn tell(tally: &Tally, took: Duration) -> io::Result<()> {
@@ -221,6 +236,8 @@ fn explain(arguments: &Simulate, plan: &Plan, failed: &Failed) -> io::Result<()>
     without.extend(arguments.without.iter().cloned());
     let kind = if arguments.swarm {
         format!("--swarm --run-ms {}", smallest.run_ms)
+    } else if arguments.strategies {
+        format!("--strategies --run-ms {}", smallest.run_ms)
     } else {
         format!("--minutes {}", arguments.minutes)
     };

@@ -10,50 +10,100 @@
 
 use core::fmt;
 
-use serde::{Deserialize, Serialize};
+/// The authority under which an item was written. A later epoch outranks every time of an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Epoch {
+    /// The reign of the table's home; 0 for a table that never had a home.
+    pub reign: u32,
+    /// The term of the consensus leader that granted a global claim; 0 without a claim.
+    pub claim: u32,
+}
 
-/// 48 bits of milliseconds since 1970, then 16 bits of counter.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
-pub struct HybridTimestamp(u64);
+impl Epoch {
+    /// The epoch of plain multi-leader writes.
+    pub const NONE: Self = Self { reign: 0, claim: 0 };
+}
+
+/// An epoch, then 48 bits of milliseconds since 1970, then 16 bits of counter.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct HybridTimestamp {
+    epoch: Epoch,
+    time: u64,
+}
 
 const COUNTER_BITS: u32 = 16;
 const MILLIS_MAX: u64 = (1 << 48) - 1;
 
 impl HybridTimestamp {
     /// Before all others.
-    pub const ZERO: Self = Self(0);
+    pub const ZERO: Self = Self::from_bits(0);
+
+    /// After all others.
+    pub const MAX: Self = Self::from_wide_bits(u128::MAX);
 
     /// The stamp at `millis` since 1970 (at most 48 bits are kept) with `counter`.
     pub const fn new(millis: u64, counter: u16) -> Self {
         let millis = if millis > MILLIS_MAX { MILLIS_MAX } else { millis };
-        Self(millis << COUNTER_BITS | counter as u64)
+        Self::from_bits(millis << COUNTER_BITS | counter as u64)
     }
 
     /// Milliseconds since 1970.
     pub const fn millis(self) -> u64 {
-        self.0 >> COUNTER_BITS
+        self.time >> COUNTER_BITS
     }
 
-    /// As one number, ordered as stamps are.
+    /// The time as one number, without the epoch.
     pub const fn to_bits(self) -> u64 {
-        self.0
+        self.time
     }
 
     /// The inverse of [`Self::to_bits`].
     pub const fn from_bits(bits: u64) -> Self {
-        Self(bits)
+        Self { epoch: Epoch::NONE, time: bits }
+    }
+
+    /// Epoch and time as one number, ordered as stamps are. Without an epoch it equals [`Self::to_bits`].
+    pub const fn to_wide_bits(self) -> u128 {
+        (self.epoch.reign as u128) << 96 | (self.epoch.claim as u128) << 64 | self.time as u128
+    }
+
+    /// The inverse of [`Self::to_wide_bits`].
+    #[expect(clippy::cast_possible_truncation, reason = "each cast takes its own bits")]
+    pub const fn from_wide_bits(bits: u128) -> Self {
+        let epoch = Epoch { reign: (bits >> 96) as u32, claim: (bits >> 64) as u32 };
+        Self { epoch, time: bits as u64 }
+    }
+
+    /// Its epoch.
+    pub const fn epoch(self) -> Epoch {
+        self.epoch
+    }
+
+    /// The same time in `epoch`, unless the stamp's own epoch is later.
+    #[must_use]
+    pub fn in_epoch(self, epoch: Epoch) -> Self {
+        Self { epoch: self.epoch.max(epoch), ..self }
+    }
+
+    /// The same time without an epoch. Epochs order the writes of one item and nothing else.
+    #[must_use]
+    pub const fn time(self) -> Self {
+        Self::from_bits(self.time)
     }
 
     /// The next larger stamp. A full counter runs over into the milliseconds, which keeps the order.
     /// The largest stamp of all is followed by itself.
     const fn next(self) -> Self {
-        Self(self.0.saturating_add(1))
+        Self { time: self.time.saturating_add(1), ..self }
     }
 }
 
 impl fmt::Debug for HybridTimestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.millis(), self.0 & 0xffff)
+        if self.epoch != Epoch::NONE {
+            write!(f, "{}.{}/", self.epoch.reign, self.epoch.claim)?;
+        }
+        write!(f, "{}.{}", self.millis(), self.time & 0xffff)
     }
 }
 
@@ -84,12 +134,12 @@ impl HybridClock {
     /// The clock itself does not follow `seen`: what one item knows of a wrong clock stays there.
     pub fn stamp(&mut self, now_ms: u64, seen: Option<HybridTimestamp>) -> HybridTimestamp {
         self.last = self.at(now_ms).next().max(HybridTimestamp::new(now_ms, 0));
-        seen.map_or(self.last, |seen| seen.next().max(self.last))
+        seen.map_or(self.last, |seen| seen.next().max(self.last.in_epoch(seen.epoch)))
     }
 
     /// Takes in the stamp of another region's change.
     pub fn observe(&mut self, stamp: HybridTimestamp) {
-        self.last = self.last.max(stamp);
+        self.last = self.last.max(stamp.time());
     }
 
     /// Where the clock stands at wall time `now_ms`.
@@ -140,6 +190,18 @@ mod tests {
         assert_eq!(clock.stamp(1_000, None), HybridTimestamp::new(1_000, 1));
         let last = HybridTimestamp::from_bits(u64::MAX);
         assert_eq!(clock.stamp(1_000, Some(last)), last);
+    }
+
+    #[test]
+    fn an_epoch_outranks_every_time_and_stays_with_its_item() {
+        let epoch = Epoch { reign: 2, claim: 7 };
+        let seen = HybridTimestamp::new(5, 0).in_epoch(epoch);
+        assert!(seen > HybridTimestamp::from_bits(u64::MAX).in_epoch(Epoch { reign: 1, claim: 9 }));
+        assert_eq!(HybridTimestamp::from_wide_bits(seen.to_wide_bits()), seen);
+        let mut clock = HybridClock::resume(HybridTimestamp::ZERO);
+        clock.observe(seen);
+        assert_eq!(clock.stamp(9, Some(seen)), HybridTimestamp::new(9, 0).in_epoch(epoch));
+        assert_eq!(clock.stamp(9, None), HybridTimestamp::new(9, 1));
     }
 
     proptest! {

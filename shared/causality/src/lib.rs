@@ -11,7 +11,7 @@ mod replica;
 mod session;
 mod vector;
 
-pub use clock::{HybridClock, HybridTimestamp};
+pub use clock::{Epoch, HybridClock, HybridTimestamp};
 pub use dot::Dot;
 pub use region::{RegionId, RegionIdError};
 pub use replica::{Incarnation, ParseReplicaError, Partition, ReplicaId};

@@ -20,6 +20,11 @@ pub struct Incarnation(pub u64);
 )]
 pub struct Partition(pub u16);
 
+impl Partition {
+    /// Marks the stream of catalog changes on which a majority has agreed. No region writes it alone.
+    pub const AGREED: Self = Self(u16::MAX);
+}
+
 /// A writer in a version vector: (region, incarnation, partition).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ReplicaId {
@@ -47,6 +52,11 @@ impl ReplicaId {
     /// The replica of partition 0.
     pub fn new(region: RegionId, incarnation: Incarnation) -> Self {
         Self { region, incarnation, partition: Partition::default() }
+    }
+
+    /// Whether it names the stream of agreed catalog changes.
+    pub fn is_agreed(&self) -> bool {
+        self.partition == Partition::AGREED
     }
 }
 

@@ -47,10 +47,13 @@ pub fn refusal_of(code: &str) -> Option<Refusal> {
     found.map(|(_, refusal)| refusal.clone())
 }
 
-impl From<TableCommand> for TableRequest {
-    fn from(command: TableCommand) -> Self {
+impl TableRequest {
+    /// The words for `command`; nothing for a call that no sequencer decides.
+    pub fn of(command: TableCommand) -> Option<Self> {
         let TableCommand { name, operation, condition, request } = command;
         let action = match operation {
+            TableOperation::Reconfigure(_) => return None,
+            _ if operation.needs_upgrade() => return None,
             TableOperation::Define(shape) => TableAction::Define {
                 data_type: shape.data_type.name().to_owned(),
                 resolver: shape.resolver.name().to_owned(),
@@ -62,11 +65,9 @@ impl From<TableCommand> for TableRequest {
             TableOperation::Drop => TableAction::Drop,
         };
         let named = request.map(|identity| identity.request);
-        Self { name: name.as_str().to_owned(), action, condition, named }
+        Some(Self { name: name.as_str().to_owned(), action, condition, named })
     }
-}
 
-impl TableRequest {
     /// The call that a peer passes on; nothing where it is none of this version.
     pub fn into_command(self) -> Option<TableCommand> {
         let Self { name, action, condition, named } = self;
@@ -86,7 +87,8 @@ impl TableRequest {
             TableAction::Drop => TableOperation::Drop,
         };
         let name = TableName::new(&name).ok()?;
-        Some(TableCommand { name, operation, condition, request: named.map(Into::into) })
+        let request = named.map(Into::into);
+        (!operation.needs_upgrade()).then_some(TableCommand { name, operation, condition, request })
     }
 }
 
@@ -152,14 +154,17 @@ mod tests {
             let condition = Some(Condition::Present);
             let named = TableCommand { condition, request: Some(request.into()), ..plain.clone() };
             for command in [plain, named] {
-                assert_eq!(TableRequest::from(command.clone()).into_command(), Some(command));
+                assert_eq!(
+                    TableRequest::of(command.clone()).unwrap().into_command(),
+                    Some(command)
+                );
             }
         }
     }
 
     #[test]
     fn words_that_mean_nothing_here_are_no_call() {
-        let asked = TableRequest::from(command(register()));
+        let asked = TableRequest::of(command(register())).unwrap();
         let no_name = TableRequest { name: "Users".to_owned(), ..asked.clone() };
         assert_eq!(no_name.into_command(), None);
         let defining = |data_type: &str, resolver: &str, consistency: &str| {

@@ -39,7 +39,7 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
     let wire = ChangeV1 {
         seq: change.dot.seq,
         replicas: replicas.into_replicas(),
-        stamp: change.stamp.to_bits(),
+        stamp: change.stamp.to_wide_bits(),
         deps,
         cut,
         body_kind,
@@ -60,7 +60,7 @@ pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
     let dot = replicas.dot((0, wire.seq))?;
     let change = Change {
         dot,
-        stamp: HybridTimestamp::from_bits(wire.stamp),
+        stamp: HybridTimestamp::from_wide_bits(wire.stamp),
         deps: Arc::new(replicas.vector(&wire.deps)?),
         cut: Arc::new(replicas.vector(&wire.cut)?),
         body: body::decode(wire.body_kind, wire.body, dot, replicas)?,
@@ -98,6 +98,7 @@ fn check(change: &Change) -> Result<(), Flaw> {
             let is_its_own = definition.id == TableId(change.dot) && definition.altered.is_none();
             holds("definition", is_its_own)
         }
+        Body::Redefine(definition) => holds("definition", definition.altered == Some(change.dot)),
         Body::Collect(cut) => holds("cut", !cut.is_empty()),
         Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),

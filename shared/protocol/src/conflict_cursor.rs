@@ -9,6 +9,7 @@ use tombolo_replication::{ConflictId, ItemKey, Key, TableId};
 
 use crate::envelope::{append, versioned, whole};
 use crate::rules::holds;
+use crate::wire::Stamp;
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -30,13 +31,13 @@ pub struct ConflictCursor {
 struct CursorV1<'a> {
     table: Dot,
     key: &'a str,
-    after: Option<(u64, Dot, [u8; 16])>,
+    after: Option<(Stamp, Dot, [u8; 16])>,
 }
 
 /// URL-safe text.
 pub fn encode_conflict_cursor(cursor: &ConflictCursor) -> Result<String, EncodeError> {
     let ConflictCursor { item: ItemKey { table, key }, after } = cursor;
-    let after = after.map(|(Written { stamp, dot }, id)| (stamp.to_bits(), dot, id.0));
+    let after = after.map(|(Written { stamp, dot }, id)| (stamp.to_wide_bits(), dot, id.0));
     let wire = CursorV1 { table: table.0, key: key.as_str(), after };
     let mut bytes = append(WHAT, vec![VERSION], &wire)?;
     bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
@@ -55,7 +56,7 @@ pub fn decode_conflict_cursor(text: &str) -> Result<ConflictCursor, DecodeError>
     holds(WHAT, crc32c::crc32c(bytes).to_le_bytes() == *checksum)?;
     let CursorV1 { table, key, after } = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
     let after = after.map(|(stamp, dot, id)| {
-        (Written { stamp: HybridTimestamp::from_bits(stamp), dot }, ConflictId(id))
+        (Written { stamp: HybridTimestamp::from_wide_bits(stamp), dot }, ConflictId(id))
     });
     let key = Key::new(key).map_err(|_| malformed)?;
     Ok(ConflictCursor { item: ItemKey { table: TableId(table), key }, after })

@@ -1,10 +1,14 @@
 //! A table's definition, as a change carries it and a catalog keeps it: everything by name.
+//!
+//! Version 2 appends strategy and reign. A multi-leader table that never had a home stays in version 1.
+
+mod strategy;
 
 use tombolo_causality::Dot;
-use tombolo_replication::{Consistency, Strategy, TableDefinition, TableId, TableName, TableShape};
+use tombolo_replication::{Consistency, TableDefinition, TableId, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
-use crate::envelope::{append, whole};
+use crate::envelope::{append, take};
 use crate::replica_table::{ReplicaTable, Replicas, WireDot};
 use crate::rules::{Flaw, holds};
 use crate::wire::DefinitionV1;
@@ -22,26 +26,27 @@ pub(crate) fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>,
         consistency: definition.shape.consistency.name(),
         regions: Vec::new(),
     };
-    append(WHAT, Vec::new(), &wire)
+    strategy::encode(append(WHAT, Vec::new(), &wire)?, definition)
 }
 
 /// Decodes the definition that change `id` made. What altered it later is told beside it.
 pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition, DecodeError> {
-    let wire: DefinitionV1<'_> = whole(WHAT, bytes)?;
+    let (wire, rest) = take::<DefinitionV1<'_>>(WHAT, bytes)?;
+    let (strategy, reign) = strategy::decode(rest)?;
     let name = TableName::new(wire.name).map_err(|_| DecodeError::Malformed { what: WHAT })?;
     let unknown = |what| DecodeError::UnknownName { what };
     let data_type = wire.data_type.parse().map_err(|()| unknown("the table's data type"))?;
     let resolver = wire.resolver.parse().map_err(|_| unknown("the table's resolver"))?;
-    if wire.strategy != Strategy::MultiLeader.mode() {
+    if wire.strategy != strategy.mode() {
         return Err(unknown("the table's replication strategy"));
     }
     if !wire.regions.is_empty() {
         return Err(unknown("a table that some regions only hold"));
     }
     let consistency = decode_consistency(wire.consistency)?;
-    let shape = TableShape { data_type, resolver, strategy: Strategy::MultiLeader, consistency };
+    let shape = TableShape { data_type, resolver, strategy, consistency };
     check(&shape)?;
-    Ok(TableDefinition { id: TableId(id), name, shape, altered: None })
+    Ok(TableDefinition { id: TableId(id), name, shape, altered: None, reign })
 }
 
 /// A table's id, the change that altered it last, and its definition.

@@ -17,6 +17,7 @@ mod reconcile;
 mod tables;
 
 use serde::{Deserialize, Serialize};
+use tombolo_agreement::Packet;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_replication::catch_up::{Pull, Pulled};
 use tombolo_replication::reconciler::{Compare, Compared, Offer, Offered};
@@ -147,6 +148,8 @@ pub enum Frame {
         /// The running hash; nothing where the log no longer tells, or does not reach that far.
         hash: Option<RunningHash>,
     },
+    /// A packet of the agreement, for the receiver or to be passed on.
+    Agreement(Box<Packet>),
 }
 
 /// The answer to a heartbeat, from which its sender learns the round trip and the other's clock.
@@ -192,6 +195,8 @@ pub enum Purpose {
     CatchUp,
     /// To learn whether the peer knows the streams of the dialler's region as they are there.
     History,
+    /// To exchange packets of the agreement, in both directions.
+    Agree,
 }
 
 /// Who was dialled.

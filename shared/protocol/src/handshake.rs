@@ -38,10 +38,43 @@ pub struct Door<'a> {
 
 impl Protocols {
     /// What this version speaks.
-    pub const SPOKEN: Self = Self { min: 1, max: Self::WITH_ORDERER };
+    pub const SPOKEN: Self = Self { min: 1, max: Self::WITH_AGREEMENT };
 
     /// The protocol from which on who ships first says [who orders by its settings](crate::Frame::Orderer).
     pub const WITH_ORDERER: u8 = 2;
+
+    /// The first protocol with [agreement](crate::Frame::Agreement).
+    pub const WITH_AGREEMENT: u8 = 3;
+
+    /// Refuses a region that cannot read agreed changes.
+    pub fn require_agreement(region: RegionId, protocol: u8) -> Result<(), NotAdmitted> {
+        if protocol >= Self::WITH_AGREEMENT {
+            return Ok(());
+        }
+        let detail = format!(
+            "{region} runs an earlier release, and this cluster agrees by majority: upgrade {region}"
+        );
+        Err((RefusalCode::Protocol, detail))
+    }
+
+    /// Checks the greeting on a connection of the agreement; answers the protocol that is spoken.
+    pub fn admit_voter(self, cluster: &str, hello: &Hello) -> Result<u8, NotAdmitted> {
+        if hello.cluster != cluster {
+            return Err((RefusalCode::WrongCluster, format!("this is cluster {cluster:?}")));
+        }
+        if hello.purpose != Purpose::Agree {
+            let detail = "this is a witness: list it in cluster.witnesses".to_owned();
+            return Err((RefusalCode::Unavailable, detail));
+        }
+        self.choose(hello)
+    }
+
+    fn choose(self, hello: &Hello) -> Result<u8, NotAdmitted> {
+        let theirs = Self { min: hello.protocol_min, max: hello.protocol_max };
+        self.common(theirs).ok_or_else(|| {
+            (RefusalCode::Protocol, format!("protocol {self} is spoken here, {theirs} there"))
+        })
+    }
 
     /// The newest that both speak.
     pub fn common(self, other: Self) -> Option<u8> {
@@ -91,11 +124,7 @@ impl Door<'_> {
         self.check_member(hello)?;
         // A member that was added this very moment has no link yet, and calls again.
         let link = link.ok_or_else(|| self.unknown(hello.region))?;
-        let theirs = Protocols { min: hello.protocol_min, max: hello.protocol_max };
-        let protocol = self.protocols.common(theirs).ok_or_else(|| {
-            let detail = format!("protocol {} is spoken here, {theirs} there", self.protocols);
-            (RefusalCode::Protocol, detail)
-        })?;
+        let protocol = self.protocols.choose(hello)?;
         if is_paused(&link) {
             return Err((RefusalCode::Paused, format!("{} has paused the link", self.region)));
         }

@@ -7,6 +7,7 @@
 //! the old one, and the checked-in golden vectors under `golden/` hold every format still.
 #![doc = include_str!("../FORMAT.md")]
 
+mod agreement;
 pub mod calls;
 mod catalog;
 mod change;
@@ -25,6 +26,7 @@ pub mod limits;
 mod live;
 mod members;
 mod position;
+mod probe;
 mod replica_table;
 mod row;
 mod rules;
@@ -37,6 +39,7 @@ mod vector;
 mod version;
 mod wire;
 
+pub use agreement::{decode_voter_record, encode_voter_record};
 pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};
@@ -53,6 +56,7 @@ pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
 pub use journal::{JournalFrame, JournalFrameBuilder, Record, StreamStart};
 pub use kept_record::{decode_kept_record, encode_kept_record};
 pub use position::{RegionPosition, decode_position, encode_position};
+pub use probe::{Probe, ProbeReply};
 pub use row::{decode_row, encode_row, row_is_contested};
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,

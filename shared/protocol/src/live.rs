@@ -6,21 +6,21 @@ use tombolo_datatypes::{Entry, Live, Written};
 use crate::envelope::all;
 use crate::replica_table::{ReplicaTable, Replicas, WireDot};
 use crate::rules::{Flaw, ascending, distinct};
-use crate::wire::EntryV1;
+use crate::wire::{EntryV1, Stamp};
 use crate::{DecodeError, EncodeError};
 
 pub(crate) fn encode_written(
     written: Written,
     replicas: &mut ReplicaTable,
-) -> Result<(WireDot, u64), EncodeError> {
-    Ok((replicas.dot(written.dot)?, written.stamp.to_bits()))
+) -> Result<(WireDot, Stamp), EncodeError> {
+    Ok((replicas.dot(written.dot)?, written.stamp.to_wide_bits()))
 }
 
 pub(crate) fn decode_written(
-    (dot, stamp): (WireDot, u64),
+    (dot, stamp): (WireDot, Stamp),
     replicas: Replicas<'_>,
 ) -> Result<Written, DecodeError> {
-    Ok(Written { stamp: HybridTimestamp::from_bits(stamp), dot: replicas.dot(dot)? })
+    Ok(Written { stamp: HybridTimestamp::from_wide_bits(stamp), dot: replicas.dot(dot)? })
 }
 
 pub(crate) fn encode_entry<'a, T, W>(

@@ -16,6 +16,9 @@ fn raw<S: Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
     to.serialize_bytes(bytes)
 }
 
+/// A stamp: below 2^64 in version 1, and with an epoch in the upper bits in version 2.
+pub(crate) type Stamp = u128;
+
 /// Kinds of change bodies.
 pub(crate) mod body_kind {
     pub(crate) const ITEMS: u8 = 1;
@@ -23,6 +26,7 @@ pub(crate) mod body_kind {
     pub(crate) const DROP: u8 = 3;
     pub(crate) const STUB: u8 = 4;
     pub(crate) const ALTER: u8 = 5;
+    pub(crate) const REDEFINE: u8 = 6;
     pub(crate) const MEMBERS: u8 = 10;
     pub(crate) const COLLECT: u8 = 11;
 }
@@ -40,7 +44,7 @@ pub(crate) mod type_kind {
 pub(crate) struct ChangeV1<'a> {
     pub(crate) seq: u64,
     pub(crate) replicas: Vec<ReplicaId>,
-    pub(crate) stamp: u64,
+    pub(crate) stamp: Stamp,
     pub(crate) deps: Vec<WireDot>,
     pub(crate) cut: Vec<WireDot>,
     pub(crate) body_kind: u8,
@@ -92,7 +96,7 @@ pub(crate) struct GivenRecordV1<'a> {
 }
 
 /// A write in it: dot, stamp and value.
-pub(crate) type RecordedWriteV1<'a> = (WireDot, u64, RecordedValueV1<'a>);
+pub(crate) type RecordedWriteV1<'a> = (WireDot, Stamp, RecordedValueV1<'a>);
 
 /// What a recorded write wrote.
 #[derive(Serialize, Deserialize)]
@@ -128,7 +132,7 @@ pub(crate) enum RegisterDeltaV1<'a> {
     Deleted,
     Put(&'a str),
     /// A value in the generation that the deletion of that dot and stamp opened.
-    PutInGeneration(WireDot, u64, &'a str),
+    PutInGeneration(WireDot, Stamp, &'a str),
     /// Nothing: it only ends what its ctx names.
     Nothing,
 }
@@ -204,19 +208,19 @@ pub(crate) struct MarkV1<'a> {
     pub(crate) element: Option<&'a str>,
     pub(crate) write: WireDot,
     /// Dot and stamp.
-    pub(crate) by: (WireDot, u64),
+    pub(crate) by: (WireDot, Stamp),
     pub(crate) outcome: u8,
 }
 
 /// A live entry: dot, stamp, and what it wrote.
-pub(crate) type EntryV1<T> = (WireDot, u64, T);
+pub(crate) type EntryV1<T> = (WireDot, Stamp, T);
 
 /// What a register's entry wrote.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum WriteV1<'a> {
     Deleted,
     Put(&'a str),
-    PutInGeneration(WireDot, u64, &'a str),
+    PutInGeneration(WireDot, Stamp, &'a str),
 }
 
 #[derive(Serialize, Deserialize)]

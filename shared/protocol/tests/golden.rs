@@ -5,6 +5,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+#[path = "golden/agreement.rs"]
+mod agreement;
 #[path = "golden/changes.rs"]
 mod changes;
 #[path = "golden/frames.rs"]
@@ -23,9 +25,10 @@ use tombolo_protocol::{
     FRAME_HEADER_BYTES, Frame, FrameHeader, JournalFrame, JournalFrameBuilder, Record, RowReplicas,
     ScanCursor, SessionKey, change_dot, decode_catalog, decode_change, decode_cursor,
     decode_exceptions, decode_frame, decode_joined_item, decode_kept_record, decode_position,
-    decode_row, decode_session, decode_timeline, encode_catalog, encode_cursor, encode_exceptions,
-    encode_frame, encode_joined_item, encode_kept_record, encode_position, encode_row,
-    encode_session, encode_timeline, encode_version, seal,
+    decode_row, decode_session, decode_timeline, decode_voter_record, encode_catalog,
+    encode_cursor, encode_exceptions, encode_frame, encode_joined_item, encode_kept_record,
+    encode_position, encode_row, encode_session, encode_timeline, encode_version,
+    encode_voter_record, seal,
 };
 use tombolo_replication::idempotency::KeptRecord;
 use tombolo_replication::{Key, TableId};
@@ -173,6 +176,14 @@ fn exceptions() {
 }
 
 #[test]
+fn voter_records() {
+    let mut bytes = golden("voter-record", &encode_voter_record(&agreement::record()).unwrap());
+    assert_eq!(decode_voter_record(&bytes), Ok(agreement::record()));
+    bytes[1] ^= 1;
+    assert!(decode_voter_record(&bytes).is_err());
+}
+
+#[test]
 fn timelines() {
     let timeline = stored::timeline();
     let bytes = golden("timeline", &encode_timeline(&timeline).unwrap());
@@ -239,6 +250,7 @@ fn every_file_is_held_against_the_code() {
         "catalog-with-members",
         "catalog-with-cut",
         "timeline",
+        "voter-record",
     ]);
     let named: BTreeSet<_> = named.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());

@@ -206,7 +206,7 @@ fn tables_of_a_catalog() {
         for (seq, name) in names(n) {
             let id = TableId(Dot::new(replica(1), seq));
             let name = TableName::new(&name).unwrap();
-            catalog.define(TableDefinition { id, name, shape: shape.clone(), altered: None });
+            catalog.define(TableDefinition::new(id, name, shape.clone()));
         }
         encode_catalog(&catalog).map(drop)
     };

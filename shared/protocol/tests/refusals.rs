@@ -209,7 +209,11 @@ fn a_definition_is_of_this_very_change_and_of_what_is_known_here() {
         let shape = TableShape { data_type, resolver, strategy, consistency };
         let id = TableId(Dot::new(replica(0), seq));
         let name = TableName::new("users").unwrap();
-        seal(change(Body::Define(TableDefinition { id, name, shape, altered }))).map(|_| ())
+        seal(change(Body::Define(Box::new(TableDefinition {
+            altered,
+            ..TableDefinition::new(id, name, shape)
+        }))))
+        .map(|_| ())
     };
     let refused = Err(EncodeError::Malformed { what: "definition" });
     assert_eq!(define(1, DataType::Counter, ResolverKind::Merge, None), Ok(()));

@@ -60,12 +60,17 @@ impl Catalog {
 
     /// Whether `replica` has ordered something of what there is.
     pub fn is_ordered_by(&self, replica: ReplicaId) -> bool {
+        self.dots().any(|dot| dot.replica == replica)
+    }
+
+    /// The changes that have defined or last altered a table, and added or removed a member.
+    pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> + '_ {
         let tables = self.iter().flat_map(|table| [Some(table.id.0), table.altered]);
         let members = self.members.iter().flat_map(|list| {
             let added = list.members().iter().map(|member| member.since);
             added.chain(list.removed().iter().map(|removed| Some(removed.by)))
         });
-        tables.chain(members).flatten().any(|dot| dot.replica == replica)
+        tables.chain(members).flatten()
     }
 
     /// The cut up to which removals are forgotten, and what has agreed on it; nothing
@@ -158,6 +163,17 @@ impl Catalog {
         }
     }
 
+    /// Takes the strategy, consistency and reign of `next`, if the table is still there.
+    pub fn redefine(&mut self, next: &TableDefinition) {
+        if let Some(definition) = self.by_id.get_mut(&next.id) {
+            let definition = Arc::make_mut(definition);
+            definition.shape.strategy = next.shape.strategy;
+            definition.shape.consistency = next.shape.consistency;
+            definition.reign = next.reign.clone();
+            definition.altered = next.altered;
+        }
+    }
+
     /// Removes a table; answers whether it was there.
     pub fn remove(&mut self, id: &TableId) -> bool {
         let Some(definition) = self.by_id.remove(id) else { return false };
@@ -189,7 +205,7 @@ mod tests {
             consistency: Consistency::Eventual,
         };
         let (id, name) = (TableId(Dot::new(replica, seq)), TableName::new(name).unwrap());
-        TableDefinition { id, name, shape, altered: None }
+        TableDefinition::new(id, name, shape)
     }
 
     #[test]

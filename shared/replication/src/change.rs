@@ -37,7 +37,7 @@ pub enum Body {
     /// Writes items, each at most once.
     Items(Vec<ItemDelta>),
     /// Defines a table. Its id is the change's dot.
-    Define(TableDefinition),
+    Define(Box<TableDefinition>),
     /// Drops a table with its items.
     Drop(TableId),
     /// Gives a table another default consistency.
@@ -47,6 +47,8 @@ pub enum Body {
         /// What a read of it counts on from then on, where it does not say.
         consistency: Consistency,
     },
+    /// Changes the strategy or the reign of a table: the definition after it.
+    Redefine(Box<TableDefinition>),
     /// Adds or removes a member: the list after it.
     Members(Box<Membership>),
     /// Agrees that removals are forgotten up to this vector, which every member has applied.

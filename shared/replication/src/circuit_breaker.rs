@@ -4,7 +4,13 @@
 //! answer and then refuse what it is sent, again and again. Closed: in use. Open: not tried until a time.
 //! Half-open: one attempt is under way.
 
+mod history;
+mod requests;
+
 use core::fmt;
+
+pub use self::history::{Cause, Fault, History, REASON_CHARS_MAX, TRANSITIONS_MAX, Transition};
+pub use self::requests::{FAILURES_MAX, RequestBreaker};
 
 /// Bounds of a breaker.
 #[derive(Clone, Copy, Debug)]

@@ -2,10 +2,9 @@
 
 use core::str::FromStr;
 
+use crate::Strategy;
+
 /// How far a region must have come before it answers.
-///
-/// `bounded` can be asked for and is no table's default; `quorum` and `strong` are words of the contract that
-/// this version does not have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Consistency {
     /// As far as it happens to be.
@@ -17,6 +16,12 @@ pub enum Consistency {
     MonotonicReads,
     /// Both, and this session's writes come after what it has read.
     Session,
+    /// As far as every region was a given time ago.
+    Bounded,
+    /// As far as R regions are now.
+    Quorum,
+    /// As far as the confirmed home is now: linearizable.
+    Strong,
 }
 
 /// No consistency of that name is known here.
@@ -26,8 +31,30 @@ pub struct UnknownConsistency;
 
 impl Consistency {
     /// All of them.
-    pub const ALL: [Self; 4] =
-        [Self::Eventual, Self::ReadYourWrites, Self::MonotonicReads, Self::Session];
+    pub const ALL: [Self; 7] = [
+        Self::Eventual,
+        Self::ReadYourWrites,
+        Self::MonotonicReads,
+        Self::Session,
+        Self::Bounded,
+        Self::Quorum,
+        Self::Strong,
+    ];
+
+    /// The default of a table that names none.
+    pub fn default_of(strategy: Strategy) -> Self {
+        if matches!(strategy, Strategy::Quorum(_)) { Self::Quorum } else { Self::Eventual }
+    }
+
+    /// Whether a table of `strategy` can promise it.
+    pub fn fits(self, strategy: Strategy) -> bool {
+        self != Self::Strong || strategy.home().is_some()
+    }
+
+    /// Whether regions that speak protocol 2 or less cannot read it as a table's default.
+    pub fn needs_upgrade(self) -> bool {
+        matches!(self, Self::Bounded | Self::Quorum | Self::Strong)
+    }
 
     /// Its name in requests and definitions.
     pub fn name(self) -> &'static str {
@@ -36,6 +63,9 @@ impl Consistency {
             Self::ReadYourWrites => "read_your_writes",
             Self::MonotonicReads => "monotonic_reads",
             Self::Session => "session",
+            Self::Bounded => "bounded",
+            Self::Quorum => "quorum",
+            Self::Strong => "strong",
         }
     }
 }

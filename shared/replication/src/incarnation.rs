@@ -76,10 +76,17 @@ impl Testimony {
         ours: &VersionVector,
         theirs: &VersionVector,
     ) -> Self {
-        let mut lives = theirs.iter().filter(|(replica, _)| replica.region == own.region);
-        let has_more = lives.any(|(replica, seq)| seq > ours.get(&replica));
-        let is_copy = has_more && ours.get(&own) > 0;
-        if self == Self::Confirms && is_copy { Self::KnowsMore } else { self }
+        let has_more = |is_agreed| {
+            let mut lives = theirs.iter().filter(|(replica, _)| replica.region == own.region);
+            lives.any(|(replica, seq)| replica.is_agreed() == is_agreed && seq > ours.get(&replica))
+        };
+        let has_named = theirs.iter().any(|(replica, _)| replica.incarnation == own.incarnation);
+        match self {
+            Self::Confirms if has_more(false) && ours.get(&own) > 0 => Self::KnowsMore,
+            // Others may apply an agreed change before its leader does, so this proves no loss.
+            Self::Confirms if has_more(true) && has_named => Self::Silent,
+            _ => self,
+        }
     }
 }
 

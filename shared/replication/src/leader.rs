@@ -9,6 +9,7 @@ mod applier;
 mod collecting;
 mod condition;
 mod decision;
+mod drafting;
 mod joining;
 mod letting_go;
 mod members;
@@ -16,12 +17,13 @@ mod tables;
 
 use std::sync::Arc;
 
-use tombolo_causality::{HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_causality::{Epoch, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{Delta, ItemLimits, ItemState, Operation, OperationError};
 use tombolo_resolvers::{Resolver, Shown, ShownValue, Written};
 
 pub use self::applier::Applier;
 pub use self::decision::{AppliedChange, Command, Condition, Decided, NotApplied, Refusal};
+pub use self::drafting::{CatalogCommand, Draft};
 pub use self::joining::{NotJoined, Reach, Voices};
 pub use self::members::MemberDecision;
 pub use self::tables::{TableCommand, TableOperation};
@@ -105,7 +107,13 @@ impl Leader {
         self.applier.forget_requests(aged.now_ms, &aged.requests)
     }
 
-    /// Decides a command on one item, whose present state is `state`.
+    /// Whether another replica is the home of `item`, or a takeover is under way.
+    pub fn is_fenced(&self, item: &ItemKey) -> bool {
+        self.catalog().by_id(&item.table).is_some_and(|table| !table.is_writable_by(self.replica))
+    }
+
+    /// Decides a command on one item, whose present state is `state`. The caller has ruled out
+    /// [`Self::is_fenced`].
     pub fn decide(
         &mut self,
         now_ms: u64,
@@ -115,7 +123,7 @@ impl Leader {
         if !self.is_member() {
             return Err(Refusal::NotAMember);
         }
-        let Command { item, operation, condition, request, span } = command;
+        let Command { item, operation, condition, request, span, claim } = command;
         let definition = self.catalog().by_id(&item.table);
         let definition = definition.ok_or(Refusal::NoSuchTable)?.clone();
         let resolver = definition.shape.resolver.resolver();
@@ -144,7 +152,9 @@ impl Leader {
         };
         let basis = (&state, version.as_ref());
         let delta = self.delta(resolver, basis, operation, request.is_some())?;
-        let written = self.next_name(now_ms, state.latest_stamp())?;
+        let epoch = Epoch { reign: definition.reign.epoch, claim };
+        let floor = state.latest_stamp().unwrap_or_default().in_epoch(epoch);
+        let written = self.next_name(now_ms, Some(floor))?;
         resolver.join(&mut state, written, &delta);
         // The version that is answered names all that stands side by side, so whoever may go on with it is shown
         // all of that.

@@ -31,11 +31,14 @@ mod key;
 pub mod lag;
 pub mod leader;
 mod membership;
+pub mod read_level;
 pub mod read_router;
 pub mod reconciler;
+mod reign;
 pub mod retention;
 pub mod shipper;
 mod span_context;
+mod strategy;
 mod table;
 mod timeline;
 
@@ -54,6 +57,10 @@ pub use membership::{
     Admission, Attendance, Before, Levelling, LifeIsOver, Member, MemberAddress,
     MemberAddressError, MemberCommand, Membership, MembershipFlaw, Plan as MemberPlan, Removed,
 };
+pub use reign::{
+    Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, Takeover, successor,
+};
 pub use span_context::SpanContext;
-pub use table::{Strategy, TableDefinition, TableShape};
+pub use strategy::{AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority};
+pub use table::{TableDefinition, TableShape};
 pub use timeline::{Mark, Timeline};

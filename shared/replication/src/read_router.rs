@@ -11,11 +11,7 @@
 //! each view ([`Shown`]). The receiver of a forwarded request holds it against the same, and passes it no
 //! further.
 
-mod eventual;
 mod lost;
-mod monotonic_reads;
-mod read_your_writes;
-mod session;
 
 use std::collections::BTreeMap;
 
@@ -24,14 +20,9 @@ use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 pub use self::lost::Here;
 use crate::Consistency;
 
-/// What a region must show before it answers a request of `session`.
+/// The changes that a region must show before it answers a request of `session`.
 pub fn required(consistency: Consistency, session: &Session) -> VersionVector {
-    match consistency {
-        Consistency::Eventual => eventual::required(session),
-        Consistency::ReadYourWrites => read_your_writes::required(session),
-        Consistency::MonotonicReads => monotonic_reads::required(session),
-        Consistency::Session => session::required(session),
-    }
+    consistency.level().required(session)
 }
 
 /// How a request came here.

@@ -1,27 +1,10 @@
 //! What a table is.
 
-use tombolo_causality::{Dot, VersionVector};
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
-use crate::{Consistency, TableId, TableName};
-
-/// How a table's writes are replicated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum Strategy {
-    /// Any region accepts a write and acknowledges it when it is durable there.
-    #[default]
-    MultiLeader,
-}
-
-impl Strategy {
-    /// Its `mode` in a table's definition.
-    pub fn mode(self) -> &'static str {
-        match self {
-            Self::MultiLeader => "multi_leader",
-        }
-    }
-}
+use crate::{Consistency, Reign, Strategy, TableId, TableName};
 
 /// What a definition asks for: two equal shapes are the same table asked for twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +19,13 @@ pub struct TableShape {
     pub consistency: Consistency,
 }
 
+impl TableShape {
+    /// Whether regions that speak protocol 2 or less cannot read it.
+    pub fn needs_upgrade(&self) -> bool {
+        self.strategy != Strategy::MultiLeader || self.consistency.needs_upgrade()
+    }
+}
+
 /// A defined table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableDefinition {
@@ -47,9 +37,22 @@ pub struct TableDefinition {
     pub shape: TableShape,
     /// The change that altered it last, where one has.
     pub altered: Option<Dot>,
+    /// The reign of its home. Its epoch outlives a change to another strategy.
+    pub reign: Reign,
 }
 
 impl TableDefinition {
+    /// A table as the change `id` defines it.
+    pub fn new(id: TableId, name: TableName, shape: TableShape) -> Self {
+        let reign = if shape.strategy.home().is_some() { Reign::first() } else { Reign::default() };
+        Self { id, name, shape, altered: None, reign }
+    }
+
+    /// Whether `replica` may write its items. Under a home only the holder of the open reign may.
+    pub fn is_writable_by(&self, replica: ReplicaId) -> bool {
+        self.shape.strategy.home().is_none() || self.reign.is_held_by(replica)
+    }
+
     /// Whether removals in it are forgotten once all have applied them. Where the largest or the smallest
     /// value stands a deletion opens a generation, which decides for ever after, also between writes that
     /// come with another region's state: there it is remembered for as long.

@@ -1,7 +1,8 @@
 //! The smallest (stamp, replica) stands, for ever: for records that never change.
 //!
 //! A region that has one refuses to write another or to delete it. Only regions that wrote at the
-//! same time leave more than one; all but the first are open conflicts.
+//! same time leave more than one; all but the first are open conflicts. A later epoch goes before
+//! all times, so that a stranded write never unseats an acknowledged one.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
@@ -15,7 +16,9 @@ use crate::{Lost, Resolver, Shown, Told, keeping};
 #[derive(Debug)]
 pub(crate) struct FirstWriteWins;
 
-const ORDER: keeping::Order = |one, other| other.written().cmp(&one.written());
+const ORDER: keeping::Order = |one, other| {
+    one.stamp.epoch().cmp(&other.stamp.epoch()).then(other.written().cmp(&one.written()))
+};
 
 fn standing(state: &ItemState) -> Option<&Entry<Write>> {
     keeping::standing(state, ORDER)

@@ -146,7 +146,7 @@ fn tried(
     author: ReplicaId,
     delta: &Delta,
 ) -> (ItemState, Written) {
-    let latest = HybridTimestamp::from_bits(u64::MAX);
+    let latest = HybridTimestamp::MAX;
     let written = Written { stamp: latest, dot: Dot::new(author, u64::MAX) };
     let mut after = state.clone();
     resolver.join(&mut after, written, delta);

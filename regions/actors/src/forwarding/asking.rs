@@ -1,22 +1,30 @@
-//! The asking end: sends requests to one peer, over a connection that is made when it is needed.
+//! The asking end: sends requests to one peer.
+//!
+//! The first request makes the connection. From then on it stays open, and it is made again
+//! when it breaks, so later requests pay for no handshake. An idle connection carries no frames.
 
 use core::cell::{Cell, RefCell};
 use core::time::Duration;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::sync::mpsc;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{Forward, Forwarded, Frame, Purpose};
+use tombolo_protocol::{Frame, Purpose};
+use tombolo_replication::circuit_breaker::{Cause, Fault};
 
-use super::{ForwardError, ForwardReply, UNKNOWN};
+use super::ForwardError;
+use super::in_flight::InFlight;
+use crate::clock::{monotonic_ms, ms};
 use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::dialling::{dial, hello};
 use crate::links::{Job, Link};
 
-/// How long a connection is kept on which nothing is answered, unless somebody waits for an answer.
+/// How long a connection may stay silent in the middle of a frame.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// The time between two health checks, and between two attempts to connect.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// See the module.
 #[derive(Debug)]
@@ -26,106 +34,114 @@ pub(crate) struct Asking {
     pub(crate) link: Arc<Link>,
     pub(crate) jobs: mpsc::Receiver<Job>,
     pub(crate) dial_timeout: Duration,
+    /// A probe or a health check that takes longer is slow.
+    pub(crate) silence_max: Duration,
+    pub(crate) forwards_in_flight_max: usize,
     pub(crate) frame_bytes_max: usize,
 }
 
-/// Whoever waits for an answer, by request.
-type Pending = RefCell<BTreeMap<u64, oneshot::Sender<Result<ForwardReply, ForwardError>>>>;
-
 impl Asking {
-    /// Sends what comes until nobody can ask any more, or the peer has gone.
+    /// Sends requests until nobody can ask any more, or the peer is no longer a member.
     pub(crate) async fn run(mut self) {
-        while let Some(job) = self.next().await {
-            if job.reply.is_closed() {
-                continue;
-            }
+        let mut was_used = false;
+        loop {
+            let first = tokio::select! {
+                biased;
+                job = self.jobs.recv() => match job {
+                    Some(job) => Some(job),
+                    None => return,
+                },
+                () = self.link.ended() => return,
+                () = redial_is_due(&self.link), if was_used => None,
+            };
+            was_used = true;
             match self.connect().await {
-                Ok((reader, writer)) => {
-                    let ended = self.converse(job, reader, writer).await;
-                    tracing::debug!(peer = %self.link.peer, reason = %ended, "forwarding ended");
-                }
-                Err(error) => {
-                    tracing::debug!(peer = %self.link.peer, %error, "the peer cannot be asked");
-                    not_sent(job);
-                    // Those behind it would each wait as long in vain.
-                    while let Ok(job) = self.jobs.try_recv() {
-                        not_sent(job);
-                    }
-                }
+                Ok((reader, writer)) => self.converse(first, reader, writer).await,
+                Err(error) => self.fail(first, &error),
             }
         }
     }
 
-    /// The next request, unless the peer is no longer a member.
-    async fn next(&mut self) -> Option<Job> {
-        tokio::select! {
-            biased;
-            job = self.jobs.recv() => job,
-            () = self.link.ended() => None,
+    /// Opens the breakers and refuses all requests that were not sent yet.
+    fn fail(&mut self, first: Option<Job>, error: &ConnectionError) {
+        self.link.breakers.update_both(|breaker| breaker.trip(monotonic_ms(), Fault::from(error)));
+        let queued = core::iter::from_fn(|| self.jobs.try_recv().ok());
+        for job in first.into_iter().chain(queued) {
+            job.caller.answer(Err(ForwardError::NotSent));
         }
     }
 
     async fn connect(&self) -> Result<(FrameReader, FrameWriter), ConnectionError> {
-        let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Forward);
-        let (host, port) = &self.link.address;
-        let dialled = dial((host, *port), hello, self.link.peer);
-        tokio::select! {
-            biased;
-            dialled = timeout(self.dial_timeout, dialled) => {
-                let (reader, writer, _) = dialled.map_err(|_| ConnectionError::Silent)??;
-                Ok((reader, writer))
+        let mut outage = self.link.breakers.watch_outage();
+        loop {
+            let was_down = outage.borrow_and_update().is_some();
+            let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Forward);
+            let (host, port) = &self.link.address;
+            let dialled = timeout(self.dial_timeout, dial((host, *port), hello, self.link.peer));
+            let dialled = tokio::select! {
+                biased;
+                closed = self.link.closed() => return Err(closed),
+                dialled = dialled => dialled,
+                () = falls_silent(&self.link) => return Err(ConnectionError::Silent),
+                // An attempt that began during the outage may hang, and would reopen the breakers.
+                _ = outage.wait_for(Option::is_none), if was_down => continue,
+            };
+            let (reader, writer, _) = dialled.map_err(|_| ConnectionError::Silent)??;
+            if was_down && let Some(replication) = self.link.replication() {
+                // The peer is back, so replication need not wait for the end of its backoff.
+                replication.peer_called().await.map_err(|_| ConnectionError::Stopped)?;
             }
-            closed = self.link.closed() => Err(closed),
+            return Ok((reader, writer));
         }
     }
 
-    /// Sends and receives until the connection ends. What is unanswered then may have been done.
-    async fn converse(
-        &mut self,
-        first: Job,
-        reader: FrameReader,
-        writer: FrameWriter,
-    ) -> ConnectionError {
+    /// Sends and receives until the connection ends. Unanswered requests may have been done.
+    async fn converse(&mut self, first: Option<Job>, reader: FrameReader, writer: FrameWriter) {
         let link = Arc::clone(&self.link);
-        let frame_bytes_max = self.frame_bytes_max;
-        let pending = Pending::default();
-        tokio::select! {
+        let (frame_bytes_max, read_bytes) = (self.frame_bytes_max, reader.bytes_read());
+        let in_flight =
+            InFlight::new(&link.breakers, ms(self.silence_max), self.forwards_in_flight_max);
+        let in_flight = RefCell::new(in_flight);
+        let ended = tokio::select! {
             biased;
-            ended = self.send(first, writer, &pending) => ended,
-            ended = receive(&link, reader, frame_bytes_max, &pending) => ended,
             closed = link.closed() => closed,
+            ended = receive(&link, reader, frame_bytes_max, &in_flight) => ended,
+            () = falls_silent(&link) => ConnectionError::Silent,
+            ended = self.send(first, writer, &in_flight) => ended,
+            () = stalls(&in_flight, &read_bytes) => ConnectionError::Silent,
+        };
+        tracing::debug!(peer = %link.peer, reason = %ended, "forwarding ended");
+        // One broken connection that had worked is no fault yet: the next attempt decides.
+        if matches!(ended, ConnectionError::Silent) || !in_flight.borrow().was_answered() {
+            self.fail(None, &ended);
         }
     }
 
     async fn send(
         &mut self,
-        first: Job,
+        first: Option<Job>,
         mut writer: FrameWriter,
-        pending: &Pending,
+        in_flight: &RefCell<InFlight<'_>>,
     ) -> ConnectionError {
-        let mut next = Some(first);
-        let request = Cell::new(0);
-        while let Some(job) = next {
-            let Job { request: asked, reply } = job;
-            if !reply.is_closed() {
-                request.set(request.get() + 1);
-                pending.borrow_mut().insert(request.get(), reply);
-                let frame = Frame::Forward(Forward {
-                    request: request.get(),
-                    timeout_ms: u64::try_from(asked.timeout.as_millis()).unwrap_or(u64::MAX),
-                    method: asked.method,
-                    target: asked.target,
-                    headers: asked.headers,
-                    body: asked.body,
-                });
-                match writer.write(&frame).await {
+        let mut checks = interval(CHECK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut next = first.and_then(|job| in_flight.borrow_mut().send(monotonic_ms(), job));
+        loop {
+            if let Some(request) = next {
+                match writer.write(&Frame::Forward(request)).await {
                     Ok(bytes) => self.link.facts().bytes_sent += bytes,
                     Err(error) => return error,
                 }
             }
-            next = self.jobs.recv().await;
+            next = tokio::select! {
+                biased;
+                _ = checks.tick() => in_flight.borrow_mut().send_check(monotonic_ms()),
+                job = self.jobs.recv() => match job {
+                    Some(job) => in_flight.borrow_mut().send(monotonic_ms(), job),
+                    None => return ConnectionError::Stopped,
+                },
+            };
         }
-        ConnectionError::Stopped
     }
 }
 
@@ -133,25 +149,17 @@ async fn receive(
     link: &Link,
     mut reader: FrameReader,
     frame_bytes_max: usize,
-    pending: &Pending,
+    in_flight: &RefCell<InFlight<'_>>,
 ) -> ConnectionError {
     let (bytes_read, mut counted) = (reader.bytes_read(), 0);
-    // Each request has a time of its own. Where one was waited for in vain since the last answer, the way
-    // may be gone.
-    let is_awaited = || {
-        let pending = pending.borrow();
-        !pending.is_empty() && !pending.values().any(oneshot::Sender::is_closed)
-    };
     loop {
-        let frame = reader.read_awaited(frame_bytes_max, IDLE_MAX, is_awaited).await;
+        // Health checks judge the silence between frames.
+        let frame = reader.read_awaited(frame_bytes_max, IDLE_MAX, || true).await;
         link.facts().bytes_received += bytes_read.get() - counted;
         counted = bytes_read.get();
         match frame {
             Ok(Frame::Forwarded(answer)) => {
-                let waiting = pending.borrow_mut().remove(&answer.request);
-                pending.borrow_mut().retain(|_, reply| !reply.is_closed());
-                // Whoever asked may have stopped waiting.
-                waiting.map(|waiting| waiting.send(told(answer)).ok());
+                in_flight.borrow_mut().receive(monotonic_ms(), counted, answer);
             }
             Ok(Frame::Refused { code, detail }) => {
                 return ConnectionError::Refused { code, detail };
@@ -162,16 +170,24 @@ async fn receive(
     }
 }
 
-/// What an answer says of its request.
-fn told(answer: Forwarded) -> Result<ForwardReply, ForwardError> {
-    let Forwarded { status, headers, body, .. } = answer;
-    if status == UNKNOWN && headers.is_empty() && body.is_empty() {
-        return Err(ForwardError::Unanswered);
+/// Runs the timers of the requests in flight. Ends when the connection has stalled.
+async fn stalls(in_flight: &RefCell<InFlight<'_>>, read_bytes: &Cell<u64>) {
+    while !in_flight.borrow().is_stalled(monotonic_ms()) {
+        sleep(CHECK_INTERVAL).await;
+        in_flight.borrow_mut().tick(monotonic_ms(), read_bytes.get());
     }
-    Ok(ForwardReply { status, headers, body })
 }
 
-fn not_sent(job: Job) {
-    // Whoever asked may have stopped waiting.
-    job.reply.send(Err(ForwardError::NotSent)).ok();
+/// Ends the next time that the replication link goes down for silence.
+async fn falls_silent(link: &Link) {
+    let mut outage = link.breakers.watch_outage();
+    while outage.changed().await.is_ok() && *outage.borrow() != Some(Cause::Silence) {}
+}
+
+/// Ends when the peer should be dialled without a request. A peer that refuses replication is left alone.
+async fn redial_is_due(link: &Link) {
+    sleep(CHECK_INTERVAL).await;
+    let mut outage = link.breakers.watch_outage();
+    // The sender lives as long as the link.
+    outage.wait_for(|cause| matches!(cause, None | Some(Cause::Silence))).await.ok();
 }

@@ -3,8 +3,13 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
+
+use super::{Breakers, Path};
+
+/// Probes in flight to one peer. They have their own limit, so that waiting writes cannot starve them.
+pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
 
 /// A client's request, to be answered elsewhere.
 #[derive(Clone, Debug)]
@@ -53,29 +58,65 @@ pub enum ForwardError {
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) request: ForwardRequest,
-    pub(crate) reply: oneshot::Sender<Result<ForwardReply, ForwardError>>,
+    pub(crate) caller: Caller,
+}
+
+/// The way back to a request's caller. It holds the request's place among those in flight.
+#[derive(Debug)]
+pub(crate) struct Caller {
+    permit: OwnedSemaphorePermit,
+    reply: oneshot::Sender<Result<ForwardReply, ForwardError>>,
+}
+
+impl Caller {
+    pub(crate) fn has_left(&self) -> bool {
+        self.reply.is_closed()
+    }
+
+    pub(crate) fn answer(self, answer: Result<ForwardReply, ForwardError>) {
+        // The place is free before the caller can ask again.
+        drop(self.permit);
+        // The caller may have stopped waiting.
+        self.reply.send(answer).ok();
+    }
 }
 
 /// The way to one peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Forwarder {
     jobs: mpsc::Sender<Job>,
-    in_flight: Arc<Semaphore>,
+    forwards: Arc<Semaphore>,
+    probes: Arc<Semaphore>,
+    breakers: Arc<Breakers>,
 }
 
 impl Forwarder {
-    /// A way on which at most `in_flight_max` requests are at a time, and its other end.
-    pub(crate) fn new(in_flight_max: usize) -> (Self, mpsc::Receiver<Job>) {
-        let (jobs, taken) = mpsc::channel(in_flight_max);
-        (Self { jobs, in_flight: Arc::new(Semaphore::new(in_flight_max)) }, taken)
+    /// A way for at most `in_flight_max` clients' requests at a time, and its other end.
+    pub(crate) fn new(
+        in_flight_max: usize,
+        breakers: Arc<Breakers>,
+    ) -> (Self, mpsc::Receiver<Job>) {
+        let (jobs, taken) = mpsc::channel(in_flight_max + PROBES_IN_FLIGHT_MAX);
+        let forwards = Arc::new(Semaphore::new(in_flight_max));
+        let probes = Arc::new(Semaphore::new(PROBES_IN_FLIGHT_MAX));
+        (Self { jobs, forwards, probes, breakers }, taken)
     }
 
-    /// Has the peer answer, within the request's time.
+    /// Has the peer answer, within the request's time. Fails at once if the path's breaker is open or its
+    /// limit is reached. The future may be dropped at any time.
     pub(crate) async fn ask(&self, request: ForwardRequest) -> Result<ForwardReply, ForwardError> {
-        let _permit = self.in_flight.try_acquire().map_err(|_| ForwardError::NotSent)?;
+        let path = Path::of(&request.method);
+        if self.breakers.reason(path).is_some() {
+            return Err(ForwardError::NotSent);
+        }
+        let places = match path {
+            Path::Forwarding => &self.forwards,
+            Path::Quorum => &self.probes,
+        };
+        let permit = Arc::clone(places).try_acquire_owned().map_err(|_| ForwardError::NotSent)?;
         let (reply, answer) = oneshot::channel();
         let wait = request.timeout;
-        let job = Job { request, reply };
+        let job = Job { request, caller: Caller { permit, reply } };
         self.jobs.try_send(job).map_err(|_| ForwardError::NotSent)?;
         match timeout(wait, answer).await {
             Ok(Ok(answered)) => answered,

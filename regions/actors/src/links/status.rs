@@ -6,7 +6,7 @@ use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_replication::circuit_breaker::State;
 use tombolo_replication::clock_skew::WrongClock;
 
-use super::Link;
+use super::{BreakerStatus, Link};
 use crate::clock::monotonic_ms;
 
 /// In which state a link is.
@@ -46,8 +46,10 @@ pub struct LinkStatus {
     pub state: LinkState,
     /// Why it is not up, where it is not.
     pub reason: Option<String>,
-    /// What its circuit breaker says.
+    /// The state of the replication breaker.
     pub breaker: State,
+    /// The breakers of replication, forwarding and quorums.
+    pub breakers: [BreakerStatus; 3],
     /// How far this region is behind the peer, in ms.
     pub inbound_lag_ms: u64,
     /// How long ago the peer was last heard, in ms.
@@ -114,6 +116,7 @@ impl Link {
             state,
             reason,
             breaker: facts.breaker,
+            breakers: self.breakers.status(facts.breaker),
             inbound_lag_ms,
             last_heard_ms,
             outbound_pending_changes: pending.iter().map(|(_, seq, known)| seq - known).sum(),

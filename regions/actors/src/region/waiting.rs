@@ -14,7 +14,7 @@ use tombolo_replication::read_router::{Here, Hop, Peer, ReadRouter, Route, Shown
 
 use super::Region;
 use crate::clock::{instant, monotonic_ms, ms};
-use crate::error::RouteError;
+use crate::error::{RouteError, Shortfall};
 use crate::forwarding::{Answerer, ForwardError, ForwardReply, ForwardRequest};
 
 /// Where a request is to be answered.
@@ -29,15 +29,6 @@ pub enum Routed {
 /// The right to wait, for one request.
 #[derive(Debug)]
 pub struct MayWait(#[expect(dead_code, reason = "it is held, and let go of")] OwnedSemaphorePermit);
-
-/// A write concern was not met in time: the write is durable and shown here, and in the other
-/// regions that are named.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not known to be held by more than {holders:?}")]
-pub struct ConcernUnmet {
-    /// Who holds it.
-    pub holders: Vec<RegionId>,
-}
 
 impl Region {
     /// A router for a request that requires `required` and waits for it `wait` here.
@@ -144,7 +135,7 @@ impl Region {
         regions_min: usize,
         wait: Duration,
         _may_wait: MayWait,
-    ) -> Result<Vec<RegionId>, ConcernUnmet> {
+    ) -> Result<Vec<RegionId>, Shortfall> {
         let held = self.wait_for_holders(dot, regions_min, wait).await;
         if held.is_err() {
             self.0.meters.concerns_unmet.increment();
@@ -157,7 +148,7 @@ impl Region {
         dot: Dot,
         regions_min: usize,
         wait: Duration,
-    ) -> Result<Vec<RegionId>, ConcernUnmet> {
+    ) -> Result<Vec<RegionId>, Shortfall> {
         let until_ms = monotonic_ms().saturating_add(ms(wait));
         let concern = WriteConcern { regions_min, until_ms };
         let mut published = self.0.published.clone();
@@ -170,7 +161,7 @@ impl Region {
             let holders = self.holders(&dot);
             match concern.progress(monotonic_ms(), holders.len()) {
                 Progress::Met => return Ok(holders),
-                Progress::Unmet => return Err(ConcernUnmet { holders }),
+                Progress::Unmet => return Err(self.0.replicas.shortfall(regions_min, holders)),
                 Progress::Wait { until_ms } => {
                     // Once this region shows it, only peers have something to add.
                     let is_here = holders.contains(&self.name());
@@ -182,7 +173,7 @@ impl Region {
                         () = time_is_up(until_ms) => Ok(()),
                     };
                     if told.is_err() {
-                        return Err(ConcernUnmet { holders });
+                        return Err(self.0.replicas.shortfall(regions_min, holders));
                     }
                 }
             }

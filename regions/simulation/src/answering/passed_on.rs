@@ -1,18 +1,19 @@
 //! Requests that one region passes on to another. The frames between them carry a number; what it stands for
 //! is kept here.
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tombolo_actors::{Answerer, ForwardAnswer, ForwardReply, ForwardRequest};
+use tombolo_actors::{Answerer, ForwardAnswer, ForwardReply, ForwardRequest, Served};
 use tombolo_causality::RegionId;
 use tombolo_replication::read_router::Hop;
 
 use super::Api;
-use crate::request::{Reply, Request};
+use crate::request::{Reply, Request, What};
 
 /// The status of an answer that stands, also of a refusal.
-pub(super) const DONE: u16 = 200;
+const DONE: u16 = 200;
 
 /// The same where nothing was done, and another region may be asked.
 const NOT_DONE: u16 = 503;
@@ -20,8 +21,8 @@ const NOT_DONE: u16 = 503;
 #[derive(Debug, Default)]
 struct Kept {
     passed_on: u64,
-    requests: BTreeMap<u64, Request>,
-    replies: BTreeMap<u64, Reply>,
+    requests: BTreeMap<Vec<u8>, Request>,
+    replies: BTreeMap<Vec<u8>, Reply>,
 }
 
 /// See the module. Cloning shares it.
@@ -33,39 +34,49 @@ impl PassedOn {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn ask(&self, request: &Request) -> u64 {
+    pub(super) fn ask(&self, request: &Request, timeout: Duration) -> ForwardRequest {
         let mut kept = self.lock();
         kept.passed_on += 1;
-        let id = kept.passed_on;
-        kept.requests.insert(id, Request { hop: Hop::Forwarded, ..request.clone() });
-        id
+        let body = kept.passed_on.to_le_bytes().to_vec();
+        kept.requests.insert(body.clone(), Request { hop: Hop::Forwarded, ..request.clone() });
+        let method = if matches!(request.what, What::Read { .. }) { "GET" } else { "POST" };
+        ForwardRequest {
+            method: method.to_owned(),
+            target: String::new(),
+            headers: Vec::new(),
+            body,
+            timeout,
+        }
     }
 
-    /// The peer's reply, if there was one.
-    pub(super) fn reply(&self, id: u64) -> Option<Reply> {
-        let mut kept = self.lock();
-        kept.requests.remove(&id);
-        kept.replies.remove(&id)
+    /// The reply that a peer's frame stands for.
+    pub(super) fn reply(&self, reply: &ForwardReply) -> Reply {
+        self.lock().replies.remove(&reply.body).unwrap_or(Reply::Unknown)
     }
 }
 
 impl Answerer for Api {
     fn answer(self: Arc<Self>, _: RegionId, asked: ForwardRequest) -> ForwardAnswer {
         Box::pin(async move {
-            let id = asked.target.parse::<u64>().unwrap_or_default();
-            let request = self.passed_on.lock().requests.get(&id).cloned();
-            let reply = match request {
-                Some(request) => self.reply_to(request).await,
-                // The region that passed it on waits no longer.
-                None => Reply::Unreachable,
+            let Some(request) = self.passed_on.lock().requests.remove(&asked.body) else {
+                // The network has replayed the frame on another connection.
+                return ForwardReply { status: DONE, headers: Vec::new(), body: Vec::new() };
+            };
+            let reply = match self.reply_to(&request).await {
+                Served::Here(reply) => reply,
+                Served::Elsewhere(misdirected) => return misdirected,
             };
             let is_done = !matches!(
                 reply,
-                Reply::CatchingUp | Reply::Overloaded | Reply::Stale | Reply::Unreachable
+                Reply::CatchingUp
+                    | Reply::Overloaded
+                    | Reply::Stale
+                    | Reply::Unavailable(_)
+                    | Reply::Unreachable
             );
             let status = if is_done { DONE } else { NOT_DONE };
-            self.passed_on.lock().replies.insert(id, reply);
-            ForwardReply { status, headers: Vec::new(), body: Vec::new() }
+            self.passed_on.lock().replies.insert(asked.body.clone(), reply);
+            ForwardReply { status, headers: Vec::new(), body: asked.body }
         })
     }
 }

@@ -1,6 +1,6 @@
 //! Who takes part and who orders, as the lists of members tell that became durable anywhere.
 //!
-//! Each list has an epoch. In one epoch one region orders, and it orders once: the next list. Who is not on
+//! Each list has an epoch. A majority or the first member orders the next list, once. Who is not on
 //! the list that it has seen writes nothing, and of who was removed nobody who knows of it takes
 //! anything that no other region had before.
 
@@ -54,14 +54,14 @@ impl Lists {
         let (dot, author) = (change.dot, change.dot.replica.region);
         let broken = |detail: String| Err(Invariant::I8.broken(detail));
         let before = Arc::clone(self.known_to(&seen_by(change)));
-        if !before.contains(author) {
+        if !dot.replica.is_agreed() && !before.contains(author) {
             let epoch = before.epoch();
             return broken(format!("{dot} was written by who was no member in epoch {epoch}"));
         }
         if is_of_items {
             return Ok(());
         }
-        if before.orderer() != Some(author) {
+        if !dot.replica.is_agreed() && before.orderer() != Some(author) {
             let epoch = before.epoch();
             return broken(format!("{dot} was ordered by who does not order in epoch {epoch}"));
         }
@@ -85,6 +85,9 @@ impl Lists {
 
     /// Whether a region that shows `seen` may take `change` from its author.
     pub(crate) fn lets_in(&self, change: &Change, seen: &VersionVector) -> bool {
+        if change.dot.replica.is_agreed() {
+            return true;
+        }
         let seen_before = |dot: &Dot| *dot != change.dot && seen.contains(dot);
         let member = self.latest_of(seen_before).member(change.dot.replica.region);
         member.is_some_and(|member| member.since.is_none_or(|since| change.deps.contains(&since)))

@@ -73,6 +73,10 @@ impl World {
             let name = self.regions[region].name;
             self.around.tell(|| format!("{name}: {}", faults[nth]));
             self.around.coverage.fault(faults[nth]);
+            if self.around.plan.has_strategies && faults[nth] == FaultKind::DirectoryLost {
+                // Two copies outlive one disk only.
+                self.around.plan.faults.retain(|fault| *fault != faults[nth]);
+            }
         }
         if self.around.plan.allows(FaultKind::RowSetBack) && self.around.random.one_in(3) {
             let asker = self.any_region();

@@ -87,6 +87,7 @@ impl World {
     pub(super) fn is_told(&mut self, client: usize, number: u64, reply: Reply) {
         match client {
             OPERATOR => self.operator_is_told(number, &reply),
+            crate::strategies::CLIENT => self.workload_is_told(number, reply),
             client => self.replied(client, number, reply),
         }
     }
@@ -111,8 +112,10 @@ impl World {
     /// Whether all members that run show a change. One that only a region has which nobody hears may be given
     /// up, and come back.
     fn is_everywhere(&self, dot: &Dot) -> bool {
-        let mut views = self.members().filter_map(Region::view);
-        self.around.truth.stands(dot) && views.all(|view| view.vector().contains(dot))
+        let mut views = self.members().filter_map(Region::view).peekable();
+        self.around.truth.stands(dot)
+            && views.peek().is_some()
+            && views.all(|view| view.vector().contains(dot))
     }
 
     pub(super) fn replied(&mut self, index: usize, number: u64, reply: Reply) {

@@ -64,6 +64,13 @@ impl World {
                 self.around.path(PathKind::SessionLetGo);
                 self.lets_go(client, &ends);
             }
+            Happened::Asked(region, request, client) => {
+                self.workload_asks(region, *request, client);
+            }
+            Happened::Judged(verdict) => {
+                self.workload = None;
+                self.around.check(verdict);
+            }
             Happened::Replied { client, number, reply } => self.is_told(client, number, reply),
             Happened::Went(region, way) => self.went(region, way),
             Happened::Said(region, line) => {
@@ -95,7 +102,7 @@ impl World {
             let checked = around.truth.shows_epoch(region, open.members().epoch());
             around.check(checked);
         }
-        let is_own = |dot: &&Dot| dot.replica.region == committing.name;
+        let is_own = |dot: &&Dot| dot.replica.region == committing.name && !dot.replica.is_agreed();
         let own: Vec<_> = around.truth.given()[given..].iter().filter(is_own).copied().collect();
         if !own.is_empty() && around.newcomers.contains(&committing.name) {
             around.path(PathKind::NewcomerWrote);

@@ -191,6 +191,13 @@ impl World {
                 self.restart_later(region);
             }
             StartError::Forked { .. } if self.has_forked(region) => self.recover_fork(region),
+            // A peer that catches up may have been told of the other history by a region that has lost it.
+            StartError::Forked { peer }
+                if self.forks.contains_key(&region)
+                    && self.members().any(|it| it.name == *peer && !it.answers()) =>
+            {
+                self.recover_fork(region);
+            }
             error => self.ends_on(region, error.into()),
         }
     }

@@ -64,7 +64,7 @@ impl Recording {
         let (table, key, asked, condition, name) = match &request.what {
             What::Read { table, key } => (table, key, Asked::Read, None, None),
             What::Settle { table, key, .. } => (table, key, Asked::Settle, None, None),
-            What::Write { table, key, operation, condition, named } => {
+            What::Write { table, key, operation, condition, named, .. } => {
                 let name = named.map(|named| format!("{:032x}", u128::from_be_bytes(named.name.0)));
                 (table, key, Asked::from(operation), condition.as_ref().and_then(told), name)
             }

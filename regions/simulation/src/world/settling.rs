@@ -20,7 +20,7 @@ pub(super) struct Quiet {
     /// What all showed.
     shown: Option<VersionVector>,
     /// What each member had sent to each other by then.
-    frames: Vec<(RegionIndex, RegionIndex, u64)>,
+    frames: Vec<(RegionIndex, RegionIndex, [u64; 2])>,
 }
 
 /// How long all have been equal before quiet is watched: what one asked for that came by itself is still
@@ -151,12 +151,29 @@ impl World {
             && !self.regions.iter().any(is_stopped)
             && !self.members().any(Region::is_verifying)
             && self.arrived_us <= self.around.now_us
+            && self.have_one_leader()
             && vectors.all(|vector| vector.as_ref() == Some(&first))
             && self.members().all(|region| {
                 region.answers()
                     && region.links_are_up(self.around.truth.members())
                     && region.lag_ms() <= self.lag_ms_max()
             })
+    }
+
+    /// Whether all members follow one leader, and all of them vote: of fewer than three, the first.
+    fn have_one_leader(&self) -> bool {
+        let members = self.around.truth.members().members();
+        let voters = &members[..if members.len() < 3 { 1 } else { members.len() }];
+        let mut voters: Vec<_> = voters.iter().map(|member| member.region).collect();
+        voters.sort_unstable();
+        let all = self.members().filter_map(Region::open).map(tombolo_actors::Region::agreement);
+        let all: Vec<_> = all.collect();
+        all.iter().all(|it| {
+            it.leader.is_some()
+                && it.leader == all[0].leader
+                && it.voters == voters
+                && it.silent.is_empty()
+        })
     }
 
     pub(super) fn unequal(&self) -> String {
@@ -171,7 +188,7 @@ impl World {
         2 * self.around.plan.tuning.heartbeat_ms + 500
     }
 
-    fn frames(&self) -> Vec<(RegionIndex, RegionIndex, u64)> {
+    fn frames(&self) -> Vec<(RegionIndex, RegionIndex, [u64; 2])> {
         let members: Vec<_> = self.members().map(|region| region.index).collect();
         let links = members.iter().flat_map(|from| members.iter().map(|to| (*from, *to)));
         self.with.wire.with(|state| {
@@ -185,7 +202,9 @@ impl World {
         // A heartbeat and an answer to the other's; one more may have been under way.
         let allowed = 2 * beats + 1;
         for (from, to, before) in &quiet.frames {
-            let said = self.with.wire.with(|s| s.network.frames(*from, *to)) - before;
+            let said = self.with.wire.with(|s| s.network.frames(*from, *to));
+            // The agreement beats half as often at most: a report, and a heartbeat or its answer.
+            let said = (said[0] - before[0]).max(said[1] - before[1]);
             if said > allowed {
                 let (from, to) = (self.regions[*from].name, self.regions[*to].name);
                 let detail = format!(

@@ -120,7 +120,9 @@ pub struct Cluster {
     pub session_secret: SessionSecret,
     /// Whether this region comes to a cluster that is there already.
     pub joins: bool,
-    /// All regions, this one included, the first of which orders table definitions.
+    /// The regions that vote and hold no data.
+    pub witnesses: Vec<Member>,
+    /// All regions that hold data. The first founds the agreement.
     pub regions: Vec<Member>,
 }
 
@@ -146,6 +148,13 @@ const JOINS: Fact = Fact {
               false where the cluster began with it. On an empty directory it then waits for a member, \
               however long none answers, instead of taking itself for a first region.",
 };
+const WITNESSES: Fact = Fact {
+    key: "cluster.witnesses",
+    unit: Unit::None,
+    allowed: Allowed::Form("one text name=host:port,name=host:port of at most 4 regions"),
+    meaning: "The regions that vote and hold no data; the same in all regions. A process whose \
+              region.name stands here runs as a witness.",
+};
 pub(super) const REGIONS: Fact = Fact {
     key: "cluster.regions",
     unit: Unit::None,
@@ -167,7 +176,13 @@ impl Cluster {
 
     fn of_none() -> Self {
         let id = ClusterId("tombolo".to_owned());
-        Self { id, session_secret: SessionSecret::default(), joins: false, regions: Vec::new() }
+        Self {
+            id,
+            session_secret: SessionSecret::default(),
+            joins: false,
+            witnesses: Vec::new(),
+            regions: Vec::new(),
+        }
     }
 
     /// The region that orders table definitions: the first that is listed.
@@ -187,7 +202,8 @@ impl Cluster {
             return Err(SettingsError::RegionCount { count, max: Self::REGIONS_MAX });
         }
         let mut names = BTreeSet::new();
-        if let Some(twice) = self.regions.iter().find(|member| !names.insert(member.name)) {
+        let all = || self.regions.iter().chain(&self.witnesses);
+        if let Some(twice) = all().find(|member| !names.insert(member.name)) {
             return Err(SettingsError::RegionTwice { name: twice.name.to_string() });
         }
         if !names.contains(&region) {
@@ -196,7 +212,7 @@ impl Cluster {
         if self.joins && count == 1 {
             return Err(SettingsError::JoinsNobody);
         }
-        match self.peers(region).find(|member| member.replication.port() == 0) {
+        match all().find(|member| member.name != region && member.replication.port() == 0) {
             Some(peer) => Err(SettingsError::PeerWithoutPort { name: peer.name.to_string() }),
             None => Ok(()),
         }
@@ -207,6 +223,7 @@ impl Cluster {
         layers.set(&ID, &mut self.id)?;
         layers.set(&SESSION_SECRET, &mut self.session_secret)?;
         layers.set(&JOINS, &mut self.joins)?;
+        layers.set(&WITNESSES, &mut self.witnesses)?;
         if let Some(given) = layers.find(REGIONS.key) {
             self.regions = members::parse(&given, &REGIONS)?;
         }
@@ -222,7 +239,7 @@ impl Cluster {
 impl Section for Cluster {
     const NAME: &'static str = "cluster";
     const ABOUT: &'static str = "Which regions there are; the same list in the same order in each.";
-    const FACTS: &'static [Fact] = &[ID, SESSION_SECRET, JOINS, REGIONS];
+    const FACTS: &'static [Fact] = &[ID, SESSION_SECRET, JOINS, WITNESSES, REGIONS];
 
     /// All but the members with their values; the settings of a member without one, since there may be several.
     fn values(&self) -> SectionValues {
@@ -230,6 +247,7 @@ impl Section for Cluster {
             (&ID, self.id.value(Unit::None)),
             (&SESSION_SECRET, self.session_secret.value(Unit::None)),
             (&JOINS, self.joins.value(Unit::None)),
+            (&WITNESSES, self.witnesses.value(Unit::None)),
         ];
         let own = own.map(|(fact, value)| Entry { fact, value: Some(value) });
         let of_member = members::FACTS.iter().map(|fact| Entry { fact, value: None });

@@ -15,7 +15,7 @@ const NAME: Fact = Fact {
     key: "cluster.regions.name",
     unit: Unit::None,
     allowed: Allowed::Form("1 to 24 of a-z, 0-9 and -, beginning with a letter"),
-    meaning: "A region's name. The first region that is listed orders table definitions.",
+    meaning: "A region's name. The first region that is listed founds the agreement.",
 };
 const REPLICATION: Fact = Fact {
     key: "cluster.regions.replication",
@@ -40,6 +40,22 @@ pub(super) fn parse(given: &Given<'_>, list: &Fact) -> Result<Vec<Member>, Setti
     }
     let elements = given.elements().ok_or_else(refused)?;
     elements.enumerate().map(|(index, element)| from_table(&element, list, index)).collect()
+}
+
+/// The most witnesses that a cluster has.
+const WITNESSES_MAX: usize = 4;
+
+/// The witnesses, as one line of text.
+impl Field for Vec<Member> {
+    fn parse(given: &Given<'_>, _: Unit) -> Option<Self> {
+        let listed: Option<Self> = given.text()?.split_terminator(',').map(from_text).collect();
+        listed.filter(|listed| listed.len() <= WITNESSES_MAX)
+    }
+
+    fn value(&self, _: Unit) -> toml::Value {
+        let listed = self.iter().map(|member| format!("{}={}", member.name, member.replication));
+        toml::Value::String(listed.collect::<Vec<_>>().join(","))
+    }
 }
 
 /// `name=host:port`.

@@ -128,3 +128,20 @@ fn a_byte_order_mark_is_passed_over() {
     assert_eq!(load_bytes(file.as_bytes(), &[]).unwrap().http.workers, 3);
     assert_eq!(load_bytes(file.as_bytes(), &[]).unwrap().region.name, us_east());
 }
+
+#[test]
+fn witnesses_are_few_and_no_members() {
+    let with = |witnesses: &str| {
+        load(&format!("[cluster]\nregions = \"a=a:1\"\nwitnesses = \"{witnesses}\"\n"), &[])
+    };
+    assert!(with("us-east=w:1").unwrap().is_witness());
+    for refused in [
+        "",
+        "us-east",
+        "us-east=w:1,a=a:1",
+        "us-east=w:1,b=b:0",
+        "us-east=w:1,b=b:1,c=c:1,d=d:1,e=e:1",
+    ] {
+        assert!(with(refused).is_err(), "{refused}");
+    }
+}

@@ -13,7 +13,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::read_router::Hop;
 
 use super::{Api, Asked};
-use crate::freshness::to_be_passed_back;
+use crate::forwarding::to_be_passed_back;
 use crate::problem::Problem;
 use crate::route::{Door, Route};
 

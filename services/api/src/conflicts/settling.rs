@@ -7,21 +7,22 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderMap;
 use actix_web::web;
+use tombolo_actors::{Served, Written};
 use tombolo_datatypes::{Operation, Settlement, Verdict};
 use tombolo_protocol::encode_version;
-use tombolo_replication::leader::Command;
+use tombolo_replication::leader::{Command, Condition};
 use tombolo_replication::{ConflictId, ItemKey};
 
 use super::page::{self, Found};
 use super::{Conflicts, Record};
 use crate::api::Api;
 use crate::caller::Caller;
-use crate::items::Done;
+use crate::forwarding::{coordinator, passed_back};
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::reply::tagged;
 use crate::route::ConflictAction;
-use crate::{conditions, freshness, guarantees, idempotency, items};
+use crate::{conditions, guarantees, idempotency, items};
 
 impl Conflicts {
     /// Answers `POST /v1/conflicts/{id}/{action}`: with the record as it is then.
@@ -36,20 +37,15 @@ impl Conflicts {
         let condition = conditions::read(headers)?;
         let request = idempotency::read(caller, headers, &[])?;
         let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
-        let fresh = asked.freshness;
-        let reached = match condition.as_ref().and_then(conditions::named) {
-            Some(named) => {
-                let named = (&named, &(|| false) as &dyn Fn() -> bool);
-                freshness::reach_version(api, caller, headers, fresh, &[], named).await
-            }
-            None => freshness::reach(api, caller, headers, fresh, &[]).await,
-        };
-        if let Some(answered) = reached? {
-            return Ok(answered);
+        let span = caller.span;
+        let mut coordinator = coordinator(api, caller, asked, headers, &[]);
+        let version = condition.as_ref().and_then(Condition::named);
+        if let Some(reply) = coordinator.prepare_write(None, version.as_ref()).await? {
+            return Ok(passed_back(api, reply));
         }
         let is_conditional = condition.is_some();
         let recalled = match request {
-            Some(request) => items::recall(api, request, asked, caller).await?,
+            Some(request) => coordinator.recall(request).await?,
             None => None,
         };
         let done = if let Some(done) = recalled {
@@ -62,10 +58,14 @@ impl Conflicts {
                 verdict: action.verdict(),
             });
             let item = ItemKey { table: found.table.id, key: found.key };
-            let span = caller.span;
-            let command = Command { item, operation, condition, request, span };
-            items::submit(api, command, asked, caller).await?
+            let command = Command { item, operation, condition, request, span, claim: 0 };
+            match coordinator.write(command).await? {
+                Served::Here(written) => written,
+                Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+            }
         };
+        drop(coordinator);
+        caller.times = done.answer.times;
         let reply = answer(api, &done)?;
         Ok(if is_conditional { conditions::scoped(reply) } else { reply })
     }
@@ -92,7 +92,7 @@ impl ConflictAction {
     }
 }
 
-fn answer(api: &Api, done: &Done) -> Result<HttpResponse, Problem> {
+fn answer(api: &Api, done: &Written) -> Result<HttpResponse, Problem> {
     let view = api.region().view();
     let ItemKey { table, key } = &done.answer.item;
     let (table, record) = (view.catalog().by_id(table), &done.answer.settled);
@@ -101,5 +101,5 @@ fn answer(api: &Api, done: &Done) -> Result<HttpResponse, Problem> {
     let record = Record::of(table.name.as_str(), key.as_str(), record);
     let reply = api.letterhead().show(StatusCode::OK, &record);
     let reply = tagged(reply, &encode_version(done.answer.context())?);
-    Ok(done.acknowledge(api, reply))
+    Ok(items::acknowledge(api, done, reply))
 }

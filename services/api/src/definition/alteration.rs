@@ -1,21 +1,23 @@
 //! What a PATCH asks of a table's definition: strict like a definition, and in the same order.
-//!
-//! Of the members that may change this version changes the default consistency. The others are taken
-//! where they name what every table has, and are otherwise refused as not here yet.
 
 use serde_json::Value;
+use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
-use tombolo_replication::Consistency;
+use tombolo_replication::leader::TableOperation;
+use tombolo_replication::{Reconfiguration, Strategy};
 
 use super::{
-    bad, built_consistency, built_strategy, check_members, check_words, consistency_of, mode_of,
-    not_yet, object_of,
+    bad, check_members, check_words, consistency_of, mode_of, not_yet, object_of, strategy,
 };
 use crate::language;
 use crate::problem::{Problem, excerpt};
 
-/// Reads the alteration in `text`: the default consistency, where it names one.
-pub(crate) fn parse(text: &JsonText) -> Result<Option<Consistency>, Problem> {
+/// Reads the alteration of a table that has the strategy `present`.
+pub(crate) fn parse(
+    text: &JsonText,
+    present: Strategy,
+    cluster: &[RegionId],
+) -> Result<TableOperation, Problem> {
     let value = serde_json::from_str(text.as_str());
     let value: Value = value.map_err(|error| bad(format!("it cannot be read: {error}")))?;
     let members = value.as_object().ok_or_else(|| bad("it is not an object"))?;
@@ -37,32 +39,50 @@ pub(crate) fn parse(text: &JsonText) -> Result<Option<Consistency>, Problem> {
     if let (Some(strategy), Some(mode)) = (strategy, mode) {
         check_words(strategy, mode)?;
         check_members(strategy, mode)?;
-        built_strategy(mode)?;
     }
     if members.contains_key("resolver_version") {
         return Err(not_yet("a resolver of several versions"));
     }
-    consistency.map(built_consistency).transpose()
+    let strategy = strategy.map(|asked| strategy::parse(asked, present, cluster)).transpose()?;
+    if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(present))) {
+        return Err(Problem::StrongNeedsHome);
+    }
+    // A table that stays multi-leader needs no format that earlier releases lack.
+    Ok(match strategy.filter(|asked| [*asked, present] != [Strategy::MultiLeader; 2]) {
+        Some(strategy) => {
+            TableOperation::Reconfigure(Box::new(Reconfiguration::Strategy(strategy, consistency)))
+        }
+        None => TableOperation::Alter(consistency),
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use tombolo_replication::Consistency;
+
     use super::*;
 
-    fn parsed(text: &str) -> Result<Option<Consistency>, &'static str> {
-        let alteration = parse(&JsonText::parse(text.as_bytes()).unwrap());
+    fn parsed(text: &str) -> Result<TableOperation, &'static str> {
+        let alteration = parse(
+            &JsonText::parse(text.as_bytes()).unwrap(),
+            Strategy::MultiLeader,
+            &[RegionId::new("us-east").unwrap()],
+        );
         alteration.map_err(|problem| problem.entry().code)
     }
 
     #[test]
     fn every_consistency_that_is_built_can_be_set() {
-        for consistency in Consistency::ALL {
+        for consistency in Consistency::ALL.into_iter().filter(|it| *it != Consistency::Strong) {
             let text = format!(r#"{{"consistency":"{}"}}"#, consistency.name());
-            assert_eq!(parsed(&text), Ok(Some(consistency)));
+            assert_eq!(parsed(&text), Ok(TableOperation::Alter(Some(consistency))));
         }
         let both = r#"{"strategy":{"mode":"multi_leader"},"consistency":"session"}"#;
-        assert_eq!(parsed(both), Ok(Some(Consistency::Session)));
-        assert_eq!(parsed(r#"{"strategy":{"mode":"multi_leader"}}"#), Ok(None));
+        assert_eq!(parsed(both), Ok(TableOperation::Alter(Some(Consistency::Session))));
+        assert_eq!(
+            parsed(r#"{"strategy":{"mode":"multi_leader"}}"#),
+            Ok(TableOperation::Alter(None))
+        );
     }
 
     #[test]
@@ -82,11 +102,9 @@ mod tests {
             (r#"{"fields":{}}"#, "fixed_member"),
             (r#"{"ttl":5,"consistency":"session"}"#, "unknown_member"),
             (r#"{"strategy":{"mode":"multi_leader","n":3}}"#, "unknown_member"),
-            (r#"{"strategy":{"mode":"quorum","n":3}}"#, "not_supported_yet"),
-            (r#"{"strategy":{"mode":"leader_follower","home":"a"}}"#, "not_supported_yet"),
+            (r#"{"strategy":{"mode":"quorum","n":3}}"#, "strategy_mismatch"),
+            (r#"{"strategy":{"mode":"leader_follower","home":"a"}}"#, "regions_mismatch"),
             (r#"{"resolver_version":2}"#, "not_supported_yet"),
-            (r#"{"consistency":"bounded"}"#, "not_supported_yet"),
-            (r#"{"consistency":"quorum"}"#, "not_supported_yet"),
             (r#"{"consistency":"strong"}"#, "strong_needs_home"),
         ] {
             assert_eq!(parsed(text), Err(code), "{text}");

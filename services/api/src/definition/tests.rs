@@ -94,10 +94,6 @@ fn what_is_not_built_yet_is_said_to_be_so() {
         r#"{"type":"text"}"#,
         r#"{"type":"bounded_counter"}"#,
         r#"{"type":"register","resolver":"custom"}"#,
-        r#"{"type":"register","strategy":{"mode":"leader_follower","home":"us-east"}}"#,
-        r#"{"type":"register","strategy":{"mode":"quorum","preset":"balanced"}}"#,
-        r#"{"type":"register","consistency":"quorum"}"#,
-        r#"{"type":"register","consistency":"bounded"}"#,
         r#"{"type":"register","regions":["us-east"]}"#,
     ] {
         assert_eq!(code(text), "not_supported_yet", "{text}");

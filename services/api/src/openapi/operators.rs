@@ -22,7 +22,7 @@ const fn steer(class: RouteClass, id: &'static str, summary: &'static str) -> Op
     }
 }
 
-pub(super) static OPERATIONS: [Operation; 19] = [
+pub(super) static OPERATIONS: [Operation; 20] = [
     read(
         RouteClass::Region,
         "get_region",
@@ -148,6 +148,17 @@ pub(super) static OPERATIONS: [Operation; 19] = [
             headers: &[],
         }],
         problems: &[REMOVE_MEMBER, MEMBERS],
+    },
+    Operation {
+        class: RouteClass::Promotion,
+        verb: Verb::Post,
+        id: "promote",
+        tag: "members",
+        summary: "Agree without the regions that are down, after the majority was lost",
+        parameters: &[],
+        body: None,
+        replies: &[json(200, "A majority answers.", "Promotion")],
+        problems: &[MEMBERS],
     },
     read(
         RouteClass::Metrics,

@@ -96,18 +96,34 @@ static CURSOR: Param =
 static LIMIT: Param = in_query("limit", "How many there may be on the page.", limit);
 
 /// What a read may ask for.
-pub(super) static READ: [&Param; 3] = [&CONSISTENCY, &STALENESS, &WAIT];
+pub(super) static READ: [&Param; 5] = [
+    &CONSISTENCY,
+    &STALENESS,
+    &WAIT,
+    &in_query("r", "How many regions the read asks; the table's R without it.", at_least_one),
+    &TIMEOUT,
+];
+static TIMEOUT: Param =
+    in_query("timeout_ms", "How long to wait for other regions, in ms; 5000 without it.", number);
 /// What any write may ask for.
 pub(super) static WRITE: [&Param; 2] = [
     &in_query(
         "w",
-        "How many regions must hold it durably, and show it, before it is answered; 1 without it.",
+        "How many regions must hold it durably, and show it, before it is answered; the table's own number without it.",
         at_least_one,
     ),
-    &in_query("timeout_ms", "How long to wait for them, in ms; 5000 without it.", number),
+    &TIMEOUT,
 ];
 /// After what a write to an item is decided.
-pub(super) static ORDERED: [&Param; 2] = [&CONSISTENCY, &WAIT];
+pub(super) static ORDERED: [&Param; 3] = [
+    &CONSISTENCY,
+    &WAIT,
+    &in_query(
+        "scope",
+        "`global` with `If-None-Match: *` creates the item once in the world.",
+        scope,
+    ),
+];
 /// When only, and how often, a write is done.
 pub(super) static ONLY: [&Param; 3] = [
     &header(
@@ -133,10 +149,9 @@ pub(super) static UNLESS: [&Param; 2] = [
 ];
 static CONSISTENCY: Param = in_query(
     "consistency",
-    "Not before what the session has written, read, or both; `session` where a token is sent, \
-     `eventual` otherwise. `bounded`: whatever the session has seen, nothing older than \
-     `max_staleness_ms`. Of what it says only `session` orders a write.",
-    read_level,
+    "The read level. Without it a read gets the table's default, and `session` too if it sends a token. \
+     Only `session` and `strong` order a write after its session.",
+    consistency,
 );
 static STALENESS: Param = in_query(
     "max_staleness_ms",
@@ -186,7 +201,8 @@ pub(super) static ACCEPT_ENCODING: Param =
     header("Accept-Encoding", "`identity`, where the body was compressed.");
 pub(super) static ACCEPT_PATCH: Param =
     always("Accept-Patch", "The `Content-Type` to send with a PATCH.");
-pub(super) static ON_EVERY_REPLY: [&Param; 6] = [
+pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
+    &header("Tombolo-Warning", "A promise that the answer does not make, because W + R <= N."),
     &always("Cache-Control", "That no cache may give the answer to anybody else."),
     &always("Vary", "The headers of the request on which the answer depends."),
     &always("Tombolo-Region", "The region that was asked."),
@@ -262,12 +278,6 @@ fn scope() -> Schema {
 
 pub(super) fn consistency() -> Schema {
     words(Consistency::ALL.map(Consistency::name))
-}
-
-/// The levels of a request: one more than a table can have as its default.
-fn read_level() -> Schema {
-    let [a, b, c, d] = Consistency::ALL.map(Consistency::name);
-    words([a, b, c, d, "bounded"])
 }
 
 /// One of these.

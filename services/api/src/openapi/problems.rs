@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 
 use actix_web::http::Method;
-use tombolo_actors::{BackupError, MemberError, RouteError, SubmitError, TableError, VerifyError};
+use tombolo_actors::{
+    BackupError, MemberError, RequestError, RouteError, Shortfall, SubmitError, TableError,
+    VerifyError,
+};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, OperationError, Outcome};
 use tombolo_protocol::{EncodeError, SessionTokenError};
@@ -38,7 +41,14 @@ pub(super) const CONCERN: Codes = &["write_concern_too_large"];
 /// That they do not hold it in time.
 pub(super) const UNMET: Codes = &["write_concern_unmet"];
 /// This region is behind what the session has seen, and so is every other that can be asked.
-pub(super) const BEHIND: Codes = &["stale_replica", "overloaded", "stopping"];
+pub(super) const BEHIND: Codes = &[
+    "stale_replica",
+    "home_unavailable",
+    "quorum_unavailable",
+    "read_quorum_too_large",
+    "overloaded",
+    "stopping",
+];
 /// What was passed on for that, and may have been done.
 pub(super) const UNANSWERED: Codes = &["forward_unanswered"];
 /// A condition, or a name of the request.
@@ -54,6 +64,9 @@ pub(super) const JSON_BODY: Codes = &[
     "malformed_json",
 ];
 pub(super) const WRITE_ITEM: Codes = &[
+    "claim_undecided",
+    "strategy_mismatch",
+    "upgrade_needed",
     "not_a_member",
     "overloaded",
     "storage_full",
@@ -72,6 +85,8 @@ pub(super) const DEFINE: Codes = &[
     "resolver_mismatch",
     "fields_mismatch",
     "regions_mismatch",
+    "strategy_mismatch",
+    "upgrade_needed",
     "table_exists",
     "too_many_tables",
     "definition_pending",
@@ -88,6 +103,9 @@ pub(super) const ALTER: Codes = &[
     "bad_definition",
     "unknown_member",
     "fixed_member",
+    "regions_mismatch",
+    "strategy_mismatch",
+    "upgrade_needed",
     "definition_pending",
     "not_a_member",
     "settings_differ",
@@ -155,7 +173,7 @@ pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u
 
 /// Every code, with what it is answered with.
 pub(super) fn entries() -> Vec<Entry> {
-    samples().iter().map(Problem::entry).collect()
+    samples().iter().chain(&samples_of_strategies()).map(Problem::entry).collect()
 }
 
 /// One problem of each code.
@@ -169,7 +187,8 @@ fn samples() -> Vec<Problem> {
         TableName::new("").err().map(Problem::from),
         JsonText::parse(b"").err().map(Problem::from),
         region.map(|region| Problem::NotReady { region }),
-        region.map(|region| Problem::ForwardUnanswered { region }),
+        region.map(|region| RequestError::ForwardUnanswered { region }.into()),
+        region.map(|home| RequestError::HomeUnavailable { home, cause: nothing() }.into()),
         region.map(|region| Problem::Submit(SubmitError::SettingsDiffer { region })),
     ];
     let data_type = DataType::Register;
@@ -224,13 +243,11 @@ fn samples() -> Vec<Problem> {
         Problem::Submit(SubmitError::Refused(Refusal::VersionMismatch)),
         Problem::Submit(SubmitError::Refused(Refusal::RequestNameReused)),
         Problem::Submit(SubmitError::Refused(Refusal::TooManyNamedRequests { room_in_ms: 0 })),
-        Problem::Route(RouteError::Stale),
         Problem::BadHeader { name: nothing(), detail: nothing() },
         Problem::ForeignCursor,
         Problem::NoSuchConflict,
         Problem::BadSession(SessionTokenError::Damaged),
         Problem::WriteConcernTooLarge { w: 0, regions: 0 },
-        Problem::WriteConcernUnmet { w: 0, holders: Vec::new(), is_named: false },
         Problem::Submit(SubmitError::Refused(Refusal::TooManyTables)),
         Problem::Table(TableError::Pending { regions: Vec::new() }),
         Problem::NoSuchMember { name: nothing() },
@@ -258,4 +275,18 @@ fn samples() -> Vec<Problem> {
         .map(refused),
     );
     samples
+}
+
+fn samples_of_strategies() -> Vec<Problem> {
+    let shortfall = Shortfall::default();
+    vec![
+        Problem::ReadQuorumTooLarge { r: 0, regions: 0 },
+        Problem::StrategyMismatch { detail: String::new() },
+        Problem::BadHome { detail: String::new() },
+        Problem::Table(TableError::UpgradeNeeded { regions: Vec::new() }),
+        RequestError::Route(RouteError::Stale).into(),
+        RequestError::ClaimUndecided(String::new()).into(),
+        RequestError::QuorumUnavailable(shortfall.clone()).into(),
+        RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named: false }.into(),
+    ]
 }

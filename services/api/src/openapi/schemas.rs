@@ -7,14 +7,13 @@ mod items;
 use serde::Serialize;
 use serde_json::Value as Json;
 use tombolo_datatypes::DataType;
-use tombolo_replication::Strategy as TableStrategy;
 use tombolo_resolvers::ResolverKind;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::parameters;
-use crate::{backups, digests, links, members, problem, region, tables, verify};
+use crate::{backups, digests, homes, language, links, members, problem, region, tables, verify};
 
 /// Any JSON, at most 64 deep; numbers come back with the digits they were sent with.
 #[derive(Serialize, ToSchema)]
@@ -51,7 +50,7 @@ struct TableDefinition {
 /// What of a table's definition can change.
 #[derive(Serialize, ToSchema)]
 struct TableAlteration {
-    /// The present one; others are not in this version.
+    /// Members that it leaves out stay as they are.
     #[schema(required = false)]
     strategy: Strategy,
     /// What reads get that ask for nothing.
@@ -73,6 +72,33 @@ struct NewMember {
 struct Strategy {
     #[schema(schema_with = mode)]
     mode: String,
+    /// `leader_follower`: the region that accepts writes.
+    #[schema(required = false)]
+    home: String,
+    /// `leader_follower`: `async` (the default), `semi_sync` or `sync`.
+    #[schema(required = false)]
+    acks: String,
+    /// `semi_sync`: the followers that a write waits for.
+    #[schema(required = false)]
+    followers: u32,
+    /// `leader_follower`: the silence after which another region takes over; null for never.
+    #[schema(required = false)]
+    failover_after_ms: Option<u32>,
+    /// `quorum`: `balanced` (the default), `write_heavy` or `read_heavy`.
+    #[schema(required = false)]
+    preset: String,
+    /// `quorum`: the regions that hold the table.
+    #[schema(required = false)]
+    n: u32,
+    /// `quorum`: the regions that a write waits for.
+    #[schema(required = false)]
+    w: u32,
+    /// `quorum`: the regions that a read asks.
+    #[schema(required = false)]
+    r: u32,
+    /// `quorum`: whether a write reads its item first.
+    #[schema(required = false)]
+    ordered: bool,
 }
 
 fn data_type() -> Schema {
@@ -84,7 +110,7 @@ fn resolver() -> Schema {
 }
 
 fn mode() -> Schema {
-    parameters::words([TableStrategy::MultiLeader.mode()])
+    parameters::words(language::STRATEGY_MODES)
 }
 
 /// All schemas, by name.
@@ -106,11 +132,14 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<tables::List<'_>>(&mut all);
     add::<digests::Body>(&mut all);
     add::<verify::Body>(&mut all);
+    add::<homes::Asked>(&mut all);
+    add::<homes::Body>(&mut all);
     add::<backups::Asked>(&mut all);
     add::<backups::Body>(&mut all);
     add::<links::List>(&mut all);
     add::<members::List>(&mut all);
     add::<members::Member>(&mut all);
+    add::<crate::agreement::Promotion>(&mut all);
     add::<NewMember>(&mut all);
     add::<problem::Body<'_>>(&mut all);
     all

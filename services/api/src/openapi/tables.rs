@@ -8,9 +8,42 @@ use super::problems::{
 use crate::route::{RouteClass, Verb};
 
 const SHOWN: &[&Param] = &[&ETAG_OF_TABLE, &SCOPE];
+const HOME: &[Reply] = &[json(200, "The home.", "Home")];
 const DONE: &[&Param] = &[&ETAG_OF_TABLE, &ACKS, &SCOPE];
 
-pub(super) static OPERATIONS: [Operation; 5] = [
+pub(super) static OPERATIONS: [Operation; 7] = [
+    Operation {
+        parameters: &[&[&TABLE]],
+        ..read(
+            RouteClass::Home,
+            "get_home",
+            "tables",
+            "A table's home, its epoch, and the writes that failovers have stranded",
+            HOME,
+            &[OF_TABLE, &["strategy_mismatch", "storage_unreadable", "stopping"]],
+        )
+    },
+    Operation {
+        class: RouteClass::Home,
+        verb: Verb::Post,
+        id: "move_home",
+        tag: "tables",
+        summary: "Move a table's home, and wait until it serves",
+        parameters: &[&[&TABLE]],
+        body: Some(Body {
+            meaning: "Only `region` is needed.",
+            media: &[JSON],
+            schema: "HomeRequest",
+        }),
+        replies: HOME,
+        problems: &[
+            OF_TABLE,
+            JSON_BODY,
+            DROP,
+            &["bad_home", "regions_mismatch", "strategy_mismatch"],
+            &["home_unavailable", "quorum_unavailable"],
+        ],
+    },
     Operation {
         parameters: &[&READ],
         ..read(
@@ -67,7 +100,7 @@ pub(super) static OPERATIONS: [Operation; 5] = [
         verb: Verb::Patch,
         id: "change_table",
         tag: "tables",
-        summary: "Change a table's default consistency in all regions",
+        summary: "Change a table's strategy or default consistency in all regions",
         parameters: &[&[&TABLE], &WRITE, &ONLY],
         body: Some(Body {
             meaning: "At least one of its members.",

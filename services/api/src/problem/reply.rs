@@ -1,9 +1,11 @@
 //! A refusal as an answer: `application/problem+json` (RFC 9457).
 
+use std::collections::BTreeMap;
+
 use actix_web::HttpResponse;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 use serde::Serialize;
-use tombolo_actors::{MemberError, SubmitError, TableError};
+use tombolo_actors::{MemberError, RequestError, SubmitError, TableError};
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::Refusal;
 use utoipa::ToSchema;
@@ -37,12 +39,28 @@ pub(crate) struct Body<'a> {
     /// The regions that it waits for.
     #[serde(skip_serializing_if = "Option::is_none")]
     regions: Option<Vec<&'a str>>,
+    /// The size of a quorum that was not met.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    needed: Option<usize>,
+    /// The number of regions that answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    received: Option<usize>,
+    /// The cause for each region that did not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    causes: Option<BTreeMap<&'a str, &'a str>>,
 }
 
 impl Problem {
     /// The answer, on the region's letterhead.
     pub(crate) fn reply(&self, letterhead: &Letterhead) -> HttpResponse {
         let Entry { status, code, title, retry, outcome } = self.entry();
+        let shortfall = match self {
+            Self::Request(
+                RequestError::QuorumUnavailable(shortfall)
+                | RequestError::ConcernUnmet { shortfall, .. },
+            ) => Some(shortfall),
+            _ => None,
+        };
         let body = Body {
             r#type: format!("urn:tombolo:problem:{code}"),
             title,
@@ -56,6 +74,11 @@ impl Problem {
                 _ => None,
             },
             regions: self.regions(),
+            needed: shortfall.map(|it| it.needed),
+            received: shortfall.map(|it| it.received.len()),
+            causes: shortfall.map(|it| {
+                it.causes.iter().map(|(region, cause)| (region.as_str(), &**cause)).collect()
+            }),
         };
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
@@ -63,8 +86,8 @@ impl Problem {
         if retry == Retry::Later {
             reply.headers_mut().insert(header::RETRY_AFTER, self.retry_after_s());
         }
-        if let Self::WriteConcernUnmet { holders, .. } = self {
-            acknowledged_by(&mut reply, holders);
+        if let Self::Request(RequestError::ConcernUnmet { shortfall, .. }) = self {
+            acknowledged_by(&mut reply, &shortfall.received);
         }
         if let Some((name, value)) = self.header() {
             reply.headers_mut().insert(name, HeaderValue::from_static(value));
@@ -100,13 +123,21 @@ impl Problem {
 
     fn regions(&self) -> Option<Vec<&str>> {
         match self {
-            Self::Table(TableError::Pending { regions } | TableError::Unsettled { regions })
+            Self::Table(
+                TableError::Pending { regions }
+                | TableError::Undecided { regions }
+                | TableError::Unsettled { regions }
+                | TableError::UpgradeNeeded { regions },
+            )
             | Self::Member(
                 MemberError::Pending { regions }
                 | MemberError::RemovalPending { regions }
+                | MemberError::Undecided { regions }
+                | MemberError::StillConnected { regions }
                 | MemberError::Unsettled { regions },
             ) => Some(regions.iter().map(RegionId::as_str).collect()),
-            Self::Table(TableError::OrdererUnreachable { region })
+            Self::Request(RequestError::HomeUnavailable { home: region, .. })
+            | Self::Table(TableError::OrdererUnreachable { region })
             | Self::Member(MemberError::OrdererUnreachable { region }) => {
                 Some(vec![region.as_str()])
             }

@@ -1,5 +1,7 @@
 //! The one table that maps every refusal to what it is answered with.
 
+mod request;
+
 use actix_web::http::StatusCode;
 use tombolo_actors::{
     BackupError, MemberError, PauseError, ResyncError, RouteError, SubmitError, TableError,
@@ -156,7 +158,7 @@ impl Problem {
                 malformed("bad_cursor", "Not a cursor of this listing")
             }
             Self::NotSupportedYet { .. } => unfit("not_supported_yet", "Not in this version"),
-            Self::StrongNeedsHome => unfit("strong_needs_home", "The table has no home"),
+            Self::StrongNeedsHome => request::NO_HOME,
             Self::MediaType { .. } | Self::ContentEncoding => refused(
                 S::UNSUPPORTED_MEDIA_TYPE,
                 "unsupported_media_type",
@@ -196,19 +198,12 @@ impl Problem {
             Self::WriteConcernTooLarge { .. } => {
                 unfit("write_concern_too_large", "There are not so many regions")
             }
-            Self::WriteConcernUnmet { is_named, .. } => Entry {
-                status: S::GATEWAY_TIMEOUT,
-                retry: if *is_named { Retry::Yes } else { Retry::No },
-                outcome: Outcome::AppliedLocally,
-                ..unfit("write_concern_unmet", "Too few regions hold the write in time")
-            },
-            Self::ForwardUnanswered { .. } => Entry {
-                status: S::GATEWAY_TIMEOUT,
-                code: "forward_unanswered",
-                title: "The region that was asked in this one's place has not answered",
-                ..WRITE_UNKNOWN
-            },
-            Self::Route(error) => route(*error),
+            Self::ReadQuorumTooLarge { .. } => {
+                unfit("read_quorum_too_large", "There are not so many regions")
+            }
+            Self::StrategyMismatch { .. } => request::STRATEGY_MISMATCH,
+            Self::BadHome { .. } => malformed("bad_home", "Not a move of a home"),
+            Self::Request(error) => request::entry(error),
             Self::NotReady { .. } => unavailable("not_ready", "The region is not ready"),
             Self::Stopping => STOPPING,
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify(*error),
@@ -307,6 +302,7 @@ fn route(error: RouteError) -> Entry {
 fn refusal_entry(refusal: &Refusal) -> Entry {
     match refusal {
         Refusal::NoSuchTable => NO_SUCH_TABLE,
+        Refusal::NoHome => request::NO_HOME,
         Refusal::TableExists => TABLE_EXISTS,
         Refusal::TooManyTables => TOO_MANY_TABLES,
         Refusal::VersionMismatch => VERSION_MISMATCH,
@@ -361,9 +357,14 @@ fn table(error: &TableError) -> Entry {
     };
     match error {
         TableError::Gone => NO_SUCH_TABLE,
+        TableError::UpgradeNeeded { .. } => {
+            unavailable("upgrade_needed", "A member runs an earlier release")
+        }
         TableError::Pending { .. } => pending(Outcome::AppliedLocally),
         TableError::Unsettled { .. } => pending(Outcome::NotApplied),
-        TableError::OrdererUnreachable { .. } => pending(Outcome::Unknown),
+        TableError::OrdererUnreachable { .. } | TableError::Undecided { .. } => {
+            pending(Outcome::Unknown)
+        }
         TableError::Submit(error) => submit(error),
         _ => WRITE_UNKNOWN,
     }
@@ -378,8 +379,11 @@ fn member(error: &MemberError) -> Entry {
         MemberError::Pending { .. } => pending(Outcome::AppliedLocally),
         MemberError::RemovalPending { .. }
         | MemberError::Unsettled { .. }
+        | MemberError::StillConnected { .. }
         | MemberError::UnsettledThere { .. } => pending(Outcome::NotApplied),
-        MemberError::OrdererUnreachable { .. } => pending(Outcome::Unknown),
+        MemberError::OrdererUnreachable { .. }
+        | MemberError::Undecided { .. }
+        | MemberError::NotPromoted => pending(Outcome::Unknown),
         MemberError::AskedToLeave => refused(
             StatusCode::CONFLICT,
             "asked_to_leave",

@@ -20,6 +20,7 @@ pub(crate) enum RouteClass {
     Region,
     Live,
     Ready,
+    Home,
     Digests,
     Verify,
     Backups,
@@ -29,6 +30,7 @@ pub(crate) enum RouteClass {
     LinkResync,
     Members,
     Member,
+    Promotion,
     Metrics,
     OpenApi,
     Docs,
@@ -39,7 +41,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All of them, in the order of the documentation and of their numbers.
-    pub(crate) const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 31] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -54,6 +56,7 @@ impl RouteClass {
         Self::Region,
         Self::Live,
         Self::Ready,
+        Self::Home,
         Self::Digests,
         Self::Verify,
         Self::Backups,
@@ -63,6 +66,7 @@ impl RouteClass {
         Self::LinkResync,
         Self::Members,
         Self::Member,
+        Self::Promotion,
         Self::Metrics,
         Self::OpenApi,
         Self::Docs,
@@ -88,6 +92,7 @@ impl RouteClass {
             Self::Region => "/v1/region",
             Self::Live => "/livez",
             Self::Ready => "/readyz",
+            Self::Home => "/v1/tables/{table}/home",
             Self::Digests => "/v1/digests",
             Self::Verify => "/v1/verify",
             Self::Backups => "/v1/backups",
@@ -96,6 +101,7 @@ impl RouteClass {
             Self::LinkResume => "/v1/links/{peer}/resume",
             Self::LinkResync => "/v1/links/{peer}/resync",
             Self::Members => "/v1/members",
+            Self::Promotion => "/v1/promotion",
             Self::Member => "/v1/members/{region}",
             Self::Metrics => "/metrics",
             Self::OpenApi => "/openapi.json",
@@ -122,6 +128,7 @@ impl RouteClass {
     pub(crate) fn is_for_operators(self) -> bool {
         match self {
             Self::Digests
+            | Self::Home
             | Self::Verify
             | Self::Backups
             | Self::Links
@@ -129,6 +136,7 @@ impl RouteClass {
             | Self::LinkResume
             | Self::LinkResync
             | Self::Members
+            | Self::Promotion
             | Self::Member
             | Self::Metrics
             | Self::Console
@@ -180,6 +188,7 @@ impl Route<'_> {
             Self::Region => RouteClass::Region,
             Self::Live => RouteClass::Live,
             Self::Ready => RouteClass::Ready,
+            Self::Home { .. } => RouteClass::Home,
             Self::Digests => RouteClass::Digests,
             Self::Verify => RouteClass::Verify,
             Self::Backups => RouteClass::Backups,
@@ -188,6 +197,7 @@ impl Route<'_> {
             Self::Link { action: LinkAction::Resume, .. } => RouteClass::LinkResume,
             Self::Link { action: LinkAction::Resync, .. } => RouteClass::LinkResync,
             Self::Members => RouteClass::Members,
+            Self::Promotion => RouteClass::Promotion,
             Self::Member { .. } => RouteClass::Member,
             Self::Metrics => RouteClass::Metrics,
             Self::OpenApi => RouteClass::OpenApi,

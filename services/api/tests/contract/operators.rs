@@ -57,6 +57,7 @@ async fn a_link_is_shown_paused_and_resumed() {
         "state",
         "reason",
         "breaker",
+        "breakers",
         "inbound_lag_ms",
         "last_heard_ms",
         "outbound_pending_changes",

@@ -147,7 +147,7 @@ async fn a_region_tells_who_it_is_and_how_far_it_has_come() {
     let incarnation = region["incarnation"].as_str().unwrap();
     assert_eq!(
         region["version_vector"],
-        serde_json::json!({format!("us-east:{incarnation}:0"): 3})
+        serde_json::json!({format!("us-east:{incarnation}:0"): 1, format!("us-east:{incarnation}:65535"): 2})
     );
     let (clock, started_at) =
         (region["clock"].as_str().unwrap(), region["started_at"].as_str().unwrap());

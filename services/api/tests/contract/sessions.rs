@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId, Session, VersionVector};
+use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, Session, VersionVector};
 use tombolo_protocol::{SessionKey, decode_session, encode_session, encode_version};
 
 use crate::support::{Reply, Running, call, refused};
@@ -42,18 +42,22 @@ async fn a_token_tells_what_was_written_and_read() {
         let region = session(&put).written().iter().next().unwrap().0;
         [(region, seq)].into_iter().collect::<VersionVector>()
     };
-    assert_eq!(session(&put), Session::of(own(3), own(3)));
-    assert_eq!(session(&running.get(ITEM).await), Session::of(VersionVector::new(), own(3)));
+    assert_eq!(session(&put), Session::of(own(1), own(1)));
+    assert_eq!(session(&running.get(ITEM).await), Session::of(VersionVector::new(), own(1)));
     running.put("/v1/tables/reg/items/other", "2").await;
-    assert_eq!(session(&running.delete(ITEM).await), Session::of(own(5), own(5)));
+    assert_eq!(session(&running.delete(ITEM).await), Session::of(own(3), own(3)));
 
     // Of what is not there any more too, and of what is refused for what it is.
     for gone in [running.get(ITEM).await, running.delete(ITEM).await] {
         assert_eq!(gone.refusal(), refused(404, "no_such_item"));
-        assert_eq!(session(&gone), Session::of(VersionVector::new(), own(5)));
+        assert_eq!(session(&gone), Session::of(VersionVector::new(), own(3)));
     }
     let digests = call(running.admin, "GET", "/v1/digests", "", "").await;
-    assert_eq!(session(&digests), Session::of(VersionVector::new(), own(5)));
+    // A digest also shows the two definitions.
+    let mut all = own(3);
+    let replica = all.iter().next().unwrap().0;
+    all.raise(ReplicaId { partition: Partition::AGREED, ..replica }, 2);
+    assert_eq!(session(&digests), Session::of(VersionVector::new(), all));
     running.stop().await;
 }
 

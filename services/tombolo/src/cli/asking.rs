@@ -4,6 +4,9 @@ use clap::{Args, ValueEnum};
 
 use crate::client::{Address, SessionSource};
 
+/// The API of the first region of a demo.
+pub(crate) const DEFAULT_URL: &str = "http://127.0.0.1:7401";
+
 /// Whom to ask, and how to answer.
 #[derive(Debug, Args)]
 pub(crate) struct Asking {
@@ -12,7 +15,7 @@ pub(crate) struct Asking {
         long,
         global = true,
         env = "TOMBOLO_URL",
-        default_value = "http://127.0.0.1:7401",
+        default_value = DEFAULT_URL,
         value_name = "URL",
         help_heading = ASKING
     )]
@@ -64,19 +67,20 @@ pub(crate) struct Reading {
     /// How long the region may wait until it can keep that promise.
     #[arg(long, value_name = "MS")]
     pub(crate) wait_ms: Option<u64>,
-    /// How old what is read may be, for bounded.
+    /// How old what is read may be. Implies --consistency bounded.
     #[arg(long, value_name = "MS")]
     pub(crate) max_staleness_ms: Option<u64>,
-    /// How many regions to ask, for quorum.
-    #[arg(long, value_name = "N")]
+    /// How many regions to ask. Implies --consistency quorum.
+    #[arg(short, long, value_name = "N")]
     pub(crate) r: Option<u64>,
 }
 
 impl Reading {
     /// As parameters of a request.
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+        let implied = self.max_staleness_ms.map(|_| "bounded").or(self.r.map(|_| "quorum"));
         named([
-            ("consistency", self.consistency.clone()),
+            ("consistency", self.consistency.as_deref().or(implied).map(str::to_owned)),
             ("wait_ms", self.wait_ms.map(|number| number.to_string())),
             ("max_staleness_ms", self.max_staleness_ms.map(|number| number.to_string())),
             ("r", self.r.map(|number| number.to_string())),
@@ -88,7 +92,7 @@ impl Reading {
 #[derive(Debug, Default, Args)]
 pub(crate) struct Writing {
     /// How many regions must have it durably.
-    #[arg(long, value_name = "N")]
+    #[arg(short, long, value_name = "N")]
     pub(crate) w: Option<u64>,
     /// How long that may take.
     #[arg(long, value_name = "MS")]
@@ -102,6 +106,9 @@ pub(crate) struct Writing {
     /// Only if there is no such item.
     #[arg(long)]
     pub(crate) if_absent: bool,
+    /// Decide --if-absent for all regions: only one such claim of a key succeeds.
+    #[arg(long, requires = "if_absent", conflicts_with = "if_match")]
+    pub(crate) global: bool,
 }
 
 impl Writing {
@@ -109,6 +116,7 @@ impl Writing {
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         named([
             ("w", self.w.map(|number| number.to_string())),
+            ("scope", self.global.then(|| "global".to_owned())),
             ("timeout_ms", self.timeout_ms.map(|number| number.to_string())),
         ])
     }

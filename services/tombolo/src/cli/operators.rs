@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
+use super::Strategy;
 use crate::client::Address;
 
 /// What to do with tables: without a word, list them.
@@ -24,14 +25,8 @@ pub(crate) enum TableAction {
     },
     /// Define one; repeating the same definition changes nothing.
     Define(Define),
-    /// Change one in all regions; what it is as it should be changes nothing.
-    Alter {
-        /// Its name.
-        name: String,
-        /// The consistency of reads that ask for none.
-        #[arg(long, value_name = "LEVEL")]
-        consistency: String,
-    },
+    /// Change the strategy or the default consistency of one, while it is in use.
+    Alter(Alter),
     /// Drop one and everything in it.
     Drop {
         /// Its name.
@@ -50,9 +45,6 @@ pub(crate) struct Define {
     /// What decides between concurrent writes: `last_write_wins`, merge, …
     #[arg(long, value_name = "NAME")]
     pub(crate) resolver: Option<String>,
-    /// How it is replicated: a mode such as `multi_leader`, or a JSON object with its particulars.
-    #[arg(long, value_name = "MODE|JSON")]
-    pub(crate) strategy: Option<String>,
     /// The regions that hold it.
     #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
     pub(crate) regions: Option<Vec<String>>,
@@ -62,6 +54,20 @@ pub(crate) struct Define {
     /// The resolvers of a document's fields, a JSON object.
     #[arg(long, value_name = "JSON")]
     pub(crate) fields: Option<String>,
+    #[command(flatten)]
+    pub(crate) strategy: Strategy,
+}
+
+/// The changes to a table. Everything else stays as it is.
+#[derive(Debug, Args)]
+pub(crate) struct Alter {
+    /// Its name.
+    pub(crate) name: String,
+    /// The consistency of reads that ask for none.
+    #[arg(long, value_name = "LEVEL")]
+    pub(crate) consistency: Option<String>,
+    #[command(flatten)]
+    pub(crate) strategy: Strategy,
 }
 
 /// What to do with links: without a word, list them.
@@ -75,6 +81,10 @@ pub(crate) struct Links {
 pub(crate) enum LinkAction {
     /// List the links of the region.
     List,
+    /// Show every circuit breaker: its state, since when, and why.
+    Breakers,
+    /// Show when the circuit breakers opened and closed, oldest first.
+    History,
     /// Stop all traffic with a peer.
     Pause {
         /// The other region.
@@ -119,6 +129,10 @@ pub(crate) enum MemberAction {
         #[arg(long)]
         lost: bool,
     },
+    /// Let this region and those it hears agree alone, after the majority was lost.
+    ///
+    /// Make sure first that the other regions are down, and not only cut off. They stay members.
+    Promote,
 }
 
 /// Whom to ask who they are.

@@ -32,6 +32,11 @@ impl Problem {
         Self { status, text: text.filter(|_| words.is_some()), retry_after: None, words }
     }
 
+    /// The stable code, if a region answered.
+    pub(crate) fn code(&self) -> Option<&str> {
+        self.words.as_deref().map(|words| words.code.as_str())
+    }
+
     /// The same from a region that said when to ask again.
     pub(crate) fn with_retry_after(self, retry_after: Option<Duration>) -> Self {
         Self { retry_after, ..self }

@@ -20,12 +20,33 @@ pub(super) struct Link {
     state: String,
     reason: Option<String>,
     breaker: String,
+    /// Absent in the answer of an older release.
+    #[serde(default)]
+    breakers: Vec<Breaker>,
     inbound_lag_ms: Option<u64>,
     outbound_pending_changes: u64,
     rtt_ms: Option<f64>,
     clock_skew_ms: Option<i64>,
     #[serde(default)]
     wrong_clock: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Breaker {
+    path: String,
+    state: String,
+    cause: Option<String>,
+    reason: Option<String>,
+    since: String,
+    history: Vec<Transition>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Transition {
+    at: String,
+    state: String,
+    cause: Option<String>,
+    reason: Option<String>,
 }
 
 /// The columns in which a link is shown.
@@ -35,7 +56,7 @@ pub(super) const COLUMNS: [&str; 7] =
 impl Link {
     /// Its row.
     pub(super) fn row(self) -> [String; 7] {
-        let reasons = [self.reason.clone(), self.clocks()];
+        let reasons = [self.reason.clone(), self.open_breakers(), self.clocks()];
         let reasons: Vec<_> = reasons.into_iter().flatten().collect();
         [
             plain(&self.peer),
@@ -46,6 +67,16 @@ impl Link {
             plain(&self.breaker),
             plain(&reasons.join("; ")),
         ]
+    }
+
+    /// The breakers that are not closed, with the time and the reason of the first.
+    fn open_breakers(&self) -> Option<String> {
+        let open = || self.breakers.iter().filter(|breaker| breaker.state != "closed");
+        let Breaker { since, reason, .. } = open().next()?;
+        let paths: Vec<_> = open().map(|breaker| breaker.path.as_str()).collect();
+        let reason = reason.as_ref().filter(|_| self.breaker == "closed");
+        let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+        Some(format!("{} open since {since}{reason}", paths.join(", ")))
     }
 
     /// Whose clock is wrong, and by how much; nothing where the two agree.
@@ -82,7 +113,9 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Links) -> Result<(), Failure>
         desk.client.ask(Call::new("POST", &admin, resource).json(""))
     };
     let (reply, is_list) = match arguments.action.as_ref().unwrap_or(&LinkAction::List) {
-        LinkAction::List => (ask(&desk.client, &admin)?, true),
+        LinkAction::List | LinkAction::Breakers | LinkAction::History => {
+            (ask(&desk.client, &admin)?, true)
+        }
         LinkAction::Pause { peer } => (steer(peer, "pause")?, false),
         LinkAction::Resume { peer } => (steer(peer, "resume")?, false),
         LinkAction::Resync { peer } => (steer(peer, "resync")?, false),
@@ -91,9 +124,44 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Links) -> Result<(), Failure>
         return Ok(desk.printer.line(&reply.body)?);
     }
     let links = if is_list { read(&reply)? } else { vec![reply.read()?] };
+    match arguments.action {
+        Some(LinkAction::Breakers) => return Ok(desk.printer.grid(&mut breakers(&links))?),
+        Some(LinkAction::History) => return Ok(desk.printer.grid(&mut history(&links))?),
+        _ => {}
+    }
     let mut grid = Grid::new(COLUMNS);
     for link in links {
         grid.row(link.row());
     }
     Ok(desk.printer.grid(&mut grid)?)
+}
+
+fn breakers(links: &[Link]) -> Grid<6> {
+    let mut grid = Grid::new(["PEER", "PATH", "STATE", "SINCE", "CAUSE", "REASON"]);
+    for link in links {
+        for Breaker { path, state, cause, reason, since, .. } in &link.breakers {
+            let [cause, reason] = [cause, reason].map(|text| text.as_deref().unwrap_or_default());
+            grid.row([link.peer.as_str(), path, state, since, cause, reason].map(plain));
+        }
+    }
+    grid
+}
+
+fn history(links: &[Link]) -> Grid<6> {
+    let mut rows = Vec::new();
+    for link in links {
+        for breaker in &link.breakers {
+            for Transition { at, state, cause, reason } in breaker.history.iter().rev() {
+                let [cause, reason] =
+                    [cause, reason].map(|text| text.as_deref().unwrap_or_default());
+                rows.push([at.as_str(), &link.peer, &breaker.path, state, cause, reason]);
+            }
+        }
+    }
+    rows.sort_by_key(|[at, ..]| *at);
+    let mut grid = Grid::new(["AT", "PEER", "PATH", "STATE", "CAUSE", "REASON"]);
+    for row in rows {
+        grid.row(row.map(plain));
+    }
+    grid
 }

@@ -16,6 +16,22 @@ struct List {
     orderer: String,
     members: Vec<Member>,
     removed: Vec<Removed>,
+    /// Earlier releases have none.
+    agreement: Option<Agreement>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Agreement {
+    begun: bool,
+    leader: Option<String>,
+    voters: Vec<String>,
+    witnesses: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Promotion {
+    without: Vec<String>,
+    agreement: Agreement,
 }
 
 /// The members of a member that a table has room for.
@@ -91,6 +107,20 @@ fn is_heard(desk: &mut Desk<'_>, admin: &Address, region: &str) -> Result<bool, 
     Ok(!links.iter().any(|link| link.peer == region && is_cut(link)))
 }
 
+fn promote(desk: &mut Desk<'_>, admin: &Address) -> Result<(), Failure> {
+    let reply = desk.client.ask(Call::new("POST", admin, Resource::at("/v1/promotion")))?;
+    if desk.printer.format == Format::Json {
+        return Ok(desk.printer.line(&reply.body)?);
+    }
+    let Promotion { without, agreement } = reply.read()?;
+    let result = if without.is_empty() {
+        "a majority answers, so nothing was changed".to_owned()
+    } else {
+        format!("promoted without {}", without.join(", "))
+    };
+    Ok(desk.printer.line(&plain(&format!("{result}; voters: {}", agreement.voters.join(", "))))?)
+}
+
 pub(super) fn run(desk: &mut Desk<'_>, arguments: &Members) -> Result<(), Failure> {
     let admin = desk.asking.admin();
     let all = Resource::at("/v1/members");
@@ -100,15 +130,21 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Members) -> Result<(), Failur
             if desk.printer.format == Format::Json {
                 return Ok(desk.printer.line(&reply.body)?);
             }
-            let List { orderer, members, removed } = reply.read()?;
+            let List { orderer, members, removed, agreement } = reply.read()?;
+            let (orderer, witnesses) = match agreement {
+                Some(it) if it.begun => (it.leader.unwrap_or_default(), it.witnesses),
+                _ => (orderer, Vec::new()),
+            };
+            let witnesses = witnesses.iter().map(|name| [name, "witness", "-", ""].map(plain));
             let mut grid = Grid::new(COLUMNS);
             let rows = members.iter().enumerate();
             let rows = rows.map(|(nth, member)| member.row(&members[..nth], &orderer));
-            for row in rows.chain(removed.iter().map(Removed::row)) {
+            for row in rows.chain(witnesses).chain(removed.iter().map(Removed::row)) {
                 grid.row(row);
             }
             Ok(desk.printer.grid(&mut grid)?)
         }
+        MemberAction::Promote => promote(desk, &admin),
         MemberAction::Add { region, replication } => {
             let body = json!({"region": region, "replication": replication}).to_string();
             let reply = desk.client.ask(Call::new("POST", &admin, all).json(body))?;

@@ -1,37 +1,29 @@
 //! `tombolo tables`: listed, shown, defined, altered, dropped.
 
+mod strategy;
+
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::Desk;
-use crate::cli::{Define, Format, TableAction, Tables};
+use crate::cli::{Alter, Define, Format, TableAction, Tables};
 use crate::client::{Call, Reply, Resource};
 use crate::failure::Failure;
 use crate::output::{Grid, plain};
 
 #[derive(Deserialize)]
-struct List<'a> {
-    #[serde(borrow)]
-    tables: Vec<Definition<'a>>,
+struct List {
+    tables: Vec<Definition>,
 }
 
 #[derive(Deserialize)]
-struct Definition<'a> {
+struct Definition {
     name: String,
     r#type: String,
     resolver: String,
-    #[serde(borrow)]
-    strategy: &'a RawValue,
+    strategy: strategy::Members,
     regions: Vec<String>,
     consistency: String,
-}
-
-/// The strategy as a word, where its mode is all there is to it.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Mode {
-    mode: String,
 }
 
 pub(super) fn run(desk: &mut Desk<'_>, arguments: &Tables) -> Result<(), Failure> {
@@ -39,7 +31,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Tables) -> Result<(), Failure
     match arguments.action.as_ref().unwrap_or(&TableAction::List) {
         TableAction::List => {
             let reply = ask(desk, "GET", all())?;
-            show(desk, &reply, |reply| Ok(reply.read::<List<'_>>()?.tables))
+            show(desk, &reply, |reply| Ok(reply.read::<List>()?.tables))
         }
         TableAction::Show { name } => {
             let reply = ask(desk, "GET", all().below(name))?;
@@ -51,10 +43,10 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Tables) -> Result<(), Failure
             let reply = desk.client.ask(call)?;
             show(desk, &reply, |reply| Ok(vec![reply.read()?]))
         }
-        TableAction::Alter { name, consistency } => {
-            let call = Call::new("PATCH", &desk.asking.url, all().below(name));
-            let reply =
-                desk.client.ask(call.json(json!({"consistency": consistency}).to_string()))?;
+        TableAction::Alter(alter) => {
+            let table = all().below(&alter.name);
+            let body = alteration(desk, alter, &table)?.to_string();
+            let reply = desk.client.ask(Call::new("PATCH", &desk.asking.url, table).json(body))?;
             show(desk, &reply, |reply| Ok(vec![reply.read()?]))
         }
         TableAction::Drop { name } => {
@@ -74,22 +66,14 @@ fn ask(desk: &Desk<'_>, method: &'static str, resource: Resource) -> Result<Repl
 
 /// The body that defines a table.
 fn definition(define: &Define) -> Result<Value, Failure> {
-    let object = |name: &str, text: &str| {
-        serde_json::from_str::<Map<String, Value>>(text).map_err(|error| Failure::Usage {
-            detail: format!("--{name} is not a JSON object: {error}"),
-        })
-    };
     let mut body = Map::new();
     let mut add = |name: &str, value: Value| body.insert(name.to_owned(), value);
     add("type", define.r#type.clone().into());
     if let Some(resolver) = &define.resolver {
         add("resolver", resolver.clone().into());
     }
-    if let Some(strategy) = &define.strategy {
-        let is_object = strategy.trim_start().starts_with('{');
-        let mode = || json!({"mode": strategy});
-        let strategy = if is_object { object("strategy", strategy)?.into() } else { mode() };
-        add("strategy", strategy);
+    if let Some(strategy) = strategy::from_options(&define.strategy)? {
+        add("strategy", strategy.into());
     }
     if let Some(regions) = &define.regions {
         add("regions", regions.clone().into());
@@ -103,18 +87,41 @@ fn definition(define: &Define) -> Result<Value, Failure> {
     Ok(body.into())
 }
 
+/// The body that alters a table. A region takes a strategy as a whole, so the present one completes it.
+fn alteration(desk: &Desk<'_>, alter: &Alter, table: &Resource) -> Result<Value, Failure> {
+    let mut body = Map::new();
+    if let Some(changed) = strategy::from_options(&alter.strategy)? {
+        let present: Definition = ask(desk, "GET", table.clone())?.read()?;
+        body.insert("strategy".to_owned(), strategy::complete(changed, &present.strategy).into());
+    }
+    if let Some(consistency) = &alter.consistency {
+        body.insert("consistency".to_owned(), consistency.clone().into());
+    }
+    if body.is_empty() {
+        let detail = "nothing to alter: name --consistency, --strategy or one of its options";
+        return Err(Failure::Usage { detail: detail.to_owned() });
+    }
+    Ok(body.into())
+}
+
+/// The JSON object in the option `name`.
+fn object(name: &str, text: &str) -> Result<Map<String, Value>, Failure> {
+    serde_json::from_str(text).map_err(|error| Failure::Usage {
+        detail: format!("--{name} is not a JSON object: {error}"),
+    })
+}
+
 fn show(
     desk: &mut Desk<'_>,
     reply: &Reply,
-    definitions: impl for<'a> FnOnce(&'a Reply) -> Result<Vec<Definition<'a>>, Failure>,
+    definitions: impl FnOnce(&Reply) -> Result<Vec<Definition>, Failure>,
 ) -> Result<(), Failure> {
     if desk.printer.format == Format::Json {
         return Ok(desk.printer.line(&reply.body)?);
     }
     let mut grid = Grid::new(["TABLE", "TYPE", "RESOLVER", "STRATEGY", "CONSISTENCY", "REGIONS"]);
     for table in definitions(reply)? {
-        let mode = serde_json::from_str::<Mode>(table.strategy.get());
-        let strategy = mode.map_or_else(|_| table.strategy.get().to_owned(), |mode| mode.mode);
+        let strategy = strategy::summary(&table.strategy);
         let cells = [table.name, table.r#type, table.resolver, strategy, table.consistency];
         let [name, data_type, resolver, strategy, consistency] = cells.map(|cell| plain(&cell));
         let regions = plain(&table.regions.join(","));
@@ -126,13 +133,14 @@ fn show(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::Strategy;
 
     fn define() -> Define {
         Define {
             name: "t".to_owned(),
             r#type: "register".to_owned(),
             resolver: None,
-            strategy: None,
+            strategy: Strategy::default(),
             regions: None,
             consistency: None,
             fields: None,
@@ -151,7 +159,7 @@ mod tests {
     #[test]
     fn a_strategy_is_a_mode_or_all_of_its_particulars() {
         let with = |strategy: &str| {
-            let strategy = Some(strategy.to_owned());
+            let strategy = Strategy { mode: Some(strategy.to_owned()), ..Strategy::default() };
             body(&Define { strategy, ..define() })
         };
         let mode = r#"{"strategy":{"mode":"multi_leader"},"type":"register"}"#;

@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::plan::{DemoRegion, Plan};
+use super::walkthrough;
 use crate::logging::say;
 use crate::serve::READY;
 
@@ -113,6 +114,9 @@ impl<'a> Regions<'a> {
         }
         // For people: programs read one line a region, and then `ready`.
         writeln!(io::stderr(), "data in {}", self.plan.data_dir().display()).ok();
+        if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
+            writeln!(io::stderr(), "{text}").ok();
+        }
         say("ready")?;
         Ok(())
     }

@@ -3,6 +3,7 @@
 mod loading;
 mod session;
 mod simulating;
+mod strategies;
 
 use serde_json::{Value, json};
 

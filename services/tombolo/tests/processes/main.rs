@@ -6,9 +6,11 @@
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 #![expect(clippy::panic, reason = "a condition that is never met fails the test")]
 
+mod agreement;
 mod altering;
 mod backups;
 mod bounded;
+mod breakers;
 mod catch_up;
 mod clock_skew;
 mod clocks;
@@ -21,9 +23,11 @@ mod demo;
 mod disks;
 mod every_type;
 mod forks;
+mod getting_started;
 mod hostile;
 mod identity;
 mod kill;
+mod linearizable;
 mod members;
 mod mixed_load;
 mod named_requests;
@@ -35,6 +39,7 @@ mod sessions;
 mod slow_link;
 mod stop;
 mod storm;
+mod strategies;
 mod support;
 mod values;
 mod verify;

@@ -397,7 +397,8 @@ fn what_cannot_be_a_change_of_members_is_refused() {
     // What is so from the beginning is no change.
     add(a, cluster.at("c")).expect(200);
     assert_eq!(members(a)["epoch"], 0);
-    // Without the region that orders nothing can be decided.
+    // Without a majority nothing can be decided.
+    cluster.at_mut("c").kill();
     cluster.at_mut("a").kill();
     let pending = remove(cluster.at("b"), "c");
     assert_eq!((pending.status, &pending.body["code"]), (503, &json!("membership_pending")));

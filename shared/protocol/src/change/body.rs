@@ -6,7 +6,9 @@ use tombolo_datatypes::Delta;
 use tombolo_replication::{Body, ItemDelta, Key, TableId};
 
 use super::delta;
-use crate::definition::{decode_consistency, decode_definition, encode_definition};
+use crate::definition::{
+    TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
+};
 use crate::envelope::{all, append, whole};
 use crate::members::{decode_members, encode_members};
 use crate::replica_table::{ReplicaTable, Replicas, WireDot};
@@ -21,6 +23,9 @@ pub(super) fn encode(
     Ok(match body {
         Body::Items(items) => (body_kind::ITEMS, encode_items(items, replicas)?),
         Body::Define(definition) => (body_kind::DEFINE, encode_definition(definition)?),
+        Body::Redefine(table) => {
+            (body_kind::REDEFINE, append("table", Vec::new(), &encode_table(table, replicas)?)?)
+        }
         Body::Drop(table) => {
             (body_kind::DROP, append("table", Vec::new(), &replicas.dot(table.0)?)?)
         }
@@ -54,7 +59,11 @@ pub(super) fn decode(
             let wire: Vec<ItemDeltaV1<'_>> = whole("items", bytes)?;
             Ok(Body::Items(all(wire.iter().map(|item| decode_item(item, replicas)))?))
         }
-        body_kind::DEFINE => decode_definition(bytes, dot).map(Body::Define),
+        body_kind::DEFINE => decode_definition(bytes, dot).map(Box::new).map(Body::Define),
+        body_kind::REDEFINE => {
+            let table: TableV1<&[u8]> = whole("table", bytes)?;
+            Ok(Body::Redefine(Box::new(decode_table(&table, replicas)?)))
+        }
         body_kind::DROP => Ok(Body::Drop(TableId(replicas.dot(whole("table", bytes)?)?))),
         body_kind::STUB => {
             let tables: Vec<WireDot> = whole("stub", bytes)?;

@@ -11,6 +11,7 @@ use super::reconcile::{
     encode_offer, encode_offered,
 };
 use super::{BatchFrame, Frame, Hello, Welcome, tables};
+use crate::agreement::{decode_packet, encode_packet};
 use crate::envelope::{append, bytes_of, length, take, versioned, whole};
 use crate::exceptions::{decode_dots, encode_dots};
 use crate::limits::HOLDERS_MAX;
@@ -91,6 +92,7 @@ mod kind {
     /// The same of a region that knows a member of which the dialler has not heard.
     pub(super) const WELCOME_OF_MORE: u8 = 44;
     pub(super) const WELCOME_OF_MORE_WITH_CUT: u8 = 45;
+    pub(super) const AGREEMENT: u8 = 50;
 }
 
 /// Encodes a frame with its header.
@@ -155,6 +157,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             let kind = with_cut(&offered.cut, [kind::OFFERED, kind::OFFERED_WITH_CUT]);
             encode_offered(begin(kind), offered)
         }
+        Frame::Agreement(packet) => encode_packet(begin(kind::AGREEMENT), packet),
         Frame::Pull(pull) => encode_pull(begin(kind::PULL), pull),
         Frame::Pulled(pulled) => {
             let kind = match &pulled.content {
@@ -255,6 +258,7 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         kind::OFFERED | kind::OFFERED_WITH_CUT => {
             Frame::Offered(decode_offered(body, kind == kind::OFFERED_WITH_CUT)?)
         }
+        kind::AGREEMENT => Frame::Agreement(decode_packet(body)?),
         kind::PULL => Frame::Pull(decode_pull(body)?),
         kind::PULLED | kind::PULLED_WITH_CUT => {
             Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_CUT)?)

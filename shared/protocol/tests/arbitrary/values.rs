@@ -232,7 +232,7 @@ fn body(dot: Dot) -> impl Strategy<Value = Body> {
         Body::Items(items.map(|((table, key), delta)| ItemDelta { table, key, delta }).collect())
     });
     let define = definition().prop_map(move |(name, shape)| {
-        Body::Define(TableDefinition { id: TableId(dot), name, shape, altered: None })
+        Body::Define(Box::new(TableDefinition::new(TableId(dot), name, shape)))
     });
     let alter = (table(), consistency())
         .prop_map(|(table, consistency)| Body::Alter { table, consistency });
@@ -254,8 +254,9 @@ pub(crate) fn named_request() -> impl Strategy<Value = NamedRequest> {
 
 /// A table as it stands.
 fn defined() -> impl Strategy<Value = TableDefinition> {
-    (table(), definition(), option::of(dot()))
-        .prop_map(|(id, (name, shape), altered)| TableDefinition { id, name, shape, altered })
+    (table(), definition(), option::of(dot())).prop_map(|(id, (name, shape), altered)| {
+        TableDefinition { altered, ..TableDefinition::new(id, name, shape) }
+    })
 }
 
 fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {

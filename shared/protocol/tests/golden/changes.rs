@@ -54,7 +54,7 @@ pub(crate) fn definition(id: Dot, name: &str, data_type: DataType) -> TableDefin
     };
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Session);
     let shape = TableShape { data_type, resolver, strategy, consistency };
-    TableDefinition { id: TableId(id), name: TableName::new(name).unwrap(), shape, altered: None }
+    TableDefinition::new(TableId(id), TableName::new(name).unwrap(), shape)
 }
 
 pub(crate) fn change(seq: u64, body: Body) -> Change {
@@ -261,7 +261,7 @@ pub(crate) fn members() -> Membership {
 /// Each with the name of its file.
 pub(crate) fn all() -> Vec<(&'static str, Change)> {
     let define = |seq, name, data_type| {
-        change(seq, Body::Define(definition(Dot::new(us(), seq), name, data_type)))
+        change(seq, Body::Define(Box::new(definition(Dot::new(us(), seq), name, data_type))))
     };
     let table = |seq| TableId(Dot::new(eu(), seq));
     let [begin, adjust_since, reset_since] = begun_anew();

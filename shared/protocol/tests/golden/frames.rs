@@ -230,6 +230,7 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
         ("frame-hello-verify", hello(VersionVector::new(), Purpose::Verify)),
         ("frame-hello-catch-up", hello(VersionVector::new(), Purpose::CatchUp)),
         ("frame-hello-history", hello(VersionVector::new(), Purpose::History)),
+        ("frame-hello-agree", hello(VersionVector::new(), Purpose::Agree)),
         ("frame-welcome", welcome(VersionVector::new(), false)),
         ("frame-welcome-with-cut", welcome(crate::changes::cut(), false)),
         ("frame-welcome-of-more", welcome(VersionVector::new(), true)),
@@ -254,6 +255,7 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     let hash = RunningHash([7; 16]);
     all.push(("frame-history", Frame::History { seq: 300, hash: Some(hash) }));
     all.push(("frame-history-untold", Frame::History { seq: u64::MAX, hash: None }));
+    all.extend(crate::agreement::frames());
     all.extend(refusals());
     all.extend(tables());
     all.extend(members());

@@ -129,7 +129,7 @@ impl Ledger {
 
     fn add(&mut self, change: &Change, given_ms: Option<u64>) {
         if let Some(record) = &change.idempotency {
-            let (dot, stamp) = (change.dot, change.stamp);
+            let (dot, stamp) = (change.dot, change.stamp.time());
             let before = self.by_name.get(&record.request.name);
             if before.is_some_and(|before| change.deps.contains(&before.kept.dot)) {
                 // Its author knew of that one, and it was over there: else it would have answered it.

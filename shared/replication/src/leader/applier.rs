@@ -36,6 +36,12 @@ impl Applier {
         Self { applied, clock, latest_stamp: stamp_floor, catalog, exceptions, ledger }
     }
 
+    /// A copy to draft a catalog change on, without the answers to named requests.
+    pub(super) fn scratch(&self) -> Self {
+        let empty = Self::resume(self.applied.clone(), self.latest_stamp, Catalog::default());
+        Self { clock: self.clock.clone(), catalog: Arc::clone(&self.catalog), ..empty }
+    }
+
     /// The same with what it has set aside.
     #[must_use]
     pub fn with_exceptions(self, exceptions: Exceptions) -> Self {
@@ -86,7 +92,7 @@ impl Applier {
 
     fn observe(&mut self, stamp: HybridTimestamp) {
         self.clock.observe(stamp);
-        self.latest_stamp = self.latest_stamp.max(stamp);
+        self.latest_stamp = self.latest_stamp.max(stamp.time());
     }
 
     /// What is set aside.
@@ -118,7 +124,9 @@ impl Applier {
         if dot.seq != self.applied.get(&dot.replica) + 1 || !self.applied.descends(&change.deps) {
             return Err(NotApplied::OutOfOrder { dot });
         }
-        if !has_seen_all(change, self.cut()) {
+        // An agreed change touches no item, so it cannot bring a removed one back.
+        let is_agreed = dot.replica.is_agreed() && !matches!(change.body, Body::Items(_));
+        if !is_agreed && !has_seen_all(change, self.cut()) {
             return Err(NotApplied::BeforeTheCut { dot });
         }
         let mut applied = AppliedChange { is_new: true, ..AppliedChange::default() };
@@ -130,7 +138,8 @@ impl Applier {
                     self.join(change, item, &mut state, &mut applied)?;
                 }
             }
-            (None, Body::Define(definition)) => self.define(definition.clone()),
+            (None, Body::Define(definition)) => self.define((**definition).clone()),
+            (None, Body::Redefine(definition)) => self.redefine(definition),
             (None, Body::Drop(table)) => self.drop_table(table),
             (None, Body::Alter { table, consistency }) => self.alter(table, *consistency, dot),
             (None, Body::Members(members)) => self.take_members(members),
@@ -165,7 +174,11 @@ impl Applier {
                 is_full.then_some(SetAside::TooManyTables)
             }
             Body::Collect(cut) => (!has_seen_all(change, cut)).then_some(SetAside::Unseen),
-            Body::Drop(_) | Body::Alter { .. } | Body::Members(_) | Body::Stub(_) => None,
+            Body::Redefine(_)
+            | Body::Drop(_)
+            | Body::Alter { .. }
+            | Body::Members(_)
+            | Body::Stub(_) => None,
         }
     }
 
@@ -215,7 +228,7 @@ impl Applier {
         let dot = Dot::new(replica, self.applied.get(&replica) + 1);
         self.applied.learn(dot);
         let stamp = self.clock.stamp(now_ms, seen);
-        self.latest_stamp = self.latest_stamp.max(stamp);
+        self.latest_stamp = self.latest_stamp.max(stamp.time());
         Written { dot, stamp }
     }
 
@@ -246,6 +259,10 @@ impl Applier {
 
     pub(super) fn define(&mut self, definition: TableDefinition) {
         Arc::make_mut(&mut self.catalog).define(definition);
+    }
+
+    pub(super) fn redefine(&mut self, definition: &TableDefinition) {
+        Arc::make_mut(&mut self.catalog).redefine(definition);
     }
 
     pub(super) fn alter(&mut self, table: &TableId, consistency: Consistency, dot: Dot) {

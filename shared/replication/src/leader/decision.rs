@@ -20,12 +20,14 @@ pub struct Command {
     pub request: Option<RequestIdentity>,
     /// The request's span, where it is traced: it goes with the change.
     pub span: Option<SpanContext>,
+    /// The consensus term in which it is a global claim; 0 for any other write.
+    pub claim: u32,
 }
 
 impl Command {
     /// One without conditions, without a name, and not traced.
     pub fn new(item: ItemKey, operation: Operation) -> Self {
-        Self { item, operation, condition: None, request: None, span: None }
+        Self { item, operation, condition: None, request: None, span: None, claim: 0 }
     }
 }
 
@@ -39,6 +41,14 @@ pub enum Condition {
     /// It has one of these versions. Where siblings stand side by side it holds of any: the write
     /// then replaces what they name.
     Versions(Vec<VersionVector>),
+}
+
+impl Condition {
+    /// The changes that its versions name. A region waits for them before it checks.
+    pub fn named(&self) -> Option<VersionVector> {
+        let Self::Versions(versions) = self else { return None };
+        Some(versions.iter().flat_map(VersionVector::iter).collect())
+    }
 }
 
 /// A command that was accepted: to be journaled, staged, and answered when durable.
@@ -105,6 +115,9 @@ pub enum Refusal {
     /// A different table has that name.
     #[error("a table of that name exists and is defined otherwise")]
     TableExists,
+    /// The call needs a table with a home.
+    #[error("only a leader_follower table has a home, and only a home answers `strong` reads")]
+    NoHome,
     /// The cluster holds as many tables as it may.
     #[error("there are {max} tables, which is the most", max = crate::Catalog::TABLES_MAX)]
     TooManyTables,

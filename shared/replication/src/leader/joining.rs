@@ -4,7 +4,7 @@
 //! log has not brought, or should have. So only what this region has applied is joined; were it
 //! more, it would be shown before its causes.
 
-use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{Disputed, ItemState, Side};
 
 use super::{Applier, Leader};
@@ -167,7 +167,7 @@ impl Applier {
         if self.exceptions().dots().any(|dot| shows_exception(&dot)) {
             return Err(NotJoined::SetAside);
         }
-        let is_unknown = |stamp| stamp > self.latest_stamp();
+        let is_unknown = |stamp: HybridTimestamp| stamp.time() > self.latest_stamp();
         if reach == Reach::Applied && theirs.latest_stamp().is_some_and(is_unknown) {
             return Err(NotJoined::UnknownStamp);
         }

@@ -21,7 +21,8 @@ impl Leader {
     /// Whether this region is a member, as far as it has heard: not once it has applied its removal.
     pub fn is_member(&self) -> bool {
         let members = self.catalog().members();
-        members.is_none_or(|members| members.contains(self.replica.region))
+        self.replica.is_agreed()
+            || members.is_none_or(|members| members.contains(self.replica.region))
     }
 
     /// Whether changes are taken that `sender` has sent, its own and others': not from the moment on at

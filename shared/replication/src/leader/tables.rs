@@ -10,7 +10,10 @@ use tombolo_resolvers::ResolverKind;
 
 use super::{Condition, Leader, Refusal, condition};
 use crate::idempotency::{GivenAnswer, IdempotencyRecord, RequestIdentity, Told};
-use crate::{Body, Catalog, Change, Consistency, TableDefinition, TableId, TableName, TableShape};
+use crate::{
+    Body, Catalog, Change, Consistency, Reconfiguration, TableDefinition, TableId, TableName,
+    TableShape,
+};
 
 /// One call on one table, as a client asks for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +37,20 @@ pub enum TableOperation {
     Alter(Option<Consistency>),
     /// Drop it with its items.
     Drop,
+    /// Change its strategy, its home or its reign.
+    Reconfigure(Box<Reconfiguration>),
+}
+
+impl TableOperation {
+    /// Whether regions that speak protocol 2 or less cannot read the change that it makes.
+    pub fn needs_upgrade(&self) -> bool {
+        match self {
+            Self::Define(shape) => shape.needs_upgrade(),
+            Self::Alter(consistency) => consistency.is_some_and(Consistency::needs_upgrade),
+            Self::Drop => false,
+            Self::Reconfigure(_) => true,
+        }
+    }
 }
 
 impl Leader {
@@ -66,6 +83,9 @@ impl Leader {
             TableOperation::Alter(Some(consistency)) => {
                 self.alter(now_ms, name.as_str(), consistency)?
             }
+            TableOperation::Reconfigure(change) => {
+                self.reconfigure(now_ms, name.as_str(), *change)?
+            }
             TableOperation::Drop => Some(self.drop_table(now_ms, name.as_str())?),
         };
         let Some(mut change) = decided else { return Ok(None) };
@@ -96,9 +116,9 @@ impl Leader {
         }
         let written = self.next_name(now_ms, None)?;
         let (id, name, shape) = (TableId(written.dot), name.clone(), shape.clone());
-        let definition = TableDefinition { id, name, shape, altered: None };
+        let definition = TableDefinition::new(id, name, shape);
         self.applier.define(definition.clone());
-        Ok(Some(self.change(written, Body::Define(definition))))
+        Ok(Some(self.change(written, Body::Define(Box::new(definition)))))
     }
 
     /// Decides a table's default consistency.
@@ -114,10 +134,31 @@ impl Leader {
         if definition.shape.consistency == consistency {
             return Ok(None);
         }
+        if !consistency.fits(definition.shape.strategy) {
+            return Err(Refusal::NoHome);
+        }
         let table = definition.id;
         let written = self.next_name(now_ms, None)?;
         self.applier.alter(&table, consistency, written.dot);
         Ok(Some(self.change(written, Body::Alter { table, consistency })))
+    }
+
+    /// Decides a reconfiguration. Returns `Ok(None)` if it changes nothing.
+    fn reconfigure(
+        &mut self,
+        now_ms: u64,
+        name: &str,
+        change: Reconfiguration,
+    ) -> Result<Option<Change>, Refusal> {
+        let present = self.catalog().by_name(name).ok_or(Refusal::NoSuchTable)?;
+        let mut next = present.reconfigured(change)?;
+        if next == **present {
+            return Ok(None);
+        }
+        let written = self.next_name(now_ms, None)?;
+        next.altered = Some(written.dot);
+        self.applier.redefine(&next);
+        Ok(Some(self.change(written, Body::Redefine(Box::new(next)))))
     }
 
     /// Decides the end of a table.

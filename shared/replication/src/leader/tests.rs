@@ -42,7 +42,7 @@ fn define(leader: &mut Leader, name: &str, data_type: DataType) -> Change {
 
 fn definition(seq: u64, name: &str) -> TableDefinition {
     let (id, name) = (TableId(Dot::new(replica("a"), seq)), TableName::new(name).unwrap());
-    TableDefinition { id, name, shape: shape(DataType::Flag), altered: None }
+    TableDefinition::new(id, name, shape(DataType::Flag))
 }
 
 fn command(table: TableId, key: &str, operation: Operation) -> Command {
@@ -304,7 +304,7 @@ fn a_definition_beyond_what_there_may_be_is_set_aside() {
             stamp: HybridTimestamp::ZERO,
             deps: Arc::default(),
             cut: Arc::default(),
-            body: Body::Define(definition(seq, name)),
+            body: Body::Define(Box::new(definition(seq, name))),
             idempotency: None,
             span: None,
         };

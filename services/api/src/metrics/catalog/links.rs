@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::LinkStatus;
+use tombolo_actors::{BreakerStatus, LinkStatus};
 use tombolo_causality::RegionId;
+use tombolo_replication::circuit_breaker::Cause;
 use tombolo_replication::clock_skew::WrongClock;
 
 use super::super::Kind::{Counter, Gauge};
@@ -16,7 +17,7 @@ const LINK_STATES: [&str; 5] = ["up", "lagging", "paused", "down", "needs_snapsh
 /// In which states its circuit breaker can be.
 const BREAKER_STATES: [&str; 3] = ["closed", "open", "half_open"];
 
-pub(super) static METRICS: [Metric; 12] = [
+pub(super) static METRICS: [Metric; 14] = [
     metric(
         "tombolo_link_state",
         Gauge,
@@ -34,6 +35,31 @@ pub(super) static METRICS: [Metric; 12] = [
         |now, out| {
             each_link(now, |labels, link| {
                 out.state(labels, &BREAKER_STATES, &link.breaker.to_string());
+            });
+        },
+    ),
+    metric(
+        "tombolo_breaker_state",
+        Gauge,
+        "1",
+        "1 for the state of the circuit breaker of a peer and a path (replication, forwarding, quorum), else 0",
+        |now, out| {
+            each_breaker(now, |labels, breaker| {
+                out.state(&labels, &BREAKER_STATES, &breaker.state.to_string());
+            });
+        },
+    ),
+    metric(
+        "tombolo_breaker_openings_total",
+        Counter,
+        "openings",
+        "Times that the circuit breaker of a peer and a path opened, by cause",
+        |now, out| {
+            each_breaker(now, |[peer, path], breaker| {
+                for cause in Cause::ALL {
+                    let openings = breaker.history.openings(cause);
+                    out.value(&[peer, path, ("cause", &cause.to_string())], openings);
+                }
             });
         },
     ),
@@ -164,5 +190,13 @@ fn wrong_clocks(now: &Moment<'_>) -> BTreeMap<RegionId, i64> {
 fn each_link(now: &Moment<'_>, mut write: impl FnMut(&[(&str, &str)], &LinkStatus)) {
     for link in &now.links {
         write(&[("peer", link.peer.as_str())], link);
+    }
+}
+
+fn each_breaker(now: &Moment<'_>, mut write: impl FnMut([(&str, &str); 2], &BreakerStatus)) {
+    for link in &now.links {
+        for breaker in &link.breakers {
+            write([("peer", link.peer.as_str()), ("path", breaker.path)], breaker);
+        }
     }
 }

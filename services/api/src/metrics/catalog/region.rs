@@ -5,7 +5,7 @@ use super::super::Metric;
 use super::super::text::{Series, seconds};
 use super::metric;
 
-pub(super) static METRICS: [Metric; 10] = [
+pub(super) static METRICS: [Metric; 14] = [
     metric(
         "tombolo_build_info",
         Gauge,
@@ -48,6 +48,42 @@ pub(super) static METRICS: [Metric; 10] = [
         "How many times the list of members has changed since the cluster began",
         |now, out| {
             out.value(&[], now.region.members().epoch());
+        },
+    ),
+    metric(
+        "tombolo_agreement_term",
+        Gauge,
+        "1",
+        "The term of the agreement; rises with each election, 0 until agreement has begun",
+        |now, out| {
+            out.value(&[], now.region.agreement().term);
+        },
+    ),
+    metric(
+        "tombolo_agreement_has_leader",
+        Gauge,
+        "1",
+        "1 while this region knows a leader of the agreement, else 0",
+        |now, out| {
+            out.value(&[], u8::from(now.region.agreement().leader.is_some()));
+        },
+    ),
+    metric(
+        "tombolo_agreement_voters",
+        Gauge,
+        "1",
+        "Regions that vote; automatic failover needs three",
+        |now, out| {
+            out.value(&[], now.region.agreement().voters.len());
+        },
+    ),
+    metric(
+        "tombolo_agreement_silent_regions",
+        Gauge,
+        "1",
+        "Members and witnesses that the agreement does not hear",
+        |now, out| {
+            out.value(&[], now.region.agreement().silent.len());
         },
     ),
     metric(

@@ -6,7 +6,7 @@ use super::super::requests::{STATUS_CLASSES, total};
 use super::super::text::Scale;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 13] = [
+pub(super) static METRICS: [Metric; 16] = [
     metric(
         "tombolo_http_connections",
         Gauge,
@@ -137,6 +137,27 @@ pub(super) static METRICS: [Metric; 13] = [
             out.value(&[("full", "overlay")], meters.refused_overlay.get());
             out.value(&[("full", "waiting")], meters.refused_waiting.get());
         },
+    ),
+    metric(
+        "tombolo_read_quorums_unmet_total",
+        Counter,
+        "requests",
+        "Requests refused because too few regions answered a read",
+        |now, out| out.value(&[], now.region.meters().quorums_unmet.get()),
+    ),
+    metric(
+        "tombolo_home_unavailable_total",
+        Counter,
+        "requests",
+        "Requests refused because their table's home did not serve",
+        |now, out| out.value(&[], now.region.meters().homes_unavailable.get()),
+    ),
+    metric(
+        "tombolo_takeovers_total",
+        Counter,
+        "takeovers",
+        "New epochs of leader_follower tables that this region has seen",
+        |now, out| out.value(&[], now.region.meters().takeovers.get()),
     ),
     metric(
         "tombolo_traces_sent_total",

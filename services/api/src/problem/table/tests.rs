@@ -1,5 +1,6 @@
 //! Rows of the table that others rely on.
 
+use tombolo_actors::{RequestError, Shortfall};
 use tombolo_causality::RegionId;
 
 use super::*;
@@ -55,11 +56,11 @@ fn a_backup_is_refused_by_kind_and_leaves_nothing() {
 #[test]
 fn what_no_region_can_answer_can_be_repeated_later() {
     let later = |code| (503, code, Retry::Later, Outcome::NotApplied);
-    assert_eq!(answered(RouteError::Stale), later("stale_replica"));
+    assert_eq!(answered(RequestError::Route(RouteError::Stale)), later("stale_replica"));
     let peer = RegionId::new("eu-west").unwrap();
-    assert_eq!(answered(RouteError::TooOld { peer }), later("stale_replica"));
-    assert_eq!(answered(RouteError::Overloaded), later("overloaded"));
-    assert_eq!(answered(RouteError::Stopping), later("stopping"));
+    assert_eq!(answered(RequestError::from(RouteError::TooOld { peer })), later("stale_replica"));
+    assert_eq!(answered(RequestError::Route(RouteError::Overloaded)), later("overloaded"));
+    assert_eq!(answered(RequestError::Route(RouteError::Stopping)), later("stopping"));
 }
 
 #[test]
@@ -67,12 +68,16 @@ fn a_write_that_others_may_lack_or_may_have_is_not_called_repeatable() {
     let region = RegionId::new("eu-west").unwrap();
     for (is_named, retry) in [(false, Retry::No), (true, Retry::Yes)] {
         assert_eq!(
-            answered(Problem::WriteConcernUnmet { w: 2, holders: vec![region], is_named }),
+            answered(RequestError::ConcernUnmet {
+                shortfall: Shortfall::default(),
+                is_leaderless: false,
+                is_named
+            }),
             (504, "write_concern_unmet", retry, Outcome::AppliedLocally)
         );
     }
     assert_eq!(
-        answered(Problem::ForwardUnanswered { region }),
+        answered(RequestError::ForwardUnanswered { region }),
         (504, "forward_unanswered", Retry::No, Outcome::Unknown)
     );
 }

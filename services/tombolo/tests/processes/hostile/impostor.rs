@@ -9,8 +9,8 @@ use tombolo_datatypes::{
     DataType, Entry, ItemState, JsonText, Live, RegisterState, TypeState, Written,
 };
 use tombolo_protocol::{
-    BatchFrame, Echo, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Purpose, RefusalCode,
-    TableAction, TableReply, TableRequest, decode_frame, encode_frame,
+    BatchFrame, Echo, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose,
+    RefusalCode, TableAction, TableReply, TableRequest, decode_frame, encode_frame,
 };
 use tombolo_replication::catch_up::{Pull, Wanted};
 use tombolo_replication::reconciler::{Compared, Comparison, Held, Offer};
@@ -18,7 +18,7 @@ use tombolo_replication::{Key, RunningHash, TableId};
 use tombolo_simulation::Random;
 
 use super::{assert_well, cluster, read_to_the_end, thrown_at};
-use crate::support::{PATIENCE, Region, eventually};
+use crate::support::{PATIENCE, Region, dot, eventually};
 
 pub(super) fn replica(region: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(0xdead))
@@ -30,7 +30,7 @@ fn hello_of(cluster: &str, region: &str) -> Hello {
         region: RegionId::new(region).unwrap(),
         replica: replica(region),
         protocol_min: 1,
-        protocol_max: 1,
+        protocol_max: Protocols::SPOKEN.max,
         vector: VersionVector::new(),
         purpose: Purpose::Replicate,
     }
@@ -60,6 +60,7 @@ fn whoever_is_no_peer_is_told_why_and_sent_away() {
         (hello_of("tombolo", "stranger"), RefusalCode::UnknownRegion),
         (hello_of("tombolo", "a"), RefusalCode::UnknownRegion),
         (Hello { replica: replica("c"), ..peer() }, RefusalCode::Malformed),
+        (Hello { protocol_max: Protocols::WITH_ORDERER, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_min: 8, protocol_max: 9, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_min: 9, protocol_max: 0, ..peer() }, RefusalCode::Protocol),
     ];
@@ -155,11 +156,11 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     let mut random = Random::new(8);
     let (vector, request) = (VersionVector::new(), 1);
     let table = TableId(table(a));
-    let own = table.0.replica;
+    let own = ReplicaId::new(table.0.replica.region, table.0.replica.incarnation);
     let offer = |key, held| {
         let items = vec![(Key::new(key).unwrap(), held)];
         let speaks_for = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).to_vec();
-        let vector = [(own, 2)].into_iter().collect();
+        let vector = [(own, 1), (table.0.replica, 1)].into_iter().collect();
         let cut = VersionVector::new();
         Frame::Offer(Offer { request, vector, cut, table, speaks_for, items })
     };
@@ -167,7 +168,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     for (purpose, frame) in [
         // Of another type, and of a change of `a` that `a` has not stamped so.
         (Purpose::Verify, offer("other", flag)),
-        (Purpose::Verify, offer("other", written(own, 2, u64::MAX >> 20))),
+        (Purpose::Verify, offer("other", written(own, 1, u64::MAX >> 20))),
         (Purpose::Verify, Frame::Pull(Pull { request, what: Wanted::Head })),
         (Purpose::Verify, Frame::Compared(Compared { request, vector, answer: Comparison::Same })),
         (Purpose::CatchUp, offer("k", Held::Nothing)),
@@ -214,10 +215,5 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
 /// The dot by which the table of the cluster was defined.
 fn table(region: &Region) -> Dot {
     let table = region.ask("GET", "/v1/tables/notes", None).expect(200);
-    let mut parts = table["id"].as_str().unwrap().split(':');
-    let mut part = || parts.next().unwrap();
-    let region = RegionId::new(part()).unwrap();
-    let incarnation = Incarnation(u64::from_str_radix(part(), 16).unwrap());
-    assert_eq!(part(), "0");
-    Dot::new(ReplicaId::new(region, incarnation), part().parse().unwrap())
+    dot(table["id"].as_str().unwrap())
 }

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     CounterDelta, Delta, DeltaBody, JsonText, RegisterDelta, Tally, Write as Written,
 };
@@ -184,7 +184,8 @@ fn a_change_that_rests_on_what_its_reader_has_not_written_is_refused_and_writes_
     cluster.at_mut("b").kill();
     let a = cluster.at("a");
     let notes = table(a, "notes");
-    let deps = Arc::new([(notes.0.replica, 1 << 40)].into_iter().collect());
+    let own = ReplicaId::new(notes.0.replica.region, notes.0.replica.incarnation);
+    let deps = Arc::new([(own, 1 << 40)].into_iter().collect());
     let forged = Change { deps, ..change(1, notes, "l", register(7)) };
     let mut stream = connect_as_b(a, Purpose::Replicate);
     ship(&mut stream, &[], &[forged]);

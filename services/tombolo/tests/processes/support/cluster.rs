@@ -1,4 +1,4 @@
-//! Three regions, `a`, `b` and `c`, each a process; `a` orders the definitions of tables.
+//! Three regions, `a`, `b` and `c`, each a process; `a` founds the agreement.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

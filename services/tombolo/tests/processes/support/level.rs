@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
+use tombolo_causality::Dot;
 
 use super::{Cluster, PATIENCE, Region, until};
 
@@ -67,9 +67,6 @@ pub(crate) fn level(regions: &[&Region]) -> Level {
 
 /// The change of that name, as regions show it.
 pub(crate) fn dot(text: &str) -> Dot {
-    let parts: Vec<_> = text.split(':').collect();
-    let [region, incarnation, _, seq] = parts[..] else { panic!("no dot: {text}") };
-    let incarnation = Incarnation(u64::from_str_radix(incarnation, 16).unwrap());
-    let replica = ReplicaId::new(RegionId::new(region).unwrap(), incarnation);
-    Dot::new(replica, seq.parse().unwrap())
+    let (replica, seq) = text.rsplit_once(':').unwrap();
+    Dot::new(replica.parse().unwrap(), seq.parse().unwrap())
 }

@@ -92,7 +92,7 @@ fn the_answer_to_a_named_call_is_in_its_change_and_known_wherever_that_is_applie
     }
     let name = TableName::new("users").unwrap();
     let id = TableId(Dot::new(replica("a"), 1));
-    let defined = TableDefinition { id, name, shape: shape(DataType::Register), altered: None };
+    let defined = TableDefinition::new(id, name, shape(DataType::Register));
     let mut altered =
         TableDefinition { altered: Some(Dot::new(replica("a"), 2)), ..defined.clone() };
     altered.shape.consistency = Consistency::Session;

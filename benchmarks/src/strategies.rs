@@ -1,0 +1,114 @@
+//! `strategies`: the cost and the guarantees of every replication strategy and read level.
+//!
+//! Three regions run at their real distances with one table per configuration. Latency and staleness are
+//! measured on a healthy cluster. Each failure then gets a fresh cluster. The run fails if a guarantee breaks.
+
+mod client;
+mod configuration;
+mod document;
+mod failures;
+mod healthy;
+mod picture;
+mod tables;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use serde::Serialize;
+use tokio::task::JoinSet;
+
+use self::configuration::{CONFIGURATIONS, REGIONS};
+use self::failures::Failure;
+use crate::binary::workspace;
+use crate::cluster::{Cluster, Distance, Way};
+use crate::http;
+use crate::report::progress;
+use crate::run::{Benchmark, Run, check_file};
+
+/// The options of `strategies`.
+#[derive(Debug, Args, Serialize)]
+pub(crate) struct Options {
+    /// Requests measured for each configuration, region and read level.
+    #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    samples: u32,
+    /// Writes strategies-measured.md and its picture to this folder, and not to docs/.
+    #[arg(long, value_name = "DIR")]
+    docs: Option<PathBuf>,
+}
+
+impl Benchmark for Options {
+    const NAME: &'static str = "strategies";
+
+    fn title(&self) -> String {
+        "Latency, staleness and failures of every strategy, at real distances".to_owned()
+    }
+
+    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
+        let docs = self.docs.clone().unwrap_or_else(|| workspace().join("docs"));
+        let page = docs.join(document::FILE);
+        check_file(&page).with_context(|| format!("cannot write {}", page.display()))?;
+
+        progress("latency and staleness");
+        let healthy = {
+            let (cluster, _distance) = start(run, "healthy").await?;
+            healthy::measure(&cluster, self.samples).await?
+        };
+        let mut sections = vec![tables::writes(&healthy)?, tables::reads(&healthy)?];
+        for section in &sections {
+            section.add_to(&mut run.report);
+        }
+        let mut broken: Vec<_> = healthy.iter().flat_map(healthy::Measured::broken).collect();
+        let mut outcomes = Vec::new();
+        for failure in Failure::ALL {
+            progress(failure.title());
+            let (mut cluster, distance) = start(run, &format!("{failure:?}")).await?;
+            let found = Box::pin(failure.measure(&mut cluster, &distance)).await?;
+            broken.extend(found.iter().filter_map(|outcome| outcome.broken(failure)));
+            let section = tables::failure(failure, &found);
+            section.add_to(&mut run.report);
+            sections.push(section);
+            outcomes.push((failure, found));
+        }
+        ensure!(broken.is_empty(), "guarantees were broken:\n{}", broken.join("\n"));
+        write(&docs.join(picture::FILE), &picture::draw(&healthy, &outcomes))?;
+        write(&page, &document::text(&run.report, self.samples, &sections)?)
+    }
+}
+
+/// Starts a cluster in the subfolder `name`, with a table for each configuration.
+async fn start(run: &mut Run, name: &str) -> anyhow::Result<(Cluster, Distance)> {
+    run.report.surroundings.look().await?;
+    let folder = run.folder().join(name);
+    fs::create_dir(&folder)?;
+    let (cluster, distance) =
+        Cluster::start_apart(&run.binary, &folder, &REGIONS, Way::default()).await?;
+    for configuration in &CONFIGURATIONS {
+        let definition = configuration.definition().to_string();
+        http::call(cluster.regions[0].api, "PUT", &configuration.path(), Some(&definition)).await?;
+    }
+    Ok((cluster, distance))
+}
+
+/// Runs all `tasks` at once and returns their results in order. The first error ends the rest.
+async fn concurrently<T: 'static>(
+    tasks: impl IntoIterator<Item = impl Future<Output = anyhow::Result<T>> + 'static>,
+) -> anyhow::Result<Vec<T>> {
+    let mut running = JoinSet::new();
+    for (nth, task) in tasks.into_iter().enumerate() {
+        running.spawn_local(async move { anyhow::Ok((nth, task.await?)) });
+    }
+    let mut results = Vec::new();
+    while let Some(result) = running.join_next().await {
+        results.push(result??);
+    }
+    results.sort_by_key(|(nth, _)| *nth);
+    Ok(results.into_iter().map(|(_, result)| result).collect())
+}
+
+fn write(file: &Path, text: &str) -> anyhow::Result<()> {
+    fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
+    progress(&format!("wrote {}", file.display()));
+    Ok(())
+}

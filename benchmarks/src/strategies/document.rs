@@ -1,0 +1,41 @@
+//! The page under docs/ that holds the figures of a run.
+
+use core::fmt::Write as _;
+
+use super::configuration::REGIONS;
+use super::picture;
+use super::tables::{Section, round_trip_ms};
+use crate::report::Report;
+
+pub(super) const FILE: &str = "strategies-measured.md";
+
+pub(super) fn text(report: &Report, samples: u32, sections: &[Section]) -> anyhow::Result<String> {
+    let [home, second, third] = REGIONS;
+    let mut page = format!(
+        "# Strategies, measured\n\n\
+         This page shows the latency and staleness of each replication strategy and read level, and the\n\
+         failures that it survives. A benchmark writes the whole page:\n\n\
+         ```\ncargo build --release && cargo run --release -p tombolo-benchmarks -- strategies\n```\n\n\
+         ![Write latency, read latency and the effect of three failures, by configuration]({})\n\n\
+         ## Setup\n\n\
+         Three regions run as processes on one machine, with default settings. A relay delays their\n\
+         traffic by the round trips measured between the real places. Clients sit in their region.\n\
+         {home} is the home of the leader-follower tables, and `semi_sync` waits for one follower.\n\
+         All tables are in use at the same time. Each latency is the median of {samples} requests.\n\n\
+         | link | round trip ms |\n|---|--:|\n",
+        picture::FILE
+    );
+    for (one, other) in [(home, second), (second, third), (home, third)] {
+        writeln!(page, "| {one} to {other} | {:.0} |", round_trip_ms(one, other)?)?;
+    }
+    writeln!(
+        page,
+        "\n```\n{}\n{}\n```",
+        report.circumstances.without_paths(),
+        report.surroundings
+    )?;
+    for Section { title, text, table } in sections {
+        write!(page, "\n## {title}\n\n{text}\n\n{}", table.markdown())?;
+    }
+    Ok(page)
+}

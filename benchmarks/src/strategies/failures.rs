@@ -1,0 +1,237 @@
+//! Failures under load: which writes go on, which reads are answered, and which writes go missing.
+//!
+//! A lost region is cut off and then killed. Its peers get no reset and must detect silence.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use serde_json::json;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::client::{Client, Reply};
+use super::concurrently;
+use super::configuration::{ASYNC, CONFIGURATIONS, Configuration, REGIONS};
+use crate::cluster::{Cluster, Distance};
+use crate::http;
+
+/// The region that survives every failure. Reads and missing writes are judged there.
+pub(super) const OBSERVER: usize = 1;
+
+/// How long clients write before the failure.
+const WARM_UP: Duration = Duration::from_secs(2);
+/// How long clients write after the failure.
+pub(super) const WINDOW: Duration = Duration::from_secs(8);
+/// The time after the loss of the home at which an operator fails the async table over.
+pub(super) const OPERATOR_DELAY: Duration = Duration::from_secs(4);
+/// The pause between two writes of a client.
+pub(super) const PAUSE: Duration = Duration::from_millis(25);
+/// A lost region runs on for this long without its links, so that writes with one copy do go missing.
+pub(super) const ISOLATION: Duration = Duration::from_millis(300);
+/// The time that the last writes get to reach the observer.
+const SETTLING: Duration = Duration::from_secs(1);
+const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// The part of the cluster that is lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Failure {
+    Follower,
+    Home,
+    Link,
+}
+
+/// The effect of a failure on one configuration.
+#[derive(Debug)]
+pub(super) struct Outcome {
+    pub(super) configuration: Configuration,
+    /// By region: the time until writes went on, or the code of the last refusal.
+    pub(super) writes: Vec<Result<Duration, String>>,
+    pub(super) refused_levels: Vec<&'static str>,
+    pub(super) acknowledged: BTreeSet<String>,
+    /// Acknowledged writes that the observer lacks during the failure.
+    pub(super) missing: usize,
+    /// The same after the failure has ended.
+    pub(super) lost: usize,
+    /// The writes listed as stranded after the failure has ended, if the table has a home.
+    pub(super) stranded: Option<usize>,
+}
+
+/// The writes of one client, in order, each with its key.
+type Log = Vec<(String, Reply)>;
+
+impl Failure {
+    pub(super) const ALL: [Self; 3] = [Self::Follower, Self::Home, Self::Link];
+
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Self::Follower => "A follower is lost",
+            Self::Home => "The home is lost",
+            Self::Link => "Link to home is cut",
+        }
+    }
+
+    /// The region that is killed.
+    pub(super) fn victim(self) -> Option<usize> {
+        match self {
+            Self::Follower => Some(2),
+            Self::Home => Some(0),
+            Self::Link => None,
+        }
+    }
+
+    fn cut_links(self) -> impl Iterator<Item = [&'static str; 2]> {
+        let is_cut = move |link: &[usize; 2]| {
+            self.victim().map_or(*link == [0, OBSERVER], |victim| link.contains(&victim))
+        };
+        [[0, 1], [0, 2], [1, 2]].into_iter().filter(is_cut).map(|link| link.map(|end| REGIONS[end]))
+    }
+
+    pub(super) async fn measure(
+        self,
+        cluster: &mut Cluster,
+        distance: &Distance,
+    ) -> anyhow::Result<Vec<Outcome>> {
+        let (api, admin) = (cluster.regions[OBSERVER].api, cluster.regions[OBSERVER].admin);
+        let due = Instant::now() + WARM_UP;
+        let writers = CONFIGURATIONS.map(|configuration| {
+            let writer = |region: usize| {
+                let client = Client { api: cluster.regions[region].api, configuration };
+                self.keep_writing(client, region, due)
+            };
+            concurrently([0, 1, 2].map(writer))
+        });
+        let (logs, failed_at) =
+            tokio::try_join!(concurrently(writers), self.inject(cluster, distance, due))?;
+        sleep(SETTLING).await;
+        let observed = CONFIGURATIONS.into_iter().zip(logs);
+        let observed = observed
+            .map(|(configuration, logs)| observe(Client { api, configuration }, logs, failed_at));
+        let mut outcomes = concurrently(observed).await?;
+
+        self.cut_links().try_for_each(|[one, other]| distance.set_contact(one, other, true))?;
+        if let Some(victim) = self.victim() {
+            cluster.regions[victim].start_again().await?;
+        }
+        cluster.wait_linked().await?;
+        cluster.wait_level(RECOVERY_TIME_MAX).await?;
+        for outcome in &mut outcomes {
+            let configuration = outcome.configuration;
+            let keys = Client { api, configuration }.keys().await?;
+            outcome.lost = outcome.acknowledged.difference(&keys).count();
+            if configuration.has_home() {
+                let home =
+                    http::call(admin, "GET", &format!("{}/home", configuration.path()), None)
+                        .await?;
+                outcome.stranded =
+                    Some(home["stranded"].as_array().context("no stranded list")?.len());
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// Causes the failure when it is `due`, and plays the operator. Returns the time of the failure.
+    async fn inject(
+        self,
+        cluster: &mut Cluster,
+        distance: &Distance,
+        due: Instant,
+    ) -> anyhow::Result<Instant> {
+        sleep_until(due).await;
+        let failed_at = Instant::now();
+        self.cut_links().try_for_each(|[one, other]| distance.set_contact(one, other, false))?;
+        if let Some(victim) = self.victim() {
+            sleep(ISOLATION).await;
+            cluster.regions[victim].process.kill()?;
+        }
+        if self == Self::Home {
+            sleep_until(failed_at + OPERATOR_DELAY).await;
+            let body = json!({"region": REGIONS[OBSERVER], "kind": "unplanned"}).to_string();
+            let path = format!("{}/home", ASYNC.path());
+            http::call(cluster.regions[OBSERVER].admin, "POST", &path, Some(&body)).await?;
+        }
+        Ok(failed_at)
+    }
+
+    async fn keep_writing(
+        self,
+        client: Client,
+        region: usize,
+        due: Instant,
+    ) -> anyhow::Result<Log> {
+        let mut log = Log::new();
+        while Instant::now() < due + WINDOW {
+            let key = format!("{region}-{}", log.len());
+            match client.write(&key).await {
+                Ok(reply) => log.push((key, reply)),
+                Err(_) if self.victim() == Some(region) && Instant::now() >= due => break,
+                Err(error) => return Err(error),
+            }
+            sleep(PAUSE).await;
+        }
+        Ok(log)
+    }
+}
+
+/// Judges one table in the observer while the failure lasts.
+async fn observe(client: Client, logs: Vec<Log>, failed_at: Instant) -> anyhow::Result<Outcome> {
+    let is_acknowledged = |(_, reply): &&(String, Reply)| reply.is_success();
+    let acknowledged = logs.iter().flatten().filter(is_acknowledged);
+    let acknowledged: BTreeSet<_> = acknowledged.map(|(key, _)| key.clone()).collect();
+    let (key, last) = logs[OBSERVER].iter().rfind(is_acknowledged).context("no write succeeded")?;
+    let reads = client.configuration.levels().map(|level| {
+        let (key, session) = (key.clone(), last.session.clone());
+        async move { Ok((!client.read(&key, level, &session).await?.is_success()).then_some(level)) }
+    });
+    Ok(Outcome {
+        configuration: client.configuration,
+        writes: logs.iter().map(|log| resumed_after(log, failed_at)).collect(),
+        refused_levels: concurrently(reads).await?.into_iter().flatten().collect(),
+        missing: acknowledged.difference(&client.keys().await?).count(),
+        acknowledged,
+        lost: 0,
+        stranded: None,
+    })
+}
+
+/// The time from the failure to the acknowledgement of the first later write after which none was refused.
+fn resumed_after(log: &Log, failed_at: Instant) -> Result<Duration, String> {
+    let newest_first = log.iter().rev().map(|(_, reply)| reply);
+    let unbroken = newest_first.take_while(|reply| reply.is_success() && reply.sent >= failed_at);
+    unbroken.last().map(|reply| reply.received - failed_at).ok_or_else(|| {
+        let code = log.last().and_then(|(_, reply)| reply.body["code"].as_str());
+        code.unwrap_or("no answer").to_owned()
+    })
+}
+
+impl Outcome {
+    /// The broken guarantee, if any: a write with two copies survives one failure, and every write returns.
+    pub(super) fn broken(&self, failure: Failure) -> Option<String> {
+        let Self { configuration, missing, lost, .. } = self;
+        (*lost > 0 || (*missing > 0 && configuration.copies() > 1)).then(|| {
+            format!("{}, {configuration}: {missing} writes missing, {lost} lost", failure.title())
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writes_have_gone_on_once_none_is_refused_any_more() {
+        let (start, second) = (Instant::now(), Duration::from_secs(1));
+        let resumed = |statuses: &[u16]| {
+            let write = |(&status, nth): (&u16, u32)| {
+                let (sent, body) = (start + second * nth, json!({"code": "refused"}));
+                (
+                    String::new(),
+                    Reply { status, body, session: String::new(), sent, received: sent + second },
+                )
+            };
+            resumed_after(&statuses.iter().zip(0..).map(write).collect(), start + second)
+        };
+        assert_eq!(resumed(&[201, 201, 201]), Ok(second));
+        assert_eq!(resumed(&[201, 201, 503, 201, 201]), Ok(3 * second));
+        assert_eq!(resumed(&[201, 201, 503]), Err("refused".to_owned()));
+    }
+}

@@ -1,0 +1,140 @@
+//! The shell around the agreement's machine, for members and witnesses alike.
+//!
+//! ```text
+//!  Ordering ─ proposals, reads ─▶ Driver ─ packets ─▶ Transport ═▶ peers
+//!      ▲                           │  └─ record ─▶ disk
+//!      └────────── status ◀────────┴─ agreed changes ─▶ Intake ─▶ Leader
+//! ```
+
+mod driver;
+mod member;
+mod transport;
+
+use std::sync::Arc;
+
+use tokio::sync::{Mutex, mpsc};
+use tombolo_agreement::{Node, Options, Packet, Proposal, Status, Stored};
+use tombolo_causality::{Partition, RegionId, ReplicaId};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{StorageError, voter_record, with_causes};
+use tombolo_topology::Settings;
+
+pub(crate) use self::driver::Driver;
+pub(crate) use self::member::Member;
+pub(crate) use self::transport::Transport;
+use crate::clock::{ms, random, wall_ms};
+use crate::error::{StartError, SubmitError};
+use crate::links::Links;
+use crate::watch;
+
+/// Inputs that wait for the driver. Further senders wait.
+const INPUTS_MAX: usize = 256;
+
+/// An input of the driver.
+#[derive(Debug)]
+pub(crate) enum Input {
+    /// A packet came on the connection with that region.
+    Packet(RegionId, Box<Packet>),
+    /// A connection has begun or ended.
+    Connections,
+    Propose(Box<Proposal>),
+    DeclareLost(RegionId),
+    WithdrawLoss(RegionId),
+}
+
+/// The handle of a running driver.
+#[derive(Debug)]
+pub(crate) struct Agreement {
+    pub(crate) status: watch::Receiver<Arc<Status>>,
+    pub(crate) transport: Arc<Transport>,
+    /// Held by the call that proposes: a region's calls would only displace each other.
+    pub(crate) proposing: Mutex<()>,
+    /// Held while the sequencer decides, so that no group is founded meanwhile.
+    pub(crate) sequencing: Mutex<()>,
+    inputs: mpsc::Sender<Input>,
+    /// The number of the latest read.
+    reads: watch::Sender<u64>,
+}
+
+/// A voter as it starts.
+#[derive(Debug)]
+pub(crate) struct Voter {
+    pub(crate) own: ReplicaId,
+    pub(crate) stored: Stored,
+    /// Whether every member has confirmed the directory.
+    pub(crate) is_confirmed: bool,
+}
+
+impl Agreement {
+    /// Makes the handle and its driver, which the caller runs.
+    pub(crate) fn new(
+        settings: &Settings,
+        Voter { own, stored, is_confirmed }: Voter,
+        links: &Arc<Links>,
+        disk: &Arc<dyn Disk>,
+    ) -> Result<(Arc<Self>, Driver), StartError> {
+        let tick = settings.replication.heartbeat;
+        let election_ticks = ms(settings.replication.silence_max) / ms(tick).max(1);
+        let options = Options {
+            region: own.region,
+            stream: (!settings.is_witness())
+                .then_some(ReplicaId { partition: Partition::AGREED, ..own }),
+            witnesses: settings.cluster.witnesses.iter().map(|witness| witness.name).collect(),
+            election_ticks: usize::try_from(election_ticks).unwrap_or_default().max(3),
+            nonce: random().map_err(StartError::Random)?,
+            // Minutes since 1970 outrun the elections of any working cluster.
+            recovery_term: u32::try_from(wall_ms() / 60_000).unwrap_or_default(),
+            is_confirmed,
+        };
+        let first = Arc::new(Status { term: stored.term, ..Status::default() });
+        let (publish, status) = watch::channel(first);
+        let (inputs, received) = mpsc::channel(INPUTS_MAX);
+        let transport = Transport::new(settings, own, links, status.clone(), inputs.clone());
+        let agreement = Arc::new(Self {
+            status,
+            transport: Arc::new(transport),
+            proposing: Mutex::default(),
+            sequencing: Mutex::default(),
+            inputs,
+            reads: watch::Sender::new(0),
+        });
+        let driver = Driver {
+            node: Node::new(options, stored)?,
+            agreement: Arc::clone(&agreement),
+            inputs: received,
+            publish,
+            disk: Arc::clone(disk),
+            tick,
+        };
+        Ok((agreement, driver))
+    }
+
+    pub(crate) fn status(&self) -> Arc<Status> {
+        Arc::clone(&self.status.borrow())
+    }
+
+    pub(crate) async fn send(&self, input: Input) -> Result<(), SubmitError> {
+        self.inputs.send(input).await.map_err(|_| SubmitError::Stopping)
+    }
+
+    /// Begins a read, and answers its number.
+    pub(crate) fn begin_read(&self) -> u64 {
+        let mut read = 0;
+        self.reads.send_modify(|latest| {
+            *latest += 1;
+            read = *latest;
+        });
+        read
+    }
+}
+
+/// Reads the voter's record. A damaged one counts as lost: the region rejoins under a new id.
+pub(crate) fn read_record(disk: &dyn Disk) -> Result<Stored, StorageError> {
+    match voter_record::read(disk) {
+        Err(error) if error.is_damage() => {
+            tracing::warn!(error = with_causes(&error), "this region takes a new voter id");
+            Ok(Stored::default())
+        }
+        read => read,
+    }
+}

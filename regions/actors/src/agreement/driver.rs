@@ -1,0 +1,136 @@
+//! The task that drives the agreement's machine, and syncs its record.
+//!
+//! On a full disk it falls silent until the record is written, and the others go on without it.
+
+use core::convert::Infallible;
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use tokio::time::{MissedTickBehavior, interval, sleep};
+use tombolo_agreement::{Facts, Fault, Node, Status, Step, Stored};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{ROOM_SOUGHT_EVERY, StorageError, voter_record};
+
+use super::{Agreement, INPUTS_MAX, Input, Member};
+use crate::vital::Vital;
+use crate::{host, watch};
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Driver {
+    pub(super) node: Node,
+    pub(super) agreement: Arc<Agreement>,
+    pub(super) inputs: mpsc::Receiver<Input>,
+    pub(super) publish: watch::Sender<Arc<Status>>,
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) tick: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Machine(#[from] Fault),
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Thread(#[from] tokio::task::JoinError),
+}
+
+impl Driver {
+    /// Runs for as long as the region does. A witness is no `member`.
+    pub(crate) async fn run(mut self, member: Option<Member>, vital: Vital) {
+        let Err(error) = self.drive(member).await;
+        let error = &error as &dyn std::error::Error;
+        tracing::error!(error, "the region cannot go on and stops");
+        vital.fail();
+    }
+
+    async fn drive(&mut self, mut member: Option<Member>) -> Result<Infallible, Failure> {
+        let mut ticks = interval(self.tick);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut reads = self.agreement.reads.subscribe();
+        let mut catalog = member.as_ref().map(|member| member.roster.watch_catalog());
+        let transport = Arc::clone(&self.agreement.transport);
+        let mut inputs = Vec::new();
+        loop {
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => {
+                    self.node.tick();
+                    transport.dial_missing();
+                }
+                _ = self.inputs.recv_many(&mut inputs, INPUTS_MAX) => {}
+                Ok(()) = reads.changed() => {}
+                Some(()) = async { catalog.as_mut()?.changed().await.ok() } => {}
+            }
+            let agreement = Arc::clone(&self.agreement);
+            // Held until the status is published: a sequencer that waits then sees the new group.
+            let fence = agreement.sequencing.try_lock();
+            let facts = member.as_mut().map(Member::facts).unwrap_or_default();
+            let is_ready = facts.is_ready && fence.is_ok();
+            self.node.observe(Facts { is_ready, connected: transport.connected(), ..facts });
+            self.node.read(*reads.borrow_and_update());
+            inputs.drain(..).try_for_each(|input| self.take(input))?;
+            self.perform().await?;
+        }
+    }
+
+    fn take(&mut self, input: Input) -> Result<(), Fault> {
+        match input {
+            Input::Packet(via, packet) => self.node.receive(via, *packet)?,
+            Input::Propose(proposal) => self.node.propose(*proposal)?,
+            Input::DeclareLost(region) => self.node.declare_lost(region),
+            Input::WithdrawLoss(region) => self.node.withdraw_loss(region),
+            Input::Connections => {}
+        }
+        Ok(())
+    }
+
+    async fn perform(&mut self) -> Result<(), Failure> {
+        loop {
+            match self.node.poll()? {
+                Step::Persist(stored) => {
+                    self.persist(stored.into()).await?;
+                    self.node.synced();
+                }
+                Step::Proceed(packets, status) => {
+                    for (via, packet) in packets {
+                        self.agreement.transport.send(via, packet);
+                    }
+                    self.show(*status);
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    async fn persist(&mut self, stored: Arc<Stored>) -> Result<(), Failure> {
+        loop {
+            let (disk, stored) = (Arc::clone(&self.disk), Arc::clone(&stored));
+            match host::blocking(move || voter_record::write(&*disk, &stored)).await? {
+                Err(error) if error.exhausted().is_some() => {
+                    let before = Status::clone(&self.agreement.status());
+                    self.show(Status { leadership: None, stream: None, ..before });
+                    sleep(ROOM_SOUGHT_EVERY).await;
+                    // They would be stale by then, and their senders repeat them.
+                    while self.inputs.try_recv().is_ok() {}
+                }
+                written => return Ok(written?),
+            }
+        }
+    }
+
+    fn show(&self, status: Status) {
+        let before = self.agreement.status();
+        if *before == status {
+            return;
+        }
+        let (leader, term) = (status.leadership.map(|it| it.leader), status.term);
+        if before.leadership != status.leadership || before.voters() != status.voters() {
+            let (leader, voters) = (leader.map(tracing::field::display), status.voters());
+            tracing::info!(leader, term, ?voters, "the agreement has changed");
+        }
+        self.publish.send_replace(Arc::new(status));
+    }
+}

@@ -1,0 +1,220 @@
+//! The agreement's connections. They are separate from those that ship changes, so that no backlog
+//! delays a vote.
+//!
+//! Either end dials while it has no connection, and both directions share one. If both have dialled, the
+//! connection of the smaller name is used and the other falls silent. A witness only listens.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_protocol::{Frame, Hello, NotAdmitted, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_replication::StreamPosition;
+use tombolo_topology::Settings;
+
+use super::Input;
+use crate::connection::{ConnectionError, FrameReader, FrameWriter};
+use crate::dialling::{dial, hello};
+use crate::links::Links;
+use crate::watch;
+
+/// Packets that wait on one connection. Further ones are dropped, and Raft repeats them.
+const OUTBOX_PACKETS_MAX: usize = 256;
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Transport {
+    cluster: String,
+    own: ReplicaId,
+    links: Arc<Links>,
+    witnesses: BTreeMap<RegionId, (String, u16)>,
+    silence_max: Duration,
+    dial_timeout: Duration,
+    status: watch::Receiver<Arc<Status>>,
+    inputs: mpsc::Sender<Input>,
+    connections: Mutex<Connections>,
+}
+
+#[derive(Debug, Default)]
+struct Connections {
+    /// By peer and dialler.
+    outboxes: BTreeMap<(RegionId, RegionId), mpsc::Sender<Box<Packet>>>,
+    dialled: BTreeSet<RegionId>,
+}
+
+impl Transport {
+    pub(super) fn new(
+        settings: &Settings,
+        own: ReplicaId,
+        links: &Arc<Links>,
+        status: watch::Receiver<Arc<Status>>,
+        inputs: mpsc::Sender<Input>,
+    ) -> Self {
+        let witnesses = settings.cluster.witnesses.iter().map(|witness| {
+            (witness.name, (witness.replication.host().to_owned(), witness.replication.port()))
+        });
+        Self {
+            cluster: settings.cluster.id.as_str().to_owned(),
+            own,
+            links: Arc::clone(links),
+            witnesses: witnesses.collect(),
+            silence_max: settings.replication.silence_max,
+            dial_timeout: settings.replication.dial_timeout,
+            status,
+            inputs,
+            connections: Mutex::default(),
+        }
+    }
+
+    fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_witness(&self) -> bool {
+        self.witnesses.contains_key(&self.own.region)
+    }
+
+    pub(super) fn connected(&self) -> BTreeSet<RegionId> {
+        self.connections().outboxes.keys().map(|(peer, _)| *peer).collect()
+    }
+
+    pub(super) fn send(&self, peer: RegionId, packet: Packet) {
+        let connections = self.connections();
+        let outbox = connections.outboxes.iter().find(|((to, _), _)| *to == peer);
+        if outbox.is_none_or(|(_, outbox)| outbox.try_send(Box::new(packet)).is_err()) {
+            tracing::debug!(%peer, "a packet of the agreement was dropped");
+        }
+    }
+
+    /// Dials every member and witness that has no connection.
+    pub(super) fn dial_missing(self: &Arc<Self>) {
+        if self.is_witness() {
+            return;
+        }
+        let (links, connected) = (self.links.all(), self.connected());
+        let members = links.iter().filter(|link| !link.is_closed() && !link.lacks_agreement());
+        let all = members.map(|link| (&link.peer, &link.address)).chain(&self.witnesses);
+        for (peer, address) in all.filter(|(peer, _)| !connected.contains(peer)) {
+            if self.connections().dialled.insert(*peer) {
+                actix_rt::spawn(Arc::clone(self).dial(*peer, address.clone()));
+            }
+        }
+    }
+
+    async fn dial(self: Arc<Self>, peer: RegionId, (host, port): (String, u16)) {
+        let pause = sleep(self.silence_max / 2);
+        let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
+        let reason = match timeout(self.dial_timeout, dial((&host, port), hello, peer)).await {
+            Ok(Ok((reader, writer, _))) => {
+                self.carry((peer, self.own.region), reader, writer).await
+            }
+            Ok(Err(error)) => error,
+            Err(_) => ConnectionError::Silent,
+        };
+        tracing::debug!(%peer, %reason, "a connection of the agreement ended");
+        pause.await;
+        self.connections().dialled.remove(&peer);
+    }
+
+    /// Answers a greeting, and serves its connection to the end.
+    pub(crate) async fn accept(
+        &self,
+        hello: &Hello,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> ConnectionError {
+        let protocol = match self.admit(hello) {
+            Ok(protocol) => protocol,
+            Err(reason) => return writer.end(refusing(reason), self.silence_max).await,
+        };
+        let welcome = Welcome {
+            replica: self.own,
+            protocol,
+            vector: VersionVector::new(),
+            cut: VersionVector::new(),
+            yours: StreamPosition::default(),
+            knows_others: false,
+        };
+        match writer.write(&Frame::Welcome(welcome)).await {
+            Ok(_) => self.carry((hello.region, hello.region), reader, writer).await,
+            Err(error) => error,
+        }
+    }
+
+    fn admit(&self, hello: &Hello) -> Result<u8, NotAdmitted> {
+        let protocol = Protocols::SPOKEN.admit_voter(&self.cluster, hello)?;
+        if self.connected().len() >= REGIONS_MAX / 2 {
+            return Err((RefusalCode::Unavailable, "too many regions are connected".to_owned()));
+        }
+        self.check(hello.region).map(|()| protocol)
+    }
+
+    /// Whether packets may pass. A witness knows no members, and a removed member hands its vote over.
+    fn check(&self, peer: RegionId) -> Result<(), NotAdmitted> {
+        let own = self.own.region;
+        let is_voter = || self.status.borrow().voters().contains(&peer);
+        match self.links.get(&peer) {
+            Some(link) if link.is_paused() => {
+                Err((RefusalCode::Paused, format!("{own} has paused the link")))
+            }
+            Some(_) => Ok(()),
+            None if self.is_witness() || self.witnesses.contains_key(&peer) || is_voter() => Ok(()),
+            None => Err((RefusalCode::UnknownRegion, format!("{own} knows no voter {peer}"))),
+        }
+    }
+
+    async fn carry(
+        &self,
+        (peer, dialler): (RegionId, RegionId),
+        reader: FrameReader,
+        writer: FrameWriter,
+    ) -> ConnectionError {
+        let (outbox, packets) = mpsc::channel(OUTBOX_PACKETS_MAX);
+        self.connections().outboxes.insert((peer, dialler), outbox);
+        let ended = tokio::select! {
+            biased;
+            ended = self.write(peer, writer, packets) => ended,
+            ended = self.read(peer, reader) => ended,
+        };
+        self.connections().outboxes.retain(|_, outbox| !outbox.is_closed());
+        let told = self.tell(Input::Connections).await;
+        told.and(ended).err().unwrap_or(ConnectionError::Replaced)
+    }
+
+    async fn write(
+        &self,
+        peer: RegionId,
+        mut writer: FrameWriter,
+        mut packets: mpsc::Receiver<Box<Packet>>,
+    ) -> Result<(), ConnectionError> {
+        while let Some(packet) = packets.recv().await {
+            self.check(peer).map_err(refusing)?;
+            writer.write(&Frame::Agreement(packet)).await?;
+        }
+        Ok(())
+    }
+
+    async fn read(&self, peer: RegionId, mut reader: FrameReader) -> Result<(), ConnectionError> {
+        self.tell(Input::Connections).await?;
+        loop {
+            let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, self.silence_max).await?
+            else {
+                return Err(ConnectionError::Unexpected { what: "a frame of another purpose" });
+            };
+            self.check(peer).map_err(refusing)?;
+            self.tell(Input::Packet(peer, packet)).await?;
+        }
+    }
+
+    async fn tell(&self, input: Input) -> Result<(), ConnectionError> {
+        self.inputs.send(input).await.map_err(|_| ConnectionError::Stopped)
+    }
+}
+
+fn refusing((code, detail): NotAdmitted) -> ConnectionError {
+    ConnectionError::Refusing { code, detail }
+}

@@ -1,0 +1,200 @@
+//! Writes and `strong` reads of a leader-follower table go to its home.
+//!
+//! The home answers only with what the next home is sure to inherit. A request that meets a takeover waits
+//! for it, so a planned switchover fails none.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_replication::leader::{Command, Condition, Refusal};
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::{ItemKey, TableDefinition, TableId};
+use tombolo_storage::View;
+
+use super::forwarding::{Forwarded, misdirected};
+use super::session::Demand;
+use super::{Coordinator, Served, Written};
+use crate::error::{RequestError, Shortfall, SubmitError};
+use crate::forwarding::ForwardRequest;
+use crate::leader::Answer;
+use crate::replicas::{RETRY, Replicas};
+
+impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+    pub(super) async fn write_at_home(
+        &mut self,
+        command: Command,
+    ) -> Result<Served<Written>, RequestError> {
+        let deadline = Instant::now() + self.asked.timeout;
+        let version = command.condition.as_ref().and_then(Condition::named);
+        let demand = self.demand_of_write(None, version.as_ref());
+        let table = match self.reach_home(command.item.table, demand, deadline).await? {
+            Served::Here(table) => table,
+            Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+        };
+        let Some(settings) = table.shape.strategy.leader_follower() else {
+            return Err(SubmitError::NotHome(Box::new(command)).into());
+        };
+        let _waiting = self.may_wait()?;
+        let is_named = command.request.is_some();
+        match self.submit(command.clone()).await {
+            Ok(answer) if self.region.homes().may_have_lost(&table, &answer).await? => {
+                let cause = "a failover stranded this write, and a later epoch has written the item: read it, and use a new idempotency key";
+                let causes = [(answer.dot.replica.region, cause.to_owned())].into();
+                let shortfall =
+                    Shortfall { needed: self.copies(&table), received: Vec::new(), causes };
+                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_named: false })
+            }
+            Ok(answer) => match self.commit(&table, &answer, deadline).await {
+                Ok(holders) => Ok(Served::Here(Written { answer, holders: Some(holders) })),
+                Err(shortfall) => {
+                    self.region.meters().concerns_unmet.increment();
+                    Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named })
+                }
+            },
+            // A refusal for the item's state is a read, and must be as strong as the write would have been.
+            Err(RequestError::Submit(SubmitError::Refused(
+                refusal @ (Refusal::VersionMismatch | Refusal::Operation(_)),
+            ))) if settings.acks.policy().survives_failover() => {
+                match self.confirmed_view(&table, Some(&command.item), deadline).await? {
+                    Some(_) => Err(SubmitError::Refused(refusal).into()),
+                    None => Err(SubmitError::NotHome(Box::new(command)).into()),
+                }
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(super) async fn read_at_home(
+        &mut self,
+        id: TableId,
+        item: Option<ItemKey>,
+        demand: Demand<'_>,
+    ) -> Result<Served<Arc<View>>, RequestError> {
+        let deadline = Instant::now() + self.asked.timeout;
+        loop {
+            let table = match self.reach_home(id, demand, deadline).await? {
+                Served::Here(table) => table,
+                Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+            };
+            table.shape.strategy.home().ok_or(SubmitError::Refused(Refusal::NoHome))?;
+            let _waiting = self.may_wait()?;
+            if let Some(view) = self.confirmed_view(&table, item.as_ref(), deadline).await? {
+                return Ok(Served::Here(view));
+            }
+        }
+    }
+
+    /// Forwards to the home, or waits until this region serves as the home and shows what the session needs.
+    async fn reach_home(
+        &mut self,
+        id: TableId,
+        demand: Demand<'_>,
+        deadline: Instant,
+    ) -> Result<Served<Arc<TableDefinition>>, RequestError> {
+        let found = self.find_home(id, deadline).await?;
+        if let Served::Here(table) = &found {
+            self.client.is_decided_globally = table.shape.strategy.home().is_some();
+            let demand = Demand::new(Some(table), demand.level, demand.version);
+            self.meet(Demand { is_pinned: true, ..demand }).await?;
+        }
+        Ok(found)
+    }
+
+    async fn find_home(
+        &self,
+        id: TableId,
+        deadline: Instant,
+    ) -> Result<Served<Arc<TableDefinition>>, RequestError> {
+        let retry_until = deadline.min(Instant::now() + self.asked.wait);
+        let _waiting = self.may_wait()?;
+        loop {
+            let table = self.table(id)?;
+            let Some(home) = table.shape.strategy.home() else { return Ok(Served::Here(table)) };
+            let (until, cause) = if home == self.region.name() {
+                if self.region.homes().serves(&table) {
+                    return Ok(Served::Here(table));
+                }
+                (deadline, "it is taking over".to_owned())
+            } else if self.client.hop == Hop::Forwarded {
+                return Ok(Served::Elsewhere(misdirected()));
+            } else {
+                match self.forward(home, self.asked.timeout + self.asked.wait).await? {
+                    Forwarded::Answered(reply) => return Ok(Served::Elsewhere(reply)),
+                    Forwarded::Misdirected => (deadline, "the home is moving".to_owned()),
+                    Forwarded::Unreachable => (retry_until, self.region.0.replicas.cause(home)),
+                }
+            };
+            if Instant::now() >= until {
+                return Err(self.unavailable(home, cause));
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    /// A view of `item` that is current and that the next home will inherit; nothing if the reign is over.
+    async fn confirmed_view(
+        &self,
+        table: &TableDefinition,
+        item: Option<&ItemKey>,
+        deadline: Instant,
+    ) -> Result<Option<Arc<View>>, RequestError> {
+        let (own, replicas) = (self.region.name(), &self.region.0.replicas);
+        let confirmed = self.region.0.tables.ordering.read_index(deadline - Instant::now()).await;
+        confirmed
+            .map_err(|_| self.unavailable(own, "no majority confirms its epoch".to_owned()))?;
+        let read = self.region.view();
+        let changes = Replicas::changes(&read, item)?;
+        let is_committed = |view: &View| match view.catalog().by_id(&table.id) {
+            Some(now) if now.reign.epoch == table.reign.epoch => {
+                (replicas.followers(view, &changes).len() >= self.copies(now)).then_some(true)
+            }
+            _ => Some(false),
+        };
+        let Some(is_current) = replicas.until(deadline, is_committed).await else {
+            let holders = replicas.followers(&self.region.view(), &changes);
+            let shortfall = replicas.shortfall(self.copies(table), holders);
+            return Err(
+                self.unavailable(own, format!("its latest write is not replicated: {shortfall}"))
+            );
+        };
+        Ok(is_current.then_some(read))
+    }
+
+    /// Waits until enough followers hold a write. If the reign ends first, the record of its end decides.
+    async fn commit(
+        &self,
+        table: &TableDefinition,
+        answer: &Answer,
+        deadline: Instant,
+    ) -> Result<Vec<RegionId>, Shortfall> {
+        let (replicas, dot) = (&self.region.0.replicas, answer.dot);
+        let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
+        let is_committed = |view: &View| {
+            let now = view.catalog().by_id(&table.id).map_or(table, |now| now);
+            let (holders, copies) =
+                (replicas.followers(view, &changes), self.copies(now).max(self.copies(table)));
+            let counts = copies == 1
+                || now.reign.epoch == table.reign.epoch
+                || now.shape.strategy.home().is_none()
+                    && !now.reign.has_stranded(table.reign.epoch, dot)
+                || now.reign.has_inherited(table.reign.epoch, dot);
+            (counts && holders.len() >= copies).then_some(holders)
+        };
+        replicas.until(deadline, is_committed).await.ok_or_else(|| {
+            let holders = replicas.followers(&self.region.view(), &changes);
+            let mut shortfall = replicas.shortfall(self.copies(table), holders);
+            if self.table(table.id).is_ok_and(|now| now.reign.epoch != table.reign.epoch) {
+                let cause = "its epoch has ended, and the write may be stranded";
+                shortfall.causes.insert(self.region.name(), cause.to_owned());
+            }
+            shortfall
+        })
+    }
+
+    fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
+        self.region.meters().homes_unavailable.increment();
+        RequestError::HomeUnavailable { home, cause }
+    }
+}

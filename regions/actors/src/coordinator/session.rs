@@ -1,0 +1,132 @@
+//! A region that is behind a session waits, then forwards, then refuses.
+//!
+//! The session lets go of changes that are lost or stranded. Otherwise it would be refused for ever.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::{Consistency, Strategy, TableDefinition};
+use tombolo_resolvers::ResolverKind;
+
+use super::Coordinator;
+use super::forwarding::Forwarded;
+use crate::error::{RequestError, RouteError};
+use crate::forwarding::{ForwardReply, ForwardRequest, NOT_DONE};
+use crate::region::Routed;
+
+/// The status by which earlier releases refuse a read level that they lack.
+const UNSUPPORTED: u16 = 422;
+
+/// The changes that a region must show before it answers.
+#[derive(Clone, Copy)]
+pub(super) struct Demand<'a> {
+    /// The table, if this region knows it.
+    pub(super) table: Option<&'a TableDefinition>,
+    /// The level that picks the session's changes.
+    pub(super) level: Consistency,
+    pub(super) staleness_ms_max: Option<u64>,
+    /// The changes that a condition names.
+    pub(super) version: Option<&'a VersionVector>,
+    /// Whether only this region may answer.
+    pub(super) is_pinned: bool,
+    /// Whether the request is refused if `version` does not arrive. Otherwise that is a mismatch.
+    pub(super) needs_version: bool,
+}
+
+impl<'a> Demand<'a> {
+    pub(super) fn new(
+        table: Option<&'a TableDefinition>,
+        level: Consistency,
+        version: Option<&'a VersionVector>,
+    ) -> Self {
+        // Among siblings a version names what a write replaces. An unknown table may have siblings.
+        let needs_version =
+            table.is_none_or(|table| table.shape.resolver == ResolverKind::Siblings);
+        Self { table, level, staleness_ms_max: None, version, is_pinned: false, needs_version }
+    }
+}
+
+impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+    /// Returns nothing once this region shows enough, or the reply of a region that does.
+    pub(super) async fn meet(
+        &mut self,
+        demand: Demand<'_>,
+    ) -> Result<Option<ForwardReply>, RequestError> {
+        let is_free = demand.staleness_ms_max.is_none() && demand.version.is_none();
+        if is_free && self.client.session.is_empty() {
+            return Ok(None);
+        }
+        if let Some(table) = demand.table {
+            self.let_go_of_stranded(table);
+        }
+        let met = Box::pin(self.route(demand, self.asked.wait)).await;
+        // The sender of a forwarded request may find the version elsewhere.
+        let is_mismatch = demand.version.is_some()
+            && matches!(met, Err(RequestError::Route(RouteError::Stale)))
+            && (demand.is_pinned || self.client.hop == Hop::First)
+            && !demand.needs_version;
+        if is_mismatch {
+            return Box::pin(self.route(Demand { version: None, ..demand }, Duration::ZERO)).await;
+        }
+        met
+    }
+
+    async fn route(
+        &mut self,
+        demand: Demand<'_>,
+        mut wait: Duration,
+    ) -> Result<Option<ForwardReply>, RequestError> {
+        let mut required = demand.level.level().required(&self.client.session);
+        if let Some(version) = demand.version {
+            required.join(version);
+        }
+        if self.client.hop == Hop::Forwarded && !demand.is_pinned {
+            // The sender waits no longer than that for the answer.
+            wait = wait.min(self.region.settings().replication.forward_timeout / 2);
+        }
+        let hop = if demand.is_pinned { Hop::Forwarded } else { self.client.hop };
+        let mut router = self.region.router(required, wait, hop);
+        if let Some(max) = demand.staleness_ms_max {
+            router = router.no_staler_than(max);
+        }
+        let is_local =
+            demand.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)
+                && self.asked.w.max(self.asked.r).is_none_or(|regions| regions == 1);
+        let takes = if is_local { Duration::ZERO } else { self.asked.timeout };
+        loop {
+            let found = self.region.route(&mut router).await;
+            self.let_go(router.ends().clone());
+            let Routed::There(peer) = found? else { return Ok(None) };
+            if let Forwarded::Answered(reply) = self.forward(peer, takes).await?
+                && reply.status != NOT_DONE
+                && !(router.is_bounded() && reply.status == UNSUPPORTED)
+            {
+                return Ok(Some(reply));
+            }
+            router.failed(peer);
+        }
+    }
+
+    /// Lets go of the changes that only a deposed home has, for as long as it is away.
+    fn let_go_of_stranded(&mut self, table: &TableDefinition) {
+        let mut ends = BTreeMap::new();
+        for end in &table.reign.ends {
+            let region = end.replica.region;
+            if table.reign.deposed.contains(&region) && !self.region.0.replicas.is_usable(region) {
+                let shown = self.region.view().vector().get(&end.replica);
+                ends.insert(end.replica, shown.max(end.accepted));
+            }
+        }
+        self.let_go(ends);
+    }
+
+    fn let_go(&mut self, ends: BTreeMap<ReplicaId, u64>) {
+        for (replica, end) in ends {
+            if self.client.session.end_at(&BTreeMap::from([(replica, end)])) > 0 {
+                self.client.lost.insert(replica, end);
+            }
+        }
+    }
+}

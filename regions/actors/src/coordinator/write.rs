@@ -1,0 +1,215 @@
+//! A write follows the strategy that its table has at that moment.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::Operation;
+use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::leader::{Command, Refusal};
+use tombolo_replication::{Consistency, Quorum, Strategy, TableDefinition, TableId};
+
+use super::session::Demand;
+use super::{Coordinator, Served, Written};
+use crate::error::{RequestError, SubmitError};
+use crate::forwarding::{ForwardReply, ForwardRequest};
+use crate::leader::Answer;
+use crate::region::MayWait;
+
+impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+    /// Orders a write after its session and after `version`. Call it before the command is built.
+    ///
+    /// Returns the reply of another region if this one is behind. A table with a home waits there instead.
+    pub async fn prepare_write(
+        &mut self,
+        table: Option<&str>,
+        version: Option<&VersionVector>,
+    ) -> Result<Option<ForwardReply>, RequestError> {
+        if self.client.session.is_empty() && version.is_none() {
+            return Ok(None);
+        }
+        let found = table.and_then(|name| self.region.view().catalog().by_name(name).cloned());
+        if found.as_ref().is_some_and(|table| table.shape.strategy.home().is_some()) {
+            return Ok(None);
+        }
+        let demand = self.demand_of_write(found.as_deref(), version);
+        // A settlement names no table, and its version replaces nothing.
+        self.meet(Demand { needs_version: demand.needs_version && table.is_some(), ..demand }).await
+    }
+
+    /// Has `command` decided, and waits for the regions that must hold it.
+    pub async fn write(&mut self, mut command: Command) -> Result<Served<Written>, RequestError> {
+        loop {
+            let strategy = self
+                .region
+                .0
+                .views
+                .load()
+                .catalog()
+                .by_id(&command.item.table)
+                .map(|it| it.shape.strategy);
+            let strategy = strategy.unwrap_or_default();
+            if self.asked.consistency.is_some_and(|level| !level.fits(strategy)) {
+                return Err(SubmitError::Refused(Refusal::NoHome).into());
+            }
+            let written = match strategy {
+                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(command)).await,
+                _ if self.asked.is_global => Box::pin(self.claim(command)).await,
+                Strategy::Quorum(quorum) => {
+                    Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
+                }
+                Strategy::MultiLeader => {
+                    let w = self.asked.w.unwrap_or(1);
+                    self.write_here(command, w, self.asked.timeout).await.map(Served::Here)
+                }
+            };
+            match written {
+                // The table has changed since it was looked up.
+                Err(RequestError::Submit(SubmitError::NotHome(returned))) => command = *returned,
+                written => return written,
+            }
+        }
+    }
+
+    /// Answers a repeated request that has settled a conflict; nothing if it is new.
+    pub async fn recall(
+        &mut self,
+        request: RequestIdentity,
+    ) -> Result<Option<Written>, RequestError> {
+        let Some(answer) = self.region.recall(request).await? else { return Ok(None) };
+        let table = self.table(answer.item.table)?;
+        let w = self.copies(&table);
+        let waiting = (w > 1).then(|| self.may_wait()).transpose()?;
+        self.remember(&answer);
+        self.replicate((answer, true), w, self.asked.timeout, waiting).await.map(Some)
+    }
+
+    /// The regions that must hold a write. A request cannot ask for less than a home's `acks`.
+    pub(super) fn copies(&self, table: &TableDefinition) -> usize {
+        match table.shape.strategy {
+            Strategy::MultiLeader => self.asked.w.unwrap_or(1),
+            Strategy::Quorum(quorum) => self.asked.w.unwrap_or(quorum.among(self.members()).w),
+            Strategy::LeaderFollower(settings) => {
+                let redundancy = table.reign.redundancy(settings.acks, &self.region.members());
+                redundancy.copies.max(self.asked.w.unwrap_or(1))
+            }
+        }
+    }
+
+    async fn write_quorum(
+        &mut self,
+        command: Command,
+        quorum: Quorum,
+    ) -> Result<Written, RequestError> {
+        let deadline = Instant::now() + self.asked.timeout;
+        let quorum = quorum.among(self.members());
+        let w = self.asked.w.unwrap_or(quorum.w);
+        self.note_quorum(Quorum { w, ..quorum });
+        // Increments commute, so they need no order.
+        let commutes =
+            command.condition.is_none() && matches!(command.operation, Operation::Increment(_));
+        if !commutes && quorum.is_ordered && self.client.weak_quorum.is_none() {
+            self.read_quorum(Some(command.item.clone()), quorum.read_before_write(w), deadline)
+                .await?;
+        }
+        self.write_here(command, w, deadline - Instant::now()).await.map_err(leaderless)
+    }
+
+    /// Writes in this region and waits until `w` regions hold it.
+    pub(super) async fn write_here(
+        &mut self,
+        command: Command,
+        w: usize,
+        timeout: Duration,
+    ) -> Result<Written, RequestError> {
+        let waiting = (w > 1).then(|| self.may_wait()).transpose()?;
+        let is_named = command.request.is_some();
+        let answer = self.submit(command).await?;
+        self.replicate((answer, is_named), w, timeout, waiting).await
+    }
+
+    async fn replicate(
+        &self,
+        (answer, is_named): (Answer, bool),
+        w: usize,
+        timeout: Duration,
+        waiting: Option<MayWait>,
+    ) -> Result<Written, RequestError> {
+        let Some(waiting) = waiting else {
+            let holders = answer.is_repeated().then(|| self.region.holders(&answer.dot));
+            return Ok(Written { answer, holders });
+        };
+        match Box::pin(self.region.held_by(answer.dot, w, timeout, waiting)).await {
+            Ok(holders) => Ok(Written { answer, holders: Some(holders) }),
+            Err(shortfall) => {
+                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named })
+            }
+        }
+    }
+
+    /// Has this region's leader decide, and tells the session.
+    pub(super) async fn submit(&mut self, command: Command) -> Result<Answer, RequestError> {
+        let item = command.item.clone();
+        let must_stand = command.claim > 0;
+        match self.region.submit(command).await {
+            Ok(answer) if must_stand && answer.is_repeated() && self.was_outranked(&answer)? => {
+                Err(SubmitError::Refused(Refusal::VersionMismatch).into())
+            }
+            Ok(answer) => {
+                self.remember(&answer);
+                Ok(answer)
+            }
+            Err(error) => {
+                // A refusal tells the client something about the item.
+                if matches!(error, SubmitError::Refused(_))
+                    && let Some(state) = self.region.view().get(&item)?
+                {
+                    self.client.session.saw(state.context());
+                }
+                Err(error.into())
+            }
+        }
+    }
+
+    /// Whether a claim has lost to one of a later term. Its recorded answer was never confirmed.
+    fn was_outranked(&self, answer: &Answer) -> Result<bool, RequestError> {
+        let resolver = self.table(answer.item.table)?.shape.resolver.resolver();
+        let Some(state) = self.region.view().get(&answer.item)? else { return Ok(false) };
+        Ok(resolver.records(&state).iter().any(|record| {
+            let (lost, kept) = (record.lost.written, record.kept.written);
+            lost.dot == answer.dot && lost.stamp.epoch() < kept.stamp.epoch()
+        }))
+    }
+
+    fn remember(&mut self, answer: &Answer) {
+        self.client.session.wrote(answer.dot);
+        self.client.session.saw(answer.context());
+    }
+
+    pub(super) fn table(&self, id: TableId) -> Result<Arc<TableDefinition>, SubmitError> {
+        let table = self.region.view().catalog().by_id(&id).cloned();
+        table.ok_or(SubmitError::Refused(Refusal::NoSuchTable))
+    }
+
+    pub(super) fn demand_of_write<'d>(
+        &self,
+        table: Option<&'d TableDefinition>,
+        version: Option<&'d VersionVector>,
+    ) -> Demand<'d> {
+        let level = match self.asked.consistency {
+            None | Some(Consistency::Session | Consistency::Strong) => Consistency::Session,
+            // The other levels speak of reads only.
+            Some(_) => Consistency::Eventual,
+        };
+        Demand::new(table, level, version)
+    }
+}
+
+/// Marks an unmet write concern as one about which a quorum decides.
+pub(super) fn leaderless(mut error: RequestError) -> RequestError {
+    if let RequestError::ConcernUnmet { is_leaderless, .. } = &mut error {
+        *is_leaderless = true;
+    }
+    error
+}

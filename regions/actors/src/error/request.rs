@@ -1,0 +1,84 @@
+//! A request fails with these errors when other regions do not play their part.
+
+use core::fmt;
+use std::collections::BTreeMap;
+
+use tombolo_causality::RegionId;
+use tombolo_storage::StorageError;
+
+use super::{RouteError, SubmitError, TableError};
+
+/// Too few regions have answered.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Shortfall {
+    /// The size of the quorum.
+    pub needed: usize,
+    /// The regions that count, this one included.
+    pub received: Vec<RegionId>,
+    /// The cause for each of the others.
+    pub causes: BTreeMap<RegionId, String>,
+}
+
+impl fmt::Display for Shortfall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<_> = self.received.iter().map(RegionId::as_str).collect();
+        write!(
+            f,
+            "needed {} regions, received {} ({})",
+            self.needed,
+            names.len(),
+            names.join(", ")
+        )?;
+        self.causes.iter().try_for_each(|(region, cause)| write!(f, "; {region}: {cause}"))
+    }
+}
+
+/// The reason why a read or a write did not get its guarantees.
+#[derive(Debug, thiserror::Error)]
+pub enum RequestError {
+    /// No region shows enough. Nothing was done.
+    #[error(transparent)]
+    Route(#[from] RouteError),
+    /// The leader did not do the write.
+    #[error(transparent)]
+    Submit(#[from] SubmitError),
+    /// The cluster could not agree, or needs an upgrade.
+    #[error(transparent)]
+    Table(#[from] TableError),
+    /// The item could not be read. Nothing was done.
+    #[error("the stored state cannot be read: {0}")]
+    Unreadable(#[from] StorageError),
+    /// The table cannot give what was asked for. Nothing was done.
+    #[error("{0}")]
+    Unfit(&'static str),
+    /// The home cannot be reached, or does not serve yet. Nothing was done.
+    #[error("{home}, the table's home, does not serve: {cause}")]
+    HomeUnavailable {
+        /// The home, as far as this region knows.
+        home: RegionId,
+        /// The cause in words.
+        cause: String,
+    },
+    /// A read quorum was not met. Nothing was done.
+    #[error("no quorum: {0}")]
+    QuorumUnavailable(Shortfall),
+    /// No majority can decide a global claim. Nothing was done.
+    #[error("the claim cannot be decided: {0}")]
+    ClaimUndecided(String),
+    /// The write is durable here and stays, but too few regions are known to hold it.
+    #[error("the write stays, and is not confirmed: {shortfall}")]
+    ConcernUnmet {
+        /// The regions that hold it, and why others do not.
+        shortfall: Shortfall,
+        /// Whether a read may or may not show it: a quorum decides, or a failover stranded it.
+        is_leaderless: bool,
+        /// Whether it has an idempotency key, which makes a repetition safe.
+        is_named: bool,
+    },
+    /// A forwarded write got no answer. It may have been done.
+    #[error("{region} was asked to do it, and has not answered")]
+    ForwardUnanswered {
+        /// The region that was asked.
+        region: RegionId,
+    },
+}

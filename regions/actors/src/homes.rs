@@ -1,0 +1,167 @@
+//! Each region watches the homes of all leader-follower tables and plays its part in their reigns.
+//!
+//! ```text
+//! catalog ─▶ leadership event ─▶ observers: log, metrics, others
+//!                     └─▶ this region's duty: take over │ serve │ follow
+//! ```
+//!
+//! Every step is a conditional change of the catalog, so a step that comes too late changes nothing.
+
+mod calls;
+mod events;
+mod following;
+mod repetition;
+mod serving;
+mod stranded;
+mod takeover;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+use tombolo_replication::leader::{Condition, TableCommand, TableOperation};
+use tombolo_replication::{LeaderFollower, Reconfiguration, TableDefinition, TableId, Takeover};
+use tombolo_storage::journal::JournalReader;
+
+pub use self::calls::HomeReport;
+pub use self::events::{LeadershipEvent, LeadershipObserver};
+pub use self::stranded::StrandedWrite;
+use crate::clock::monotonic_ms;
+use crate::error::TableError;
+use crate::ordering::Reach;
+use crate::replicas::Replicas;
+use crate::tables::Tables;
+
+/// The pause between two looks at a duty.
+const TICK: Duration = Duration::from_millis(100);
+/// The wait for one round of answers from other regions.
+const ROUND: Duration = Duration::from_secs(2);
+/// A process that stood still for longer may have missed a failover.
+const PAUSE_MS_MAX: u64 = 1_000;
+
+/// See the module.
+#[derive(Debug)]
+pub struct Homes {
+    replicas: Arc<Replicas>,
+    tables: Tables,
+    journal: JournalReader,
+    observers: Mutex<Vec<Weak<dyn LeadershipObserver>>>,
+    /// This region trusts its catalog until then, in monotonic ms.
+    awake_until_ms: AtomicU64,
+}
+
+/// The task that works on one version of a table. Dropping it ends the task.
+struct Duty(JoinHandle<()>);
+
+impl Drop for Duty {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Homes {
+    pub(crate) fn new(replicas: Arc<Replicas>, tables: Tables, journal: JournalReader) -> Self {
+        let meters: Weak<dyn LeadershipObserver> =
+            Arc::<crate::meters::Meters>::downgrade(&tables.meters);
+        Self {
+            replicas,
+            tables,
+            journal,
+            observers: Mutex::new(vec![meters]),
+            awake_until_ms: AtomicU64::new(0),
+        }
+    }
+
+    /// Whether this region takes the writes of `table` now.
+    pub(crate) fn serves(&self, table: &TableDefinition) -> bool {
+        table.reign.is_held_by(self.replicas.own) && self.is_awake()
+    }
+
+    fn is_awake(&self) -> bool {
+        monotonic_ms() < self.awake_until_ms.load(Ordering::Relaxed)
+    }
+
+    /// Follows the catalog for as long as the region runs.
+    pub(crate) async fn watch(self: Arc<Self>) {
+        let mut catalogs = self.replicas.roster.watch_catalog();
+        let mut duties = BTreeMap::<TableId, (Arc<TableDefinition>, Duty)>::new();
+        let mut awake = None;
+        loop {
+            let catalog = Arc::clone(&catalogs.borrow_and_update());
+            let mut before = core::mem::take(&mut duties);
+            for table in catalog.iter() {
+                let Some(settings) = table.shape.strategy.leader_follower() else { continue };
+                let duty = match before.remove(&table.id) {
+                    Some((known, duty)) if known == *table => duty,
+                    known => {
+                        self.announce(
+                            known.as_ref().map(|(known, _)| &**known),
+                            table,
+                            settings.home,
+                        );
+                        Duty(actix_rt::spawn(Arc::clone(&self).work(Arc::clone(table), settings)))
+                    }
+                };
+                duties.insert(table.id, (Arc::clone(table), duty));
+                awake.get_or_insert_with(|| Duty(actix_rt::spawn(Arc::clone(&self).stay_awake())));
+            }
+            drop(before);
+            if catalogs.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Asks a majority for the catalog after a start and after a pause, before this region serves again.
+    ///
+    /// Safety does not rest on this. It keeps a former `async` home from stranding more writes. Without a
+    /// majority the region serves all the same, as an `async` home does when it is cut off.
+    async fn stay_awake(self: Arc<Self>) {
+        loop {
+            if !self.is_awake() && self.tables.ordering.read_index(ROUND).await.is_err() {
+                tracing::warn!("no majority confirms the homes of the tables");
+            }
+            self.awake_until_ms.store(monotonic_ms() + PAUSE_MS_MAX, Ordering::Relaxed);
+            sleep(TICK).await;
+        }
+    }
+
+    /// Proposes the next step for `table` until the table changes.
+    async fn work(self: Arc<Self>, table: Arc<TableDefinition>, settings: LeaderFollower) {
+        let (own, since_ms) = (self.replicas.own, monotonic_ms());
+        loop {
+            let step = match table.reign.takeover {
+                _ if self.replicas.state.is_on() => None,
+                _ if settings.home != own.region => self.follow(&table, settings, since_ms).await,
+                Some(takeover) => self.take_over(&table, settings, takeover).await,
+                None if table.reign.is_held_by(own) => self.serve(&table, settings).await,
+                // This incarnation may lack writes that the one before acknowledged.
+                None => Some(Reconfiguration::Home(own.region, Takeover::Unplanned)),
+            };
+            if let Some(step) = step
+                && let Err(error) = self.propose(&table, step).await
+            {
+                tracing::debug!(table = %table.name, %error, "a step of a reign is tried again");
+            }
+            sleep(TICK).await;
+        }
+    }
+
+    /// Has `step` agreed, unless the table has changed since it was `table`.
+    async fn propose(
+        &self,
+        table: &TableDefinition,
+        step: Reconfiguration,
+    ) -> Result<(), TableError> {
+        let command = TableCommand {
+            name: table.name.clone(),
+            operation: TableOperation::Reconfigure(Box::new(step)),
+            condition: Some(Condition::Versions(vec![table.version()])),
+            request: None,
+        };
+        self.tables.call(command, Reach::Here).await.map(drop)
+    }
+}

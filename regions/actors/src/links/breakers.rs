@@ -1,0 +1,154 @@
+//! The circuit breakers of one link, with their histories.
+//!
+//! The replication actor runs its own breaker and reports here. Its heartbeats detect silence for all
+//! three paths, so the request breakers open even while no request is sent.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tombolo_causality::RegionId;
+use tombolo_protocol::RefusalCode;
+use tombolo_replication::circuit_breaker::{Cause, Fault, History, RequestBreaker, State};
+
+use crate::clock::wall_ms;
+use crate::connection::ConnectionError;
+use crate::watch;
+
+/// A kind of request with its own breaker and its own limit of requests in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Path {
+    /// Clients' requests, which may wait at the peer.
+    Forwarding,
+    /// Probes, which the peer answers at once.
+    Quorum,
+}
+
+impl Path {
+    pub(crate) const ALL: [Self; 2] = [Self::Forwarding, Self::Quorum];
+
+    /// The path of a request with this method.
+    pub(crate) fn of(method: &str) -> Self {
+        if method == "PROBE" { Self::Quorum } else { Self::Forwarding }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Forwarding => "forwarding",
+            Self::Quorum => "quorum",
+        }
+    }
+}
+
+/// One circuit breaker at one moment.
+#[derive(Clone, Debug)]
+pub struct BreakerStatus {
+    /// The traffic that it guards: `replication`, `forwarding` or `quorum`.
+    pub path: &'static str,
+    /// Its state.
+    pub state: State,
+    /// Its present fault and its latest transitions.
+    pub history: History,
+}
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Breakers {
+    peer: RegionId,
+    replication: Mutex<History>,
+    requests: [Mutex<(RequestBreaker, History)>; 2],
+    outage: watch::Sender<Option<Cause>>,
+}
+
+impl Breakers {
+    /// The breakers of a new link. Requests pass until something fails.
+    pub(crate) fn new(peer: RegionId) -> Self {
+        let now_ms = wall_ms();
+        let unconnected = Fault::new(Cause::Silence, "it has not been reached yet");
+        let closed = |_| Mutex::new((RequestBreaker::default(), History::new(now_ms, None)));
+        Self {
+            peer,
+            replication: Mutex::new(History::new(now_ms, Some(unconnected))),
+            requests: Path::ALL.map(closed),
+            outage: watch::Sender::new(None),
+        }
+    }
+
+    /// Why the breaker of `path` refuses requests, or `None` if it admits them.
+    pub(crate) fn reason(&self, path: Path) -> Option<String> {
+        let (breaker, _) = &*lock(&self.requests[path as usize]);
+        breaker.fault().map(|fault| fault.reason.clone())
+    }
+
+    /// Applies an event to the breaker of `path` and records the result.
+    pub(crate) fn update(&self, path: Path, event: impl FnOnce(&mut RequestBreaker)) {
+        let fault = {
+            let (breaker, history) = &mut *lock(&self.requests[path as usize]);
+            event(breaker);
+            if !history.record(wall_ms(), breaker.fault()) {
+                return;
+            }
+            breaker.fault().cloned()
+        };
+        let (peer, path) = (self.peer, path.name());
+        if let Some(Fault { reason, .. }) = fault {
+            tracing::info!(%peer, path, reason, "a circuit breaker is open");
+        } else {
+            tracing::info!(%peer, path, "a circuit breaker is closed");
+        }
+    }
+
+    /// Applies an event to both request breakers.
+    pub(crate) fn update_both(&self, event: impl Fn(&mut RequestBreaker)) {
+        for path in Path::ALL {
+            self.update(path, &event);
+        }
+    }
+
+    /// The replication connection completed its handshake.
+    pub(crate) fn link_up(&self) {
+        self.update_both(RequestBreaker::link_up);
+        self.record_link(None);
+    }
+
+    /// The replication connection ended or could not be made.
+    pub(crate) fn link_down(&self, fault: &Fault) {
+        self.update_both(|breaker| breaker.link_down(fault.clone()));
+        self.record_link(Some(fault));
+    }
+
+    fn record_link(&self, fault: Option<&Fault>) {
+        lock(&self.replication).record(wall_ms(), fault);
+        let cause = fault.map(|fault| fault.cause);
+        self.outage.send_if_modified(|outage| core::mem::replace(outage, cause) != cause);
+    }
+
+    /// Watches the cause for which the replication link is down.
+    pub(crate) fn watch_outage(&self) -> watch::Receiver<Option<Cause>> {
+        self.outage.subscribe()
+    }
+
+    /// All three breakers, given the `state` of the replication breaker.
+    pub(crate) fn status(&self, state: State) -> [BreakerStatus; 3] {
+        let [forwarding, quorum] = Path::ALL.map(|path| {
+            let (breaker, history) = &*lock(&self.requests[path as usize]);
+            BreakerStatus { path: path.name(), state: breaker.state(), history: history.clone() }
+        });
+        let history = lock(&self.replication).clone();
+        [BreakerStatus { path: "replication", state, history }, forwarding, quorum]
+    }
+}
+
+impl From<&ConnectionError> for Fault {
+    fn from(error: &ConnectionError) -> Self {
+        let cause = match error {
+            ConnectionError::Silent => Cause::Silence,
+            ConnectionError::Refused { code: RefusalCode::Paused, .. }
+            | ConnectionError::Refusing { code: RefusalCode::Paused, .. } => Cause::Paused,
+            _ => Cause::Errors,
+        };
+        Self::new(cause, &error.to_string())
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,157 @@
+//! Deciding a call by agreement, in the region that was asked.
+//!
+//! The region drafts the change on its own catalog and proposes it. If another change comes first, it
+//! drafts again. An answer without a change is given only after a majority has confirmed the catalog.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use tombolo_agreement::{Proposal, Snapshot, Status};
+use tombolo_causality::{Dot, ReplicaId};
+use tombolo_protocol::seal;
+use tombolo_replication::Before;
+use tombolo_replication::leader::{CatalogCommand, Draft};
+
+use super::{Ordering, Unready};
+use crate::agreement::Input;
+use crate::clock::random;
+use crate::error::SubmitError;
+use crate::leader::{CheckOpen, DraftChange, Drafted};
+
+/// How long a proposal may be under way before it is sent again.
+const PROPOSE_AGAIN: Duration = Duration::from_millis(500);
+
+/// The result of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Agreed {
+    /// This change did it.
+    Done(Dot),
+    /// It was so already: by this change, or from the beginning.
+    AsIs(Option<Dot>),
+}
+
+/// One call, over all its attempts.
+struct Call {
+    id: u64,
+    command: CatalogCommand,
+    /// The state on which it was first proposed.
+    proposed_on: Option<Arc<Snapshot>>,
+}
+
+impl Ordering {
+    /// Has a majority agree on `command`.
+    pub(crate) async fn agree(&self, command: CatalogCommand) -> Result<Agreed, Unready> {
+        let id = random().map_err(|error| Unready::Refused(unreadable(&error)))?;
+        let mut call = Call { id, command, proposed_on: None };
+        match timeout(self.wait, self.attempts(&mut call)).await {
+            Ok(Ok(Some(agreed))) => return Ok(agreed),
+            // A refusal is confirmed. After any other error a proposal may still be agreed.
+            Ok(Err(error @ SubmitError::Refused(_))) => return Err(Unready::Refused(error)),
+            Ok(Err(error)) if call.proposed_on.is_none() => return Err(Unready::Refused(error)),
+            Ok(Ok(None) | Err(_)) | Err(_) => {}
+        }
+        let (status, own) = (self.agreement.status(), self.links.own());
+        Err(match status.last_leader.or(self.roster.members().orderer()) {
+            Some(leader) if leader != own => Unready::Elsewhere(leader),
+            _ if call.proposed_on.is_some() => Unready::Undecided(status.silent.clone()),
+            _ => Unready::Before(Before::Settled(status.silent.clone())),
+        })
+    }
+
+    pub(super) async fn check_open(&self) -> Result<(), SubmitError> {
+        if !self.standing.is_member() {
+            return Err(SubmitError::NotAMember);
+        }
+        self.leader.send(CheckOpen).await.unwrap_or(Err(SubmitError::Stopping))
+    }
+
+    /// Nothing if the fate of a proposal can no longer be told.
+    async fn attempts(&self, call: &mut Call) -> Result<Option<Agreed>, SubmitError> {
+        self.check_open().await?;
+        let mut turn = None;
+        loop {
+            let (stream, state) = self.until(|it| it.stream.zip(it.snapshot.clone())).await?;
+            let Drafted { draft, basis, hash_before } = self.draft(call, stream, &state).await?;
+            // The draft may rest on this call's own change, which the log can bring before Raft does.
+            let may_be_done = call.proposed_on.is_some() && !state.frontier.descends(&basis);
+            let mut is_current = true;
+            if may_be_done || !matches!(draft, Ok(Draft::Change(_))) {
+                turn = None;
+                is_current = basis.descends(&self.confirm_leader().await?.frontier);
+            }
+            let status = self.agreement.status();
+            if call.done(&status).is_some() || !call.is_traceable(&status) {
+                return Ok(call.done(&status));
+            }
+            if !is_current {
+                continue;
+            }
+            let sealed = match draft? {
+                Draft::AsIs(by) => return Ok(Some(Agreed::AsIs(by))),
+                Draft::Change(change) => seal(*change).map_err(|error| unreadable(&error))?,
+            };
+            if turn.is_none() {
+                turn = Some(self.agreement.proposing.lock().await);
+            }
+            let (dot, change) = (sealed.change.dot, sealed.bytes.to_vec());
+            let hash_before = hash_before.0;
+            self.propose(call, Proposal { call: call.id, dot, basis, hash_before, change }).await?;
+            if let Some(done) = call.done(&self.agreement.status()) {
+                return Ok(Some(done));
+            }
+        }
+    }
+
+    async fn draft(
+        &self,
+        call: &Call,
+        stream: ReplicaId,
+        state: &Snapshot,
+    ) -> Result<Drafted, SubmitError> {
+        self.until_shown(&state.frontier).await?;
+        let (command, frontier) = (call.command.clone(), state.frontier.clone());
+        let (reply, drafted) = oneshot::channel();
+        let sent = self.leader.send(DraftChange { command, stream, frontier, reply }).await;
+        sent.map_err(|_| SubmitError::Stopping)?;
+        drafted.await.unwrap_or(Err(SubmitError::Stopping))
+    }
+
+    /// Sends a proposal, and waits a while for the next agreed change or another leader.
+    async fn propose(&self, call: &mut Call, proposal: Proposal) -> Result<(), SubmitError> {
+        let (stream, basis) = (Some(proposal.dot.replica), proposal.basis.clone());
+        let is_open = |status: &Status| {
+            status.stream == stream
+                && status.snapshot.as_ref().is_some_and(|it| basis.descends(&it.frontier))
+        };
+        let status = self.agreement.status();
+        if !is_open(&status) {
+            return Ok(());
+        }
+        call.proposed_on = call.proposed_on.take().or_else(|| status.snapshot.clone());
+        self.agreement.send(Input::Propose(Box::new(proposal))).await?;
+        let closed = self.until(|status| (!is_open(status)).then_some(()));
+        timeout(PROPOSE_AGAIN, closed).await.unwrap_or(Ok(()))
+    }
+}
+
+impl Call {
+    fn done(&self, status: &Status) -> Option<Agreed> {
+        let mut recent = status.snapshot.as_ref()?.recent.iter();
+        recent.find(|agreed| agreed.call == self.id).map(|agreed| Agreed::Done(agreed.dot))
+    }
+
+    /// Whether the status lists every change that was agreed since the first proposal.
+    fn is_traceable(&self, status: &Status) -> bool {
+        let Some(then) = &self.proposed_on else { return true };
+        status.snapshot.as_ref().is_some_and(|now| {
+            let are_listed = now.changes <= then.changes + now.recent.len() as u64;
+            now.group == then.group && are_listed || then.frontier.descends(&now.frontier)
+        })
+    }
+}
+
+fn unreadable(error: &dyn std::error::Error) -> SubmitError {
+    SubmitError::Unreadable { detail: error.to_string() }
+}

@@ -1,0 +1,67 @@
+//! The agreement as operators see and steer it.
+
+use tombolo_agreement::{Role, Status};
+use tombolo_causality::RegionId;
+use tombolo_topology::Settings;
+
+use super::Region;
+use crate::error::{MemberError, SubmitError};
+
+/// The agreement at one moment, as far as one region knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AgreementNow {
+    /// False while the first member still orders alone.
+    pub has_begun: bool,
+    /// The leader, if one is known.
+    pub leader: Option<RegionId>,
+    /// The highest term known.
+    pub term: u64,
+    /// The regions that vote.
+    pub voters: Vec<RegionId>,
+    /// The regions that follow the log without a vote.
+    pub learners: Vec<RegionId>,
+    /// The witnesses in this region's settings.
+    pub witnesses: Vec<RegionId>,
+    /// Members and witnesses that are heard neither directly nor through another region.
+    pub silent: Vec<RegionId>,
+    /// Members that run a release without agreement.
+    pub upgrade_needed: Vec<RegionId>,
+}
+
+impl AgreementNow {
+    pub(crate) fn of(status: &Status, settings: &Settings) -> Self {
+        Self {
+            has_begun: status.term > 0,
+            leader: status.leadership.map(|leadership| leadership.leader),
+            term: status.term,
+            voters: status.voters(),
+            learners: status.seated_as(Role::Learner),
+            witnesses: settings.cluster.witnesses.iter().map(|witness| witness.name).collect(),
+            silent: status.silent.clone(),
+            upgrade_needed: Vec::new(),
+        }
+    }
+}
+
+impl Region {
+    /// The agreement, as far as it knows.
+    pub fn agreement(&self) -> AgreementNow {
+        let ordering = &self.0.members.ordering;
+        AgreementNow {
+            has_begun: ordering.has_begun(),
+            upgrade_needed: ordering.earlier_releases(),
+            ..AgreementNow::of(&ordering.agreement.status(), self.settings())
+        }
+    }
+
+    /// Lets the regions that are heard agree without the others, unless a majority answers. The caller
+    /// vouches that the others are down. Answers those others; they stay members.
+    pub async fn promote(&self) -> Result<Vec<RegionId>, MemberError> {
+        let ordering = self.0.members.ordering.clone();
+        // Long enough for an election.
+        let patience = 3 * self.settings().replication.silence_max;
+        // It runs to its end even if the caller goes away, so that no region stays declared lost.
+        let promoted = actix_rt::spawn(async move { ordering.promote(patience).await });
+        promoted.await.map_err(|_| SubmitError::Stopping)?
+    }
+}

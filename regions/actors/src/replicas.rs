@@ -1,0 +1,124 @@
+//! The other replicas, as quorums and homes need them: probes, acknowledgements, and waiting for both.
+//!
+//! No item state travels here. A probe names changes, and the log brings them, so causal delivery holds
+//! for quorum reads as for all others.
+
+mod amnesia;
+mod probing;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use arc_swap::ArcSwap;
+use tokio::time::{Instant, timeout_at};
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_storage::View;
+
+pub(crate) use self::probing::{Probed, RETRY};
+use crate::catch_up_state::CatchUpState;
+use crate::clock::monotonic_ms;
+use crate::error::Shortfall;
+use crate::links::Links;
+use crate::roster::Roster;
+use crate::watch;
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Replicas {
+    pub(crate) own: ReplicaId,
+    pub(crate) links: Arc<Links>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) state: Arc<CatchUpState>,
+    pub(crate) published: watch::Receiver<u64>,
+    /// See [`Self::has_amnesia`].
+    pub(crate) amnesia: AtomicBool,
+    /// The start of the region, in monotonic ms.
+    pub(crate) started_ms: u64,
+    pub(crate) silence_ms_max: u64,
+}
+
+impl Replicas {
+    /// Calls `look` after each new view and each acknowledgement, until it finds something or time is up.
+    pub(crate) async fn until<T>(
+        &self,
+        deadline: Instant,
+        mut look: impl FnMut(&View) -> Option<T>,
+    ) -> Option<T> {
+        let mut published = self.published.clone();
+        let mut acknowledged = self.links.watch_acknowledged();
+        let found = async {
+            loop {
+                published.mark_seen();
+                acknowledged.mark_seen();
+                if let Some(found) = look(&self.views.load()) {
+                    return Some(found);
+                }
+                tokio::select! {
+                    biased;
+                    told = published.changed() => told.ok()?,
+                    told = acknowledged.changed() => told.ok()?,
+                }
+            }
+        };
+        timeout_at(deadline, found).await.ok().flatten()
+    }
+
+    /// Waits until this region shows `changes`. Returns false if time is up before.
+    pub(crate) async fn shows(&self, changes: &VersionVector, deadline: Instant) -> bool {
+        self.until(deadline, |view| view.vector().descends(changes).then_some(())).await.is_some()
+    }
+
+    /// The members that hold `changes`, which this region shows.
+    ///
+    /// This is the fence. A peer with a later catalog than `view` may have answered a new home before it got
+    /// the changes, so it does not count until this region has seen that catalog too.
+    pub(crate) fn followers(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
+        let holds = |region: &RegionId| {
+            let Some(link) = self.links.get(region) else { return *region == self.own.region };
+            let known = &link.facts().known;
+            let is_later = |(stream, seq): (ReplicaId, u64)| {
+                stream.is_agreed() && seq > view.vector().get(&stream)
+            };
+            changes.iter().all(|(replica, seq)| known.contains(&Dot::new(replica, seq)))
+                && !known.vector().iter().any(is_later)
+        };
+        let members = self.roster.of(view.catalog());
+        members.members().iter().map(|member| member.region).filter(holds).collect()
+    }
+
+    /// The time since `region` was last heard. A region that is no member is silent for ever.
+    pub(crate) fn silence_ms(&self, region: RegionId) -> u64 {
+        if region == self.own.region {
+            return 0;
+        }
+        self.links.get(&region).map_or(u64::MAX, |link| {
+            monotonic_ms().saturating_sub(link.facts().last_heard_ms.unwrap_or(self.started_ms))
+        })
+    }
+
+    /// Whether `region` has been silent for longer than a link bears.
+    pub(crate) fn is_silent(&self, region: RegionId) -> bool {
+        self.silence_ms(region) > self.silence_ms_max
+    }
+
+    /// Whether `region` is this one, or is connected and heard.
+    pub(crate) fn is_usable(&self, region: RegionId) -> bool {
+        let link = self.links.get(&region);
+        link.map_or(region == self.own.region, |link| link.is_usable(self.silence_ms_max))
+    }
+
+    /// Explains why only `received` have answered.
+    pub(crate) fn shortfall(&self, needed: usize, received: Vec<RegionId>) -> Shortfall {
+        let missing = self.links.all().into_iter().filter(|link| !received.contains(&link.peer));
+        let causes = missing.map(|link| (link.peer, self.cause(link.peer))).collect();
+        Shortfall { needed, received, causes }
+    }
+
+    /// The likely reason why `peer` does not answer.
+    pub(crate) fn cause(&self, peer: RegionId) -> String {
+        let Some(link) = self.links.get(&peer) else { return "it is no member".to_owned() };
+        let status = link.status(self.views.load().vector(), self.silence_ms_max, |_, _| 0);
+        status.reason.unwrap_or_else(|| "it did not answer in time".to_owned())
+    }
+}

@@ -1,0 +1,121 @@
+//! A witness: a region that votes and holds no data.
+//!
+//! Its directory has an identity and a voter's record. It lets in every region of its cluster, because
+//! it keeps no list of members.
+
+use core::time::Duration;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{sleep, timeout};
+use tombolo_causality::ReplicaId;
+use tombolo_protocol::Frame;
+use tombolo_storage::Identity;
+use tombolo_storage::disk::{Disk, RealDisk};
+use tombolo_topology::Settings;
+
+use crate::agreement::{Agreement, Transport, Voter, read_record};
+use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::data_directory::{check_owner, mint};
+use crate::error::StartError;
+use crate::host::{Connection, Socket};
+use crate::links::Links;
+use crate::vital::Vital;
+use crate::{AgreementNow, watch};
+
+/// A running witness. Cloning shares it.
+#[derive(Clone, Debug)]
+pub struct Witness {
+    agreement: Arc<Agreement>,
+    settings: Arc<Settings>,
+    address: SocketAddr,
+    failed: watch::Receiver<bool>,
+}
+
+impl Witness {
+    /// Opens its directory and listens. It runs until its actix system ends, and needs no orderly stop.
+    pub async fn start(settings: Settings) -> Result<Self, StartError> {
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&settings.region.data_dir)?);
+        let own = identify(&*disk, &settings)?;
+        let voter = Voter { own, stored: read_record(&*disk)?, is_confirmed: false };
+        let links = Arc::new(Links::new(own.region));
+        let (agreement, driver) = Agreement::new(&settings, voter, &links, &disk)?;
+        let address = settings.listen.replication;
+        let bound = Socket::bind(address).await;
+        let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
+        let (fails, failed) = watch::channel(false);
+        let vital = Vital::of(&fails);
+        actix_rt::spawn(driver.run(None, vital));
+        let witness = Self { agreement, settings: Arc::new(settings), address, failed };
+        actix_rt::spawn(witness.clone().listen(socket));
+        Ok(witness)
+    }
+
+    /// Where the members connect.
+    pub fn replication_address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The agreement, as far as it knows.
+    pub fn agreement(&self) -> AgreementNow {
+        AgreementNow::of(&self.agreement.status(), &self.settings)
+    }
+
+    /// Ends when it cannot go on.
+    pub async fn failed(&self) {
+        // Without a sender the driver has ended.
+        self.failed.clone().wait_for(|failed| *failed).await.ok();
+    }
+
+    async fn listen(self, mut socket: Socket) {
+        let settings = &self.settings.replication;
+        let unknown = Arc::new(Semaphore::new(settings.unauthenticated_connections_max));
+        let wait = settings.hello_timeout;
+        loop {
+            let (connection, from) = match socket.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    tracing::warn!(%error, "no connection could be accepted");
+                    sleep(wait / 10).await;
+                    continue;
+                }
+            };
+            let Ok(permit) = Arc::clone(&unknown).try_acquire_owned() else {
+                tracing::warn!(%from, "too many connections that say nothing: closed");
+                continue;
+            };
+            let transport = Arc::clone(&self.agreement.transport);
+            actix_rt::spawn(async move {
+                let reason = greet(&transport, connection, permit, wait).await;
+                tracing::debug!(%from, %reason, "a peer's connection ended");
+            });
+        }
+    }
+}
+
+fn identify(disk: &dyn Disk, settings: &Settings) -> Result<ReplicaId, StartError> {
+    if let Some(identity) = Identity::read(disk)? {
+        check_owner(&identity, settings)?;
+        return Ok(identity.replica);
+    }
+    let replica = ReplicaId::new(settings.region.name, mint()?);
+    Identity { cluster: settings.cluster.id.as_str().to_owned(), replica }.write(disk)?;
+    Ok(replica)
+}
+
+async fn greet(
+    transport: &Transport,
+    (read, write): Connection,
+    permit: OwnedSemaphorePermit,
+    wait: Duration,
+) -> ConnectionError {
+    let mut reader = FrameReader::new(read);
+    let first = timeout(wait, reader.read(HELLO_BYTES_MAX, wait)).await;
+    drop(permit);
+    match first.unwrap_or(Err(ConnectionError::Silent)) {
+        Ok(Frame::Hello(hello)) => transport.accept(&hello, reader, FrameWriter::new(write)).await,
+        Ok(_) => ConnectionError::Unexpected { what: "something before its hello" },
+        Err(error) => error,
+    }
+}

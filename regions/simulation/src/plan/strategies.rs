@@ -1,0 +1,52 @@
+//! The plan of a world with homes, quorums and global claims.
+
+use super::Plan;
+use crate::Random;
+use crate::coverage::FaultKind;
+use crate::network::Weather;
+
+/// The faults under which the strategies keep their promises. A world loses one directory at most.
+const FAULTS: [FaultKind; 17] = [
+    FaultKind::ProcessKilled,
+    FaultKind::PowerCut,
+    FaultKind::CrashAtCall,
+    FaultKind::ProcessPaused,
+    FaultKind::GracefulRestart,
+    FaultKind::DiskFull,
+    FaultKind::DiskSlow,
+    FaultKind::DirectoryLost,
+    FaultKind::LinkCut,
+    FaultKind::LinkCutOneWay,
+    FaultKind::LinkFlapped,
+    FaultKind::RegionCutOff,
+    FaultKind::LinkSlow,
+    FaultKind::LinkPaused,
+    FaultKind::ConnectionReset,
+    FaultKind::ClockJumpedAhead,
+    FaultKind::ClockJumpedBack,
+];
+
+impl Plan {
+    /// Three or five regions whose tables have homes, quorums and global claims.
+    pub fn strategies(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ 0x40e5_0f7a);
+        let mut plan = Self::single(seed, 1);
+        plan.has_strategies = true;
+        plan.regions = random.pick([3, 3, 3, 5]);
+        plan.run_ms = random.pick([30_000, 60_000]);
+        plan.faults = FAULTS.into_iter().filter(|_| random.one_in(3)).collect();
+        plan.fault_every_ms = random.pick([2_000, 4_000, 8_000]);
+        plan.clients_per_region = random.pick([2, 3]);
+        plan.think_ms = random.pick([200, 1_000]);
+        plan.keys = random.pick([1, 2, 4]);
+        if !random.one_in(4) {
+            plan.weather = Weather { jitter_us_max: 2_000, ..Weather::default() };
+        }
+        let tuning = &mut plan.tuning;
+        (tuning.heartbeat_ms, tuning.silence_ms_max) = (250, 1_250);
+        tuning.sync_us = random.pick([200, 2_000]);
+        tuning.segment_bytes = random.pick([4_096, 65_536]);
+        tuning.journal_bytes_max = tuning.segment_bytes * random.pick([2, 10_000]);
+        plan
+    }
+}

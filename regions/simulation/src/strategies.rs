@@ -1,0 +1,139 @@
+//! The workload of worlds with homes, quorums and global claims.
+//!
+//! ```text
+//! define ─▶ clients and an operator, through faults ─▶ every table serves everywhere ─▶ check timelines
+//! ```
+//!
+//! The world around it is the usual one, with its faults and its checks of every change.
+
+mod client;
+mod operator;
+mod table;
+
+use core::cell::{Cell, RefCell};
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use futures_util::future::{join, join_all};
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+use tombolo_causality::{RegionId, Session};
+use tombolo_replication::Consistency;
+use tombolo_replication::read_router::Hop;
+
+use self::client::Client;
+use self::operator::Operator;
+use self::table::Table;
+use crate::Random;
+use crate::coverage::PathKind;
+use crate::events::{Events, Happened};
+use crate::invariant::{Invariant, Violation};
+use crate::network::RegionIndex;
+use crate::plan::Plan;
+use crate::request::{Reply, Request, What};
+use crate::timeline::Timeline;
+use crate::wire::Wire;
+
+/// The client that all requests of this workload name.
+pub(crate) const CLIENT: usize = usize::MAX - 1;
+/// A client waits longer than any timeout of a region.
+const ANSWER_WAIT: Duration = Duration::from_secs(12);
+/// The pause before a request is sent again.
+const RETRY: Duration = Duration::from_millis(500);
+/// The time after healing by which every table must serve. Stopped processes take up to 20 s of it.
+const RECOVERY_MS_MAX: u64 = 90_000;
+
+/// The workload asks for less than its checks demand. The checks must notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Weakening {
+    /// `eventual` reads take the place of `strong` ones.
+    EventualReads,
+    /// An `async` table fails over as if it were `semi_sync`.
+    AsyncFailover,
+    /// W + R = N.
+    SmallQuorums,
+    /// A quorum write does not read its item first.
+    UnorderedWrites,
+    /// Claims lack `scope=global`.
+    LocalClaims,
+}
+
+/// See the module.
+pub(crate) struct Workload {
+    plan: Plan,
+    names: Vec<RegionId>,
+    wire: Rc<Wire>,
+    events: Events,
+    /// The source of request numbers and of values.
+    numbers: Cell<u64>,
+    timelines: RefCell<BTreeMap<(Table, u64), Timeline>>,
+}
+
+impl Workload {
+    pub(crate) fn new(plan: Plan, names: Vec<RegionId>, wire: Rc<Wire>, events: Events) -> Self {
+        Self { plan, names, wire, events, numbers: Cell::new(0), timelines: RefCell::default() }
+    }
+
+    /// Runs to the end, and tells the world its verdict.
+    pub(crate) async fn run(self) {
+        self.events.push(Happened::Judged(self.judge().await));
+    }
+
+    async fn judge(&self) -> Result<(), Violation> {
+        let mut random = Random::new(self.plan.seed ^ 0x57a7_e61e);
+        let tables = Table::choose(&self.plan, &mut random);
+        let mut operator = Operator::new(self, random.next_u64());
+        for table in &tables {
+            operator.define(*table).await?;
+        }
+        let count = self.plan.regions * self.plan.clients_per_region;
+        let client = |nth| Client::new(self, nth % self.plan.regions, random.next_u64());
+        let mut clients: Vec<_> = (0..count).map(client).collect();
+        let work = join_all(clients.iter_mut().map(|client| client.work(&tables)));
+        join(work, operator.work(&tables)).await;
+        let last = clients.iter_mut().zip(0..self.plan.regions);
+        let served = join_all(last.map(|(client, region)| client.finish(region, &tables))).await;
+        for ((table, key), timeline) in self.timelines.borrow().iter() {
+            table.check(*key, timeline)?;
+        }
+        served.into_iter().collect()
+    }
+
+    fn is_healed(&self) -> bool {
+        self.wire.now_us() >= self.plan.run_ms * 1_000
+    }
+
+    fn next_number(&self) -> u64 {
+        self.numbers.replace(self.numbers.get() + 1)
+    }
+
+    fn went(&self, path: PathKind) {
+        self.events.push(Happened::Went(0, path));
+    }
+
+    async fn ask(
+        &self,
+        region: RegionIndex,
+        session: Session,
+        consistency: Consistency,
+        what: What,
+    ) -> Reply {
+        let (number, hop) = (self.next_number(), Hop::First);
+        let request =
+            Request { client: CLIENT, number, session, consistency, wait_ms: 1_000, hop, what };
+        let (sender, reply) = oneshot::channel();
+        self.events.push(Happened::Asked(region, Box::new(request), sender));
+        timeout(ANSWER_WAIT, reply).await.ok().and_then(Result::ok).unwrap_or(Reply::Unknown)
+    }
+
+    /// Pauses before another attempt, unless `table` should have served long ago.
+    async fn be_patient(&self, table: Table, region: RegionIndex) -> Result<(), Violation> {
+        if self.wire.now_us() > (self.plan.run_ms + RECOVERY_MS_MAX) * 1_000 {
+            let detail = format!("{} does not serve in {}", table.name(), self.names[region]);
+            return Err(Invariant::Available.broken(detail));
+        }
+        sleep(RETRY).await;
+        Ok(())
+    }
+}

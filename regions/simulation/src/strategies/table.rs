@@ -1,0 +1,150 @@
+//! Each table of the workload tests one promise, under all settings that make that promise.
+
+use tombolo_causality::RegionId;
+use tombolo_replication::{
+    Acks, Consistency, LeaderFollower, Quorum, SemiSync, Strategy, Takeover,
+};
+
+use super::Weakening;
+use crate::Random;
+use crate::coverage::FaultKind;
+use crate::invariant::{Invariant, Violation};
+use crate::plan::Plan;
+use crate::timeline::Timeline;
+
+/// See the module.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Table {
+    /// Registers with `sync` or `semi_sync`, through failovers.
+    Failover,
+    /// Counters with the same settings.
+    FailoverCounter,
+    /// Registers with any `acks`, through planned switchovers.
+    Switchover,
+    /// Registers with W + R > N.
+    Quorum,
+    /// Counters with the same settings.
+    QuorumCounter,
+    /// Multi-leader registers that only global claims write.
+    Claims,
+    /// Registers whose strategy changes to any other, with forced failovers. They must converge and serve.
+    Changing,
+    /// Counters with the same settings.
+    ChangingCounter,
+}
+
+impl Table {
+    /// The tables of a world. They are few, so that calls meet.
+    pub(super) fn choose(plan: &Plan, random: &mut Random) -> Vec<Self> {
+        match plan.weakening {
+            Some(Weakening::EventualReads | Weakening::AsyncFailover) => vec![Self::Failover],
+            Some(Weakening::SmallQuorums | Weakening::UnorderedWrites) => vec![Self::Quorum],
+            Some(Weakening::LocalClaims) => vec![Self::Claims],
+            None => {
+                // An `async` write does not outlive the disk of its home.
+                let is_planned = !plan.allows(FaultKind::DirectoryLost) && random.one_in(3);
+                vec![
+                    if is_planned { Self::Switchover } else { Self::Failover },
+                    random.pick([Self::Quorum, Self::Claims, Self::Changing]),
+                    random.pick([
+                        Self::FailoverCounter,
+                        Self::QuorumCounter,
+                        Self::ChangingCounter,
+                    ]),
+                ]
+            }
+        }
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Failover => "failover",
+            Self::FailoverCounter => "failover_counter",
+            Self::Switchover => "switchover",
+            Self::Quorum => "quorum",
+            Self::QuorumCounter => "quorum_counter",
+            Self::Claims => "claims",
+            Self::Changing => "changing",
+            Self::ChangingCounter => "changing_counter",
+        }
+    }
+
+    pub(super) fn is_counter(self) -> bool {
+        matches!(self, Self::FailoverCounter | Self::QuorumCounter | Self::ChangingCounter)
+    }
+
+    pub(super) fn read_level(self, plan: &Plan) -> Consistency {
+        match self {
+            _ if plan.weakening == Some(Weakening::EventualReads) => Consistency::Eventual,
+            Self::Failover | Self::FailoverCounter | Self::Switchover => Consistency::Strong,
+            _ => Consistency::Quorum,
+        }
+    }
+
+    /// A kind of move that keeps the promise; nothing if operators leave the table alone.
+    pub(super) fn any_takeover(self, random: &mut Random) -> Option<Takeover> {
+        match self {
+            Self::Switchover => Some(Takeover::Planned),
+            Self::Failover | Self::FailoverCounter => {
+                Some(random.pick([Takeover::Planned, Takeover::Unplanned]))
+            }
+            Self::Changing | Self::ChangingCounter => {
+                Some(random.pick([Takeover::Planned, Takeover::Unplanned, Takeover::Forced]))
+            }
+            Self::Quorum | Self::QuorumCounter | Self::Claims => None,
+        }
+    }
+
+    /// A strategy that keeps the promise.
+    pub(super) fn any_strategy(self, plan: &Plan, home: RegionId, random: &mut Random) -> Strategy {
+        let semi_sync = |followers| Acks::SemiSync(SemiSync { followers });
+        let durable =
+            random.pick([semi_sync(1), semi_sync(plan.regions / 2), semi_sync(2), Acks::Sync]);
+        let any = random.pick([durable, Acks::Async]);
+        let after_ms = random.pick([None, Some(500), Some(1_500), Some(1_500)]);
+        let led = |acks, failover_after_ms| {
+            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms })
+        };
+        let quorum = Strategy::Quorum(any_quorum(plan, random));
+        match self {
+            _ if plan.weakening == Some(Weakening::AsyncFailover) => led(Acks::Async, after_ms),
+            Self::Failover | Self::FailoverCounter => led(durable, after_ms),
+            Self::Switchover => led(any, None),
+            Self::Quorum | Self::QuorumCounter => quorum,
+            Self::Claims => Strategy::MultiLeader,
+            Self::Changing | Self::ChangingCounter => random.pick([
+                Strategy::MultiLeader,
+                quorum,
+                led(durable, after_ms),
+                led(Acks::Async, after_ms),
+            ]),
+        }
+    }
+
+    /// Checks the calls on one key against the promise.
+    pub(super) fn check(self, key: u64, timeline: &Timeline) -> Result<(), Violation> {
+        let (invariant, checked) = match self {
+            Self::Failover | Self::Switchover => {
+                (Invariant::Linearizable, timeline.check_linearizable())
+            }
+            Self::FailoverCounter | Self::QuorumCounter => {
+                (Invariant::Overlap, timeline.check_counted())
+            }
+            Self::Quorum => (Invariant::Overlap, timeline.check_regular()),
+            Self::Claims => (Invariant::ClaimedOnce, timeline.check_claimed_once()),
+            // The world itself checks their values against all changes.
+            Self::Changing | Self::ChangingCounter => return Ok(()),
+        };
+        checked.map_err(|anomaly| invariant.broken(format!("{}/{key}: {anomaly}", self.name())))
+    }
+}
+
+fn any_quorum(plan: &Plan, random: &mut Random) -> Quorum {
+    let n = plan.regions;
+    // A write with one copy does not outlive a disk.
+    let fewest = if plan.allows(FaultKind::DirectoryLost) { 2 } else { 1 };
+    let w = random.pick([fewest, 2, n / 2 + 1, n]);
+    let (w, r) =
+        if plan.weakening == Some(Weakening::SmallQuorums) { (n - 1, 1) } else { (w, n - w + 1) };
+    Quorum { n, w, r, is_ordered: plan.weakening != Some(Weakening::UnorderedWrites) }
+}

@@ -1,0 +1,115 @@
+//! A timeline holds the calls on one key with their real times. Its checks need no versions and no clocks
+//! of the store, so simulated worlds and real processes share them.
+
+mod linearizability;
+#[cfg(test)]
+mod tests;
+
+/// The value of a key; `None` if it is absent. Each put writes a number of its own.
+pub type Value = Option<u64>;
+
+/// The meaning of a call. Requests that were refused without a look at the key are left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// A read showed this value.
+    Read(Value),
+    /// A put or a delete.
+    Write(Value),
+    /// A compare-and-set from the first value to the second. It creates the key if the first is `None`.
+    Swap(Value, Value),
+    /// A compare-and-set did not find this value.
+    Mismatch(Value),
+    /// An increment by one.
+    Increment,
+}
+
+impl Action {
+    fn written(self) -> Option<Value> {
+        match self {
+            Self::Write(value) | Self::Swap(_, value) => Some(value),
+            Self::Read(_) | Self::Mismatch(_) | Self::Increment => None,
+        }
+    }
+}
+
+/// One call of one client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Call {
+    /// Its meaning.
+    pub action: Action,
+    /// The time at which it was sent.
+    pub began_us: u64,
+    /// The time of its answer. A write without one may take effect at any later time, or never.
+    pub ended_us: Option<u64>,
+}
+
+impl Call {
+    fn precedes(&self, other: &Self) -> bool {
+        self.ended_us.is_some_and(|ended_us| ended_us < other.began_us)
+    }
+}
+
+/// The reason why a timeline fails a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Anomaly {
+    /// The promise does not allow this call.
+    #[error("nothing explains {0:?}")]
+    Unexplained(Call),
+    /// The search has reached its bound, so nothing is proved.
+    #[error("too many calls overlap to search all their orders")]
+    Undecided,
+}
+
+/// See the module. The key is absent at first.
+#[derive(Clone, Debug, Default)]
+pub struct Timeline(pub Vec<Call>);
+
+impl Timeline {
+    /// Checks that one order of all calls respects real time and explains every answer.
+    pub fn check_linearizable(&self) -> Result<(), Anomaly> {
+        linearizability::check(&self.0, linearizability::STATES_MAX)
+    }
+
+    /// Checks that no read shows a value which an acknowledged later write had replaced.
+    pub fn check_regular(&self) -> Result<(), Anomaly> {
+        let writes = || self.0.iter().filter(|call| call.action.written().is_some());
+        self.check_each(|read| {
+            let Action::Read(value) = read.action else { return true };
+            let before = || writes().filter(|write| write.precedes(read));
+            let may_stand = |write: &Call| {
+                write.action.written() == Some(value)
+                    && !read.precedes(write)
+                    && !before().any(|later| write.precedes(later))
+            };
+            writes().any(may_stand) || value.is_none() && before().next().is_none()
+        })
+    }
+
+    /// Checks that a read counts all increments acknowledged before it, and none sent after it.
+    pub fn check_counted(&self) -> Result<(), Anomaly> {
+        let increments = || self.0.iter().filter(|call| call.action == Action::Increment);
+        self.check_each(|read| {
+            let Action::Read(value) = read.action else { return true };
+            let min = increments().filter(|call| call.precedes(read)).count() as u64;
+            let max = increments().filter(|call| !read.precedes(call)).count() as u64;
+            (min..=max).contains(&value.unwrap_or(0))
+        })
+    }
+
+    /// Checks that at most one claim is granted, that it stands, and that only a claim refuses another.
+    pub fn check_claimed_once(&self) -> Result<(), Anomaly> {
+        let claims = || self.0.iter().filter(|call| call.action.written().is_some());
+        let granted = || claims().filter(|claim| claim.ended_us.is_some());
+        self.check_each(|call| match call.action {
+            Action::Read(value) => granted()
+                .all(|claim| !claim.precedes(call) || claim.action.written() == Some(value)),
+            Action::Mismatch(_) => claims().any(|claim| !call.precedes(claim)),
+            action => call.ended_us.is_none() || granted().all(|claim| claim.action == action),
+        })
+    }
+
+    fn check_each(&self, is_explained: impl Fn(&Call) -> bool) -> Result<(), Anomaly> {
+        let unexplained = self.0.iter().find(|call| !is_explained(call));
+        unexplained.map_or(Ok(()), |call| Err(Anomaly::Unexplained(*call)))
+    }
+}

@@ -1,0 +1,125 @@
+//! The search for an order of calls that a single register could have answered.
+//!
+//! Orders that need fewer unanswered writes come first. A state is skipped if it was reached before with
+//! a subset of those writes, so many of them cost little.
+//!
+//! Sources: "Testing and Verifying Concurrent Objects", Wing and Gong, 1993; "Testing for
+//! Linearizability", Lowe, 2017.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::{Action, Anomaly, Call, Value};
+
+/// The bound of the search.
+pub(super) const STATES_MAX: usize = 1_000_000;
+
+/// Stands for all values that no call has seen. They are interchangeable.
+const UNSEEN: Value = Some(u64::MAX);
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Register {
+    value: Value,
+    /// A stranded write has arrived and lost. The value has a new version, so `If-Match` may fail.
+    is_touched: bool,
+}
+
+impl Register {
+    fn after(self, action: Action) -> Option<Self> {
+        let written = |value| Self { value, is_touched: false };
+        match action {
+            Action::Read(value) => (self.value == value).then_some(self),
+            Action::Write(value) => Some(written(value)),
+            Action::Swap(from, to) => (self.value == from).then_some(written(to)),
+            Action::Mismatch(value) => (self.value != value || self.is_touched).then_some(self),
+            Action::Increment => None,
+        }
+    }
+}
+
+/// The register after some of the answered calls.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct State {
+    /// The first call that waits for one of `open` to end.
+    next: usize,
+    /// The calls that may come next in the order.
+    open: Vec<usize>,
+    register: Register,
+}
+
+impl State {
+    /// Opens the calls that need wait no longer. Returns the open call that ends first.
+    fn advance(&mut self, answered: &[Call]) -> Option<Call> {
+        while let Some(call) = answered.get(self.next)
+            && !self.open.iter().any(|open| answered[*open].precedes(call))
+        {
+            self.open.push(self.next);
+            self.next += 1;
+        }
+        self.open.iter().map(|open| answered[*open]).min_by_key(|call| call.ended_us)
+    }
+}
+
+pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
+    let (answered, unanswered) = prepare(calls);
+    let mut visited = BTreeMap::<State, Vec<BTreeSet<usize>>>::new();
+    let mut queue = VecDeque::from([(State::default(), BTreeSet::new())]);
+    let (mut furthest, mut states) = (None::<Call>, 0);
+    while let Some((mut state, used)) = queue.pop_front() {
+        let Some(due) = state.advance(&answered) else { return Ok(()) };
+        let ways = visited.entry(state.clone()).or_default();
+        if ways.iter().any(|way| way.is_subset(&used)) {
+            continue;
+        }
+        ways.push(used.clone());
+        states += 1;
+        if states + queue.len() > states_max {
+            return Err(Anomaly::Undecided);
+        }
+        furthest = furthest.filter(|call| call.ended_us > due.ended_us).or(Some(due));
+        let mut is_blocked = false;
+        for (place, call) in state.open.iter().enumerate() {
+            if let Some(register) = state.register.after(answered[*call].action) {
+                let mut next = State { register, ..state.clone() };
+                next.open.remove(place);
+                queue.push_front((next, used.clone()));
+            } else {
+                is_blocked = true;
+            }
+        }
+        // An unanswered write can wait until a call needs it. Of equal ones the first will do.
+        let mut tried = Vec::new();
+        for (nth, call) in unanswered.iter().enumerate().filter(|_| is_blocked) {
+            if used.contains(&nth) || due.precedes(call) || tried.contains(&call.action) {
+                continue;
+            }
+            tried.push(call.action);
+            let lost =
+                state.register.value.map(|_| Register { is_touched: true, ..state.register });
+            for register in state.register.after(call.action).into_iter().chain(lost) {
+                let used = used.iter().copied().chain([nth]).collect();
+                queue.push_back((State { register, ..state.clone() }, used));
+            }
+        }
+    }
+    Err(furthest.map_or(Anomaly::Undecided, Anomaly::Unexplained))
+}
+
+/// The answered calls and the unanswered writes, each in the order in which they began.
+fn prepare(calls: &[Call]) -> (Vec<Call>, Vec<Call>) {
+    let seen = calls.iter().map(|call| match call.action {
+        Action::Read(value) | Action::Swap(value, _) | Action::Mismatch(value) => value,
+        Action::Write(_) | Action::Increment => None,
+    });
+    let seen: BTreeSet<_> = seen.chain([None]).collect();
+    let mut calls = calls.to_vec();
+    calls.retain(|call| call.ended_us.is_some() || call.action.written().is_some());
+    calls.sort_by_key(|call| call.began_us);
+    for call in calls.iter_mut().filter(|call| call.ended_us.is_none()) {
+        if let Action::Write(value) | Action::Swap(_, value) = &mut call.action
+            && !seen.contains(value)
+        {
+            *value = UNSEEN;
+        }
+    }
+    calls.into_iter().partition(|call| call.ended_us.is_some())
+}

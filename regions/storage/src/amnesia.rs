@@ -1,0 +1,27 @@
+//! An empty file marks a directory that may lack writes which its region has acknowledged.
+
+use crate::disk::Disk;
+use crate::{StorageError, small_file};
+
+const FILE: &str = "amnesia";
+
+/// See the module.
+#[derive(Clone, Copy, Debug)]
+pub struct Amnesia;
+
+impl Amnesia {
+    /// Whether the directory is marked.
+    pub fn is_marked(disk: &dyn Disk) -> Result<bool, StorageError> {
+        disk.exists(FILE).map_err(StorageError::Disk)
+    }
+
+    /// Marks the directory; durable at return.
+    pub fn mark(disk: &dyn Disk) -> Result<(), StorageError> {
+        small_file::ensure(disk, FILE, &[]).map_err(StorageError::Disk)
+    }
+
+    /// Removes the mark; durable at return.
+    pub fn clear(disk: &dyn Disk) -> Result<(), StorageError> {
+        small_file::remove(disk, FILE).map_err(StorageError::Disk)
+    }
+}

@@ -1,0 +1,87 @@
+//! The agreement: its state in `GET /v1/members`, promotion, and a witness's health checks.
+
+use std::io;
+use std::net::TcpListener;
+
+use actix_web::dev::Server;
+use actix_web::http::StatusCode;
+use actix_web::{App, HttpResponse, HttpServer, web};
+use serde::Serialize;
+use tombolo_actors::{AgreementNow, Witness};
+use utoipa::ToSchema;
+
+use crate::api::Api;
+use crate::members::names;
+use crate::problem::Problem;
+
+/// Connections to a witness's health checks at a time. Further ones wait.
+const WITNESS_CONNECTIONS_MAX: usize = 64;
+
+/// The agreement on tables and members, as far as this region knows.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Agreement {
+    /// False while the first member still orders alone.
+    begun: bool,
+    /// The region that leads; null while none is known.
+    #[schema(required)]
+    leader: Option<String>,
+    /// Rises with each election.
+    term: u64,
+    /// The regions of which a majority must answer.
+    voters: Vec<String>,
+    /// The regions that follow without a vote.
+    learners: Vec<String>,
+    /// The regions that hold no data.
+    witnesses: Vec<String>,
+    /// Members and witnesses that are not heard.
+    silent: Vec<String>,
+    /// Members whose release has no agreement.
+    upgrade_needed: Vec<String>,
+}
+
+/// The result of a promotion.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Promotion {
+    /// The regions without which the others now agree; empty if a majority answered anyway.
+    without: Vec<String>,
+    agreement: Agreement,
+}
+
+impl From<AgreementNow> for Agreement {
+    fn from(now: AgreementNow) -> Self {
+        Self {
+            begun: now.has_begun,
+            leader: now.leader.map(|leader| leader.to_string()),
+            term: now.term,
+            voters: names(&now.voters),
+            learners: names(&now.learners),
+            witnesses: names(&now.witnesses),
+            silent: names(&now.silent),
+            upgrade_needed: names(&now.upgrade_needed),
+        }
+    }
+}
+
+/// Answers `POST /v1/promotion`.
+pub(crate) async fn promote(api: &Api) -> Result<HttpResponse, Problem> {
+    let without = names(&api.region().promote().await?);
+    let promotion = Promotion { without, agreement: api.region().agreement().into() };
+    Ok(api.letterhead().show(StatusCode::OK, &promotion))
+}
+
+/// Serves a witness's `/livez`, and its `/readyz`, which is 200 while it knows a leader.
+pub fn serve_witness(witness: Witness, listener: TcpListener) -> io::Result<Server> {
+    let ready = async |witness: web::Data<Witness>| match witness.agreement().leader {
+        Some(_) => HttpResponse::Ok().finish(),
+        None => HttpResponse::ServiceUnavailable().finish(),
+    };
+    let witness = web::Data::new(witness);
+    let app = move || {
+        App::new()
+            .app_data(witness.clone())
+            .route("/livez", web::get().to(HttpResponse::Ok))
+            .route("/readyz", web::get().to(ready))
+    };
+    let server = HttpServer::new(app).workers(1).max_connections(WITNESS_CONNECTIONS_MAX);
+    Ok(server.disable_signals().listen(listener)?.run())
+}

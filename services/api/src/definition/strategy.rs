@@ -1,0 +1,232 @@
+//! Reads a table's strategy from JSON, and shows it with its defaults filled in.
+
+use core::ops::RangeInclusive;
+
+use serde::Serialize;
+use serde_json::{Map, Value};
+use tombolo_causality::RegionId;
+use tombolo_replication::{Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy};
+use utoipa::ToSchema;
+
+use super::{bad, mode_of, text_of};
+use crate::problem::{Problem, excerpt};
+
+/// The allowed `failover_after_ms`. A shorter silence is only a few late heartbeats.
+const FAILOVER_AFTER_MS: RangeInclusive<u64> = 250..=86_400_000;
+
+/// The replication strategy of a table.
+#[derive(Serialize, ToSchema)]
+#[serde(tag = "mode", rename_all = "snake_case")]
+#[schema(as = TableStrategy)]
+pub(crate) enum StrategyBody {
+    MultiLeader,
+    LeaderFollower {
+        home: String,
+        acks: &'static str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        followers: Option<usize>,
+        failover_after_ms: Option<u64>,
+    },
+    Quorum {
+        n: usize,
+        w: usize,
+        r: usize,
+        ordered: bool,
+    },
+}
+
+impl StrategyBody {
+    /// The strategy as it works among `members`.
+    pub(crate) fn of(strategy: Strategy, members: usize) -> Self {
+        match strategy {
+            Strategy::MultiLeader => Self::MultiLeader,
+            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms }) => {
+                Self::LeaderFollower {
+                    home: home.to_string(),
+                    acks: acks.policy().name(),
+                    followers: followers_of(acks),
+                    failover_after_ms,
+                }
+            }
+            Strategy::Quorum(quorum) => {
+                let Quorum { n, w, r, is_ordered } = quorum.among(members);
+                Self::Quorum { n, w, r, ordered: is_ordered }
+            }
+        }
+    }
+}
+
+/// Reads a strategy whose words are checked. Members that it leaves out stay as `present` has them.
+pub(super) fn parse(
+    asked: &Map<String, Value>,
+    present: Strategy,
+    cluster: &[RegionId],
+) -> Result<Strategy, Problem> {
+    Ok(match mode_of(asked)? {
+        "leader_follower" => {
+            Strategy::LeaderFollower(leader_follower(asked, present.leader_follower(), cluster)?)
+        }
+        "quorum" => Strategy::Quorum(quorum(asked, present, cluster.len())?),
+        _ => Strategy::MultiLeader,
+    })
+}
+
+fn leader_follower(
+    asked: &Map<String, Value>,
+    present: Option<LeaderFollower>,
+    cluster: &[RegionId],
+) -> Result<LeaderFollower, Problem> {
+    let home = text_of(asked, "home")?.map(|name| member(name, cluster)).transpose()?;
+    let home = home.or(present.map(|it| it.home)).ok_or_else(|| bad("`strategy` has no `home`"))?;
+    let before = present.map_or(Acks::Async, |it| it.acks);
+    let implied =
+        if asked.contains_key("followers") { "semi_sync" } else { before.policy().name() };
+    number(asked, "followers", 0..=usize::MAX)?;
+    let acks = match text_of(asked, "acks")?.unwrap_or(implied) {
+        "async" => Acks::Async,
+        "sync" => Acks::Sync,
+        _ if cluster.len() == 1 => {
+            return Err(unfit("`semi_sync` needs a second region".to_owned()));
+        }
+        _ => {
+            let followers = number(asked, "followers", 1..=cluster.len() - 1)?;
+            Acks::SemiSync(SemiSync { followers: followers.or(followers_of(before)).unwrap_or(1) })
+        }
+    };
+    let survives = acks.policy().survives_failover();
+    let failover_after_ms = match (asked.get("failover_after_ms"), present) {
+        (Some(Value::Null), _) => None,
+        (Some(_), _) => number(asked, "failover_after_ms", FAILOVER_AFTER_MS)?,
+        (None, Some(present)) if before.policy().survives_failover() == survives => {
+            present.failover_after_ms
+        }
+        (None, _) => survives.then_some(LeaderFollower::FAILOVER_AFTER_MS_DEFAULT),
+    };
+    Ok(LeaderFollower { home, acks, failover_after_ms })
+}
+
+fn quorum(asked: &Map<String, Value>, present: Strategy, n: usize) -> Result<Quorum, Problem> {
+    if number(asked, "n", 0..=usize::MAX)?.is_some_and(|asked| asked != n) {
+        return Err(unfit(format!("`n` must be {n}, the number of regions that hold the table")));
+    }
+    let word = text_of(asked, "preset")?;
+    let base = match (word, present) {
+        (None, Strategy::Quorum(present)) => present.among(n),
+        (Some("write_heavy"), _) => Quorum::preset(Preset::WriteHeavy, n),
+        (Some("read_heavy"), _) => Quorum::preset(Preset::ReadHeavy, n),
+        _ => Quorum::preset(Preset::Balanced, n),
+    };
+    let w = number(asked, "w", 1..=n)?.unwrap_or(base.w);
+    let r = number(asked, "r", 1..=n)?.unwrap_or(base.r);
+    if word.is_some() && (w, r) != (base.w, base.r) {
+        return Err(unfit(format!("the preset means w={} and r={}", base.w, base.r)));
+    }
+    let is_ordered = asked.get("ordered").map_or(Some(base.is_ordered), Value::as_bool);
+    Ok(Quorum {
+        n,
+        w,
+        r,
+        is_ordered: is_ordered.ok_or_else(|| bad("`ordered` is neither true nor false"))?,
+    })
+}
+
+/// The region of that name, which must hold data.
+pub(crate) fn member(name: &str, cluster: &[RegionId]) -> Result<RegionId, Problem> {
+    let found = cluster.iter().find(|region| region.as_str() == name).copied();
+    found.ok_or_else(|| {
+        let names: Vec<_> = cluster.iter().map(RegionId::as_str).collect();
+        let detail = format!("the home {:?} is none of {}", excerpt(name), names.join(", "));
+        Problem::RegionsMismatch { detail }
+    })
+}
+
+fn followers_of(acks: Acks) -> Option<usize> {
+    if let Acks::SemiSync(SemiSync { followers }) = acks { Some(followers) } else { None }
+}
+
+fn number<T>(
+    asked: &Map<String, Value>,
+    name: &str,
+    range: RangeInclusive<T>,
+) -> Result<Option<T>, Problem>
+where
+    T: TryFrom<u64> + PartialOrd + core::fmt::Display,
+{
+    let Some(value) = asked.get(name) else { return Ok(None) };
+    let value =
+        value.as_u64().ok_or_else(|| bad(format!("`{name}` is not a whole number from 0 up")))?;
+    let fitting = T::try_from(value).ok().filter(|value| range.contains(value));
+    let outside =
+        || unfit(format!("`{name}` must lie between {} and {}", range.start(), range.end()));
+    fitting.map(Some).ok_or_else(outside)
+}
+
+fn unfit(detail: String) -> Problem {
+    Problem::StrategyMismatch { detail }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn parsed(asked: &Value, present: Strategy) -> Result<Strategy, &'static str> {
+        let cluster = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap());
+        parse(asked.as_object().unwrap(), present, &cluster).map_err(|problem| problem.entry().code)
+    }
+
+    #[test]
+    fn each_change_keeps_what_it_does_not_name_and_is_shown_as_it_can_be_sent() {
+        let mode = "leader_follower";
+        let mut present = Strategy::MultiLeader;
+        for (asked, shown) in [
+            (
+                json!({"mode": mode, "home": "a"}),
+                json!({"mode": mode, "home": "a", "acks": "async", "failover_after_ms": null}),
+            ),
+            (
+                json!({"mode": mode, "acks": "sync"}),
+                json!({"mode": mode, "home": "a", "acks": "sync", "failover_after_ms": 1500}),
+            ),
+            (
+                json!({"mode": mode, "home": "b"}),
+                json!({"mode": mode, "home": "b", "acks": "sync", "failover_after_ms": 1500}),
+            ),
+            (
+                json!({"mode": "quorum"}),
+                json!({"mode": "quorum", "n": 3, "w": 2, "r": 2, "ordered": true}),
+            ),
+            (
+                json!({"mode": "quorum", "preset": "read_heavy"}),
+                json!({"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": true}),
+            ),
+            (
+                json!({"mode": "quorum", "w": 1}),
+                json!({"mode": "quorum", "n": 3, "w": 1, "r": 1, "ordered": true}),
+            ),
+        ] {
+            present = parsed(&asked, present).unwrap();
+            assert_eq!(json!(StrategyBody::of(present, 3)), shown);
+            assert_eq!(parsed(&shown, Strategy::MultiLeader), Ok(present));
+        }
+    }
+
+    #[test]
+    fn every_refusal_is_of_its_kind() {
+        let mode = "leader_follower";
+        for (asked, code) in [
+            (json!({"mode": mode}), "bad_definition"),
+            (json!({"mode": mode, "home": "mars"}), "regions_mismatch"),
+            (json!({"mode": mode, "home": "a", "followers": 3}), "strategy_mismatch"),
+            (json!({"mode": mode, "home": "a", "failover_after_ms": 0}), "strategy_mismatch"),
+            (json!({"mode": "quorum", "n": 5}), "strategy_mismatch"),
+            (json!({"mode": "quorum", "w": 0}), "strategy_mismatch"),
+            (json!({"mode": "quorum", "r": "2"}), "bad_definition"),
+            (json!({"mode": "quorum", "ordered": 1}), "bad_definition"),
+            (json!({"mode": "quorum", "preset": "balanced", "w": 1}), "strategy_mismatch"),
+        ] {
+            assert_eq!(parsed(&asked, Strategy::MultiLeader), Err(code), "{asked}");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Turns HTTP requests and answers into those that travel between regions, and back.
+
+use actix_web::http::StatusCode;
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use actix_web::web::Bytes;
+use actix_web::{HttpResponse, body::MessageBody};
+use core::time::Duration;
+use tombolo_actors::{Coordinator, ForwardReply, ForwardRequest, Guarantees};
+
+use crate::api::Api;
+use crate::caller::Caller;
+use crate::entity_tags;
+
+/// The headers of a request that matter to its answer, beside its conditions.
+const PASSED_ON: [&str; 6] = [
+    "accept",
+    "content-type",
+    "content-encoding",
+    "idempotency-key",
+    "tombolo-session",
+    "traceparent",
+];
+
+/// The coordinator of a request.
+pub(crate) fn coordinator<'a>(
+    api: &'a Api,
+    caller: &'a mut Caller<'_>,
+    asked: Guarantees,
+    headers: &'a HeaderMap,
+    body: &'a [u8],
+) -> Coordinator<'a, impl Fn(Duration) -> ForwardRequest + use<'a>> {
+    let (method, target): (&'a str, &'a str) = (caller.method.as_str(), caller.target);
+    let to_forward = move |timeout| ForwardRequest {
+        method: method.to_owned(),
+        target: target.to_owned(),
+        headers: passed_on(headers),
+        body: body.to_vec(),
+        timeout,
+    };
+    Coordinator::new(api.region(), &mut caller.client, asked, to_forward)
+}
+
+fn passed_on(headers: &HeaderMap) -> Vec<(String, String)> {
+    let one =
+        |name: &&str| Some(((*name).to_owned(), headers.get(*name)?.to_str().ok()?.to_owned()));
+    let list = |name: HeaderName| Some((name.to_string(), entity_tags::joined(headers, &name)?));
+    let lists = [IF_MATCH, IF_NONE_MATCH].into_iter().filter_map(list);
+    PASSED_ON.iter().filter_map(one).chain(lists).collect()
+}
+
+/// The peer's answer, on this region's letterhead.
+pub(crate) fn passed_back(api: &Api, reply: ForwardReply) -> HttpResponse {
+    let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::BAD_GATEWAY);
+    let mut response = HttpResponse::with_body(status, Bytes::from(reply.body).boxed());
+    for (name, value) in reply.headers {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+            response.headers_mut().insert(name, value);
+        }
+    }
+    api.letterhead().asked(&mut response);
+    response
+}
+
+/// The answer to a request that a peer has passed on, as it travels back.
+pub(crate) async fn to_be_passed_back(reply: HttpResponse) -> ForwardReply {
+    let (head, body) = reply.into_parts();
+    let text = |(name, value): (&HeaderName, &HeaderValue)| {
+        Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
+    };
+    let headers = head.headers().iter().filter_map(text).collect();
+    match actix_web::body::to_bytes(body).await {
+        Ok(body) => ForwardReply { status: head.status().as_u16(), headers, body: body.to_vec() },
+        Err(_) => ForwardReply { status: 503, headers: Vec::new(), body: Vec::new() },
+    }
+}

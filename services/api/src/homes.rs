@@ -1,0 +1,145 @@
+//! Operators look at a table's home, and move it.
+
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderMap;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use tombolo_actors::{HomeReport, StrandedWrite};
+use tombolo_replication::Takeover;
+use utoipa::ToSchema;
+
+use crate::api::Api;
+use crate::body::{Media, read_json};
+use crate::definition::strategy;
+use crate::problem::{Problem, excerpt};
+use crate::route::Verb;
+use crate::{rfc3339, tables};
+
+/// A move of a table's home.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = HomeRequest)]
+pub(crate) struct Asked {
+    /// The new home.
+    region: String,
+    #[serde(default)]
+    #[schema(inline)]
+    kind: Kind,
+    /// Lists the writes that the move would strand, and changes nothing.
+    #[serde(default)]
+    dry_run: bool,
+    /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
+    #[serde(default)]
+    force: bool,
+}
+
+/// A planned move needs the former home and strands nothing.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum Kind {
+    #[default]
+    Planned,
+    Unplanned,
+}
+
+/// The home of a table.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Home)]
+pub(crate) struct Body {
+    table: String,
+    home: String,
+    epoch: u32,
+    /// `serving` or `taking_over`.
+    state: &'static str,
+    /// Former homes that are away. Writes do not wait for them.
+    deposed: Vec<String>,
+    dry_run: bool,
+    stranded: Vec<Stranded>,
+    /// Whether `stranded` lists all of them.
+    stranded_complete: bool,
+    /// The reason why it may not.
+    note: Option<String>,
+}
+
+/// A write that its home made and the next home did not have.
+#[derive(Serialize, ToSchema)]
+#[schema(as = StrandedWrite)]
+struct Stranded {
+    key: String,
+    change: String,
+    written_in: String,
+    #[schema(format = DateTime)]
+    written_at: String,
+    /// The value, if the write put one into a register.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Value>)]
+    value: Option<Box<RawValue>>,
+}
+
+/// Answers `GET` and `POST /v1/tables/{table}/home`.
+pub(crate) async fn answer(
+    api: &Api,
+    table: &str,
+    verb: Verb,
+    headers: &HeaderMap,
+    payload: &mut Payload,
+) -> Result<HttpResponse, Problem> {
+    let table = tables::find(&api.region().view(), table)?.clone();
+    let homes = api.region().homes();
+    if verb.is_safe() {
+        return Ok(show(api, homes.report(table).await?, false));
+    }
+    Media::check_json_or_undeclared(headers)?;
+    let text = read_json(headers, payload, api.body_limits()).await?;
+    let bad = |detail: &str| Problem::BadHome { detail: excerpt(detail) };
+    if !text.as_str().trim_start().starts_with('{') {
+        return Err(bad("it is not an object"));
+    }
+    let asked: Asked =
+        serde_json::from_str(text.as_str()).map_err(|error| bad(&error.to_string()))?;
+    let to = strategy::member(&asked.region, &api.regions())?;
+    let takeover = match (asked.kind, asked.force) {
+        (Kind::Planned, false) => Takeover::Planned,
+        (Kind::Planned, true) => return Err(bad("only an unplanned move can be forced")),
+        (Kind::Unplanned, false) => Takeover::Unplanned,
+        (Kind::Unplanned, true) => Takeover::Forced,
+    };
+    let report = if asked.dry_run {
+        homes.preview(table, to, takeover).await?
+    } else {
+        homes.move_home(&table, to, takeover).await?
+    };
+    Ok(show(api, report, asked.dry_run))
+}
+
+fn show(api: &Api, report: HomeReport, dry_run: bool) -> HttpResponse {
+    let HomeReport { table, home, stranded, incomplete } = report;
+    let body = Body {
+        table: table.name.to_string(),
+        home: home.to_string(),
+        epoch: table.reign.epoch,
+        state: if table.reign.takeover.is_some() { "taking_over" } else { "serving" },
+        deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
+        dry_run,
+        stranded: stranded.into_iter().map(Stranded::from).collect(),
+        stranded_complete: incomplete.is_none(),
+        note: incomplete,
+    };
+    api.letterhead().show(StatusCode::OK, &body)
+}
+
+impl From<StrandedWrite> for Stranded {
+    fn from(write: StrandedWrite) -> Self {
+        Self {
+            key: write.key.as_str().to_owned(),
+            change: write.change.to_string(),
+            written_in: write.change.replica.region.to_string(),
+            written_at: rfc3339::text(write.written_at_ms),
+            value: write
+                .value
+                .and_then(|value| RawValue::from_string(value.as_str().to_owned()).ok()),
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Maps the errors of homes, quorums and claims to their answers.
+
+use actix_web::http::StatusCode;
+use tombolo_actors::RequestError;
+
+use super::{
+    Entry, Outcome, Retry, UNREADABLE, WRITE_UNKNOWN, refused, route, submit, table, unavailable,
+};
+
+pub(super) const NO_HOME: Entry =
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "strong_needs_home", "The table has no home");
+pub(super) const STRATEGY_MISMATCH: Entry =
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "strategy_mismatch", "The strategy does not fit");
+
+pub(super) fn entry(error: &RequestError) -> Entry {
+    match error {
+        RequestError::Route(error) => route(*error),
+        RequestError::Submit(error) => submit(error),
+        RequestError::Table(error) => table(error),
+        RequestError::Unreadable(_) => UNREADABLE,
+        RequestError::Unfit(_) => STRATEGY_MISMATCH,
+        RequestError::HomeUnavailable { .. } => {
+            unavailable("home_unavailable", "The table's home does not serve")
+        }
+        RequestError::QuorumUnavailable(_) => {
+            unavailable("quorum_unavailable", "Too few regions answer")
+        }
+        RequestError::ClaimUndecided(_) => {
+            unavailable("claim_undecided", "No majority can decide the claim")
+        }
+        RequestError::ConcernUnmet { is_named, is_leaderless, .. } => Entry {
+            status: StatusCode::GATEWAY_TIMEOUT,
+            code: "write_concern_unmet",
+            title: "Too few regions hold the write in time",
+            retry: if *is_named { Retry::Yes } else { Retry::No },
+            outcome: if *is_leaderless { Outcome::Unknown } else { Outcome::AppliedLocally },
+        },
+        RequestError::ForwardUnanswered { .. } => Entry {
+            status: StatusCode::GATEWAY_TIMEOUT,
+            code: "forward_unanswered",
+            title: "The region that was asked in this one's place has not answered",
+            ..WRITE_UNKNOWN
+        },
+    }
+}

@@ -1,0 +1,71 @@
+//! The options that choose a table's replication strategy, and those of a failover.
+
+use clap::Args;
+use serde_json::Value;
+
+/// The heading of these options in the help.
+const HEADING: &str = "Replication strategy";
+
+const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after_ms"];
+
+/// A strategy. The options imply the mode, and the region checks their values.
+#[derive(Debug, Default, Args)]
+pub(crate) struct Strategy {
+    /// `multi_leader`, `leader_follower`, `quorum`, or a JSON object. The options below imply it.
+    #[arg(long = "strategy", value_name = "MODE|JSON", help_heading = HEADING)]
+    pub(crate) mode: Option<String>,
+    /// Leader-follower: the region that accepts the writes.
+    #[arg(long, value_name = "REGION", help_heading = HEADING)]
+    pub(crate) home: Option<String>,
+    /// Leader-follower: a write waits for no follower (`async`), some (`semi_sync`) or all (`sync`).
+    #[arg(long, value_name = "ACKS", help_heading = HEADING)]
+    pub(crate) acks: Option<String>,
+    /// Leader-follower: the number of followers that a `semi_sync` write waits for.
+    #[arg(long, value_name = "N", help_heading = HEADING)]
+    pub(crate) followers: Option<u64>,
+    /// Leader-follower: how long the home may be silent before another region takes over.
+    #[arg(long, value_name = "MS|off", value_parser = delay_or_off, help_heading = HEADING)]
+    pub(crate) failover_after_ms: Option<Value>,
+    /// Quorum: `balanced`, `write_heavy` or `read_heavy`.
+    #[arg(long, value_name = "NAME", conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
+    #[arg(conflicts_with_all = ["n", "w", "r"])]
+    pub(crate) preset: Option<String>,
+    /// Quorum: the number of regions that hold the table.
+    #[arg(short, long, conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
+    pub(crate) n: Option<u64>,
+    /// Quorum: the number of regions that a write waits for.
+    #[arg(short, long, conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
+    pub(crate) w: Option<u64>,
+    /// Quorum: the number of regions that a read asks.
+    #[arg(short, long, conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
+    pub(crate) r: Option<u64>,
+    /// Quorum: whether a write first asks N - W + 1 regions, so that it wins over all earlier writes.
+    #[arg(long, value_name = "BOOL", conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
+    pub(crate) ordered: Option<bool>,
+}
+
+fn delay_or_off(text: &str) -> Result<Value, &'static str> {
+    if text == "off" {
+        return Ok(Value::Null);
+    }
+    text.parse::<u64>().map(Value::from).map_err(|_| "expected milliseconds, or off")
+}
+
+/// The table whose home to show or move.
+#[derive(Debug, Args)]
+pub(crate) struct Failover {
+    /// A leader-follower table.
+    pub(crate) table: String,
+    /// The new home.
+    #[arg(long, value_name = "REGION")]
+    pub(crate) to: Option<String>,
+    /// Show what would happen, and change nothing.
+    #[arg(long, requires = "to")]
+    pub(crate) dry_run: bool,
+    /// Do not wait for the present home. Writes that only it holds are stranded until it returns.
+    #[arg(long, requires = "to")]
+    pub(crate) unplanned: bool,
+    /// Serve with the regions that answer, even if acknowledged writes may be missing. Implies --unplanned.
+    #[arg(long, requires = "to")]
+    pub(crate) force: bool,
+}

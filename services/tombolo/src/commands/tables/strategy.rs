@@ -1,0 +1,149 @@
+//! A table's strategy: from options to JSON, and from JSON to a cell of `tombolo tables`.
+
+use serde_json::{Map, Value};
+
+use super::object;
+use crate::cli::Strategy;
+use crate::failure::Failure;
+
+/// The members of a strategy in the REST contract.
+pub(super) type Members = Map<String, Value>;
+
+/// The strategy that the options name, or `None` if there are no such options.
+pub(super) fn from_options(options: &Strategy) -> Result<Option<Members>, Failure> {
+    let mut members = match &options.mode {
+        Some(json) if json.trim_start().starts_with('{') => object("strategy", json)?,
+        Some(mode) => Members::from_iter([("mode".to_owned(), mode.as_str().into())]),
+        None => Members::new(),
+    };
+    let acks = options.acks.as_deref().or(options.followers.map(|_| "semi_sync"));
+    for (mode, name, value) in [
+        ("leader_follower", "home", options.home.as_deref().map(Value::from)),
+        ("leader_follower", "followers", options.followers.map(Value::from)),
+        ("leader_follower", "acks", acks.map(Value::from)),
+        ("leader_follower", "failover_after_ms", options.failover_after_ms.clone()),
+        ("quorum", "preset", options.preset.as_deref().map(Value::from)),
+        ("quorum", "n", options.n.map(Value::from)),
+        ("quorum", "w", options.w.map(Value::from)),
+        ("quorum", "r", options.r.map(Value::from)),
+        ("quorum", "ordered", options.ordered.map(Value::from)),
+    ] {
+        let Some(value) = value else { continue };
+        let chosen = members.entry("mode").or_insert_with(|| mode.into());
+        if chosen != mode {
+            let (option, chosen) = (name.replace('_', "-"), word(chosen));
+            let detail = format!("--{option} belongs to the strategy {mode}, not to {chosen}");
+            return Err(Failure::Usage { detail });
+        }
+        members.insert(name.to_owned(), value);
+    }
+    Ok((options.mode.is_some() || !members.is_empty()).then_some(members))
+}
+
+/// Fills in the members that `changed` does not name from the `present` strategy of the same mode.
+pub(super) fn complete(mut changed: Members, present: &Members) -> Members {
+    if changed.get("mode") != present.get("mode") {
+        return changed;
+    }
+    let old_acks = present.get("acks");
+    let new_acks = changed.get("acks").or(old_acks);
+    let is_async = |acks: Option<&Value>| acks.is_some_and(|acks| acks == "async");
+    let has_preset = changed.contains_key("preset");
+    for (name, is_kept) in [
+        ("home", true),
+        ("acks", true),
+        ("followers", new_acks == old_acks && old_acks.is_some_and(|acks| acks == "semi_sync")),
+        // A table that becomes async must not inherit a failover that strands its writes.
+        ("failover_after_ms", is_async(new_acks) == is_async(old_acks)),
+        ("n", !has_preset),
+        ("w", !has_preset),
+        ("r", !has_preset),
+        ("ordered", true),
+    ] {
+        if let Some(value) = present.get(name).filter(|_| is_kept) {
+            changed.entry(name).or_insert_with(|| value.clone());
+        }
+    }
+    changed
+}
+
+/// The mode and its main parameters, such as `quorum(n=3,w=2,r=2)`. It has no spaces, for scripts.
+pub(super) fn summary(strategy: &Members) -> String {
+    let is = |name: &str, value: Value| strategy.get(name) == Some(&value);
+    let is_shown = |name: &&str| match *name {
+        "followers" => is("acks", "semi_sync".into()),
+        "ordered" => is("ordered", false.into()),
+        _ => !is(name, Value::Null),
+    };
+    let parameters: Vec<_> =
+        ["home", "acks", "followers", "failover_after_ms", "n", "w", "r", "ordered"]
+            .into_iter()
+            .filter(is_shown)
+            .filter_map(|name| Some(format!("{name}={}", word(strategy.get(name)?))))
+            .collect();
+    let mode = strategy.get("mode").map(word).unwrap_or_default();
+    if parameters.is_empty() { mode } else { format!("{mode}({})", parameters.join(",")) }
+}
+
+fn word(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use serde_json::json;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Options {
+        #[command(flatten)]
+        strategy: Strategy,
+    }
+
+    fn parse(line: &str) -> Result<Members, String> {
+        let options = Options::try_parse_from(format!("tombolo {line}").split(' '));
+        let options = options.map_err(|error| error.to_string())?;
+        from_options(&options.strategy).map(Option::unwrap).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn options_imply_the_mode() {
+        let quorum = json!({"mode": "quorum", "w": 1, "r": 3, "ordered": false});
+        assert_eq!(Value::from(parse("-w 1 -r 3 --ordered false").unwrap()), quorum);
+        let manual = json!({"mode": "leader_follower", "home": "a", "failover_after_ms": null});
+        assert_eq!(Value::from(parse("--home a --failover-after-ms off").unwrap()), manual);
+    }
+
+    #[test]
+    fn options_that_contradict_each_other_are_refused() {
+        for (line, reason) in [
+            ("--strategy quorum --home a", "--home belongs to the strategy leader_follower"),
+            ("--home a -w 2", "cannot be used with"),
+            ("--preset balanced -r 2", "cannot be used with"),
+            ("--failover-after-ms soon", "expected milliseconds, or off"),
+        ] {
+            assert!(parse(line).unwrap_err().contains(reason), "{line}");
+        }
+    }
+
+    #[test]
+    fn altering_keeps_the_parameters_that_still_apply() {
+        let altered =
+            |present, line| summary(&complete(parse(line).unwrap(), &parse(present).unwrap()));
+        let led = "--home a --followers 2 --failover-after-ms 900";
+        assert_eq!(
+            altered(led, "--home b"),
+            "leader_follower(home=b,acks=semi_sync,followers=2,failover_after_ms=900)"
+        );
+        assert_eq!(
+            altered(led, "--acks sync"),
+            "leader_follower(home=a,acks=sync,failover_after_ms=900)"
+        );
+        assert_eq!(altered(led, "--acks async"), "leader_follower(home=a,acks=async)");
+        assert_eq!(altered(led, "--strategy multi_leader"), "multi_leader");
+        assert_eq!(altered("-n 3 -w 2 -r 2", "-w 3"), "quorum(n=3,w=3,r=2)");
+        assert_eq!(altered("-n 3 -w 2 -r 2", "--preset read_heavy"), "quorum");
+    }
+}

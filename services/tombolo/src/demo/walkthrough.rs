@@ -1,0 +1,36 @@
+//! The three commands with which a demo shows a failover, ready to paste into a shell.
+
+use super::plan::DemoRegion;
+use crate::cli::DEFAULT_URL;
+
+/// The text, or `None` if the demo has too few regions for a majority to survive the loss of one.
+pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<String> {
+    let ([survivor, home, _, ..], [_, Some(pid), ..]) = (regions, pids) else { return None };
+    let program = quoted(std::env::args_os().next()?.to_str()?);
+    let url = format!("http://{}", survivor.api);
+    let url = if url == DEFAULT_URL { String::new() } else { format!(" --url {url}") };
+    let (survivor, home) = (survivor.name, home.name);
+    Some(format!(
+        "try a failover in another terminal: define a table, kill its home, move the home\n  \
+         {program} tables define orders --type register --home {home} --acks async{url}\n  \
+         kill -9 {pid}\n  \
+         {program} failover orders --to {survivor} --unplanned{url}"
+    ))
+}
+
+/// `path` as one word of a shell.
+fn quoted(path: &str) -> String {
+    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        return path.to_owned();
+    }
+    format!("'{}'", path.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_path_is_quoted_only_if_a_shell_needs_it() {
+        assert_eq!(super::quoted("target/release/tombolo"), "target/release/tombolo");
+        assert_eq!(super::quoted("/it's here/tombolo"), r"'/it'\''s here/tombolo'");
+    }
+}

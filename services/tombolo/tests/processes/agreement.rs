@@ -1,0 +1,153 @@
+//! Agreement between real processes: elections, relays, witnesses and promotion.
+
+use std::fs;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tombolo_topology::Settings;
+
+use crate::support::{
+    Asked, Client, Cluster, Distance, PATIENCE, Region, eventually, level, until,
+};
+
+/// Calls that wait for a dead member's confirmation end soon.
+fn impatient(settings: &mut Settings) {
+    settings.replication.definition_timeout = Duration::from_secs(1);
+}
+
+fn agreement(region: &Region) -> Value {
+    region.ask_admin("GET", "/v1/members").expect(200)["agreement"].clone()
+}
+
+#[track_caller]
+fn wait_for_voters(region: &Region, voters: &[&str]) {
+    until(PATIENCE, "these voters have a leader", || {
+        let now = agreement(region);
+        let holds = now["voters"] == json!(voters) && now["leader"].is_string();
+        holds.then_some(()).ok_or_else(|| now.to_string())
+    });
+}
+
+/// Whether a majority agrees on a new table in time, even if not all members confirm it.
+fn defines(region: &Region, table: &str) -> bool {
+    let path = format!("/v1/tables/{table}");
+    region.ask("PUT", &path, Some(&json!({"type": "register"})));
+    region.ask("GET", &path, None).status == 200
+}
+
+fn promote(region: &Region) {
+    eventually("it is promoted", || region.ask_admin("POST", "/v1/promotion").status == 200);
+}
+
+/// `a` and `b` hold data. `c` is their witness, or does not run.
+fn two_regions(has_witness: bool) -> Cluster {
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        impatient(settings);
+        let third = settings.cluster.regions.split_off(2);
+        if has_witness || settings.region.name.as_str() == "c" {
+            settings.cluster.witnesses = third;
+        }
+    });
+    if has_witness {
+        cluster.at_mut("c").spawn();
+    }
+    cluster.at_mut("a").spawn();
+    cluster.at_mut("b").start();
+    cluster.at_mut("a").wait_ready();
+    cluster
+}
+
+#[test]
+fn two_of_three_go_on_without_the_first_and_over_a_restart() {
+    let mut cluster = Cluster::start_with(Distance::None, &impatient);
+    for region in cluster.all() {
+        wait_for_voters(region, &["a", "b", "c"]);
+    }
+    assert!(cluster.at("b").metric("tombolo_agreement_term") > 0.0);
+    cluster.at_mut("a").kill();
+    eventually("the others agree", || defines(cluster.at("c"), "one"));
+    cluster.at_mut("b").kill();
+    assert!(!defines(cluster.at("c"), "two"));
+    cluster.at("c").put("one", "without_a_majority", 1);
+    cluster.at_mut("b").start();
+    eventually("they agree again", || defines(cluster.at("b"), "two"));
+    assert_eq!(agreement(cluster.at("b"))["silent"], json!(["a"]));
+    cluster.at_mut("a").start();
+    assert_eq!(cluster.level().items, 1);
+}
+
+#[test]
+fn a_paused_link_is_relayed_around() {
+    let cluster = Cluster::start_with(Distance::None, &impatient);
+    let [a, _, c] = cluster.all();
+    wait_for_voters(c, &["a", "b", "c"]);
+    a.steer("c", "pause");
+    eventually("both ends agree", || defines(c, "one") && defines(a, "two"));
+    c.steer("b", "pause");
+    assert!(!defines(c, "three"));
+}
+
+#[test]
+fn after_most_directories_are_lost_the_cluster_agrees_again_by_itself() {
+    let mut cluster = Cluster::start_with(Distance::None, &impatient);
+    wait_for_voters(cluster.at("c"), &["a", "b", "c"]);
+    eventually("it is defined", || defines(cluster.at("c"), "before"));
+    cluster.at("c").put("before", "k", 1);
+    for name in ["a", "b"] {
+        cluster.at_mut(name).kill();
+        fs::remove_dir_all(&cluster.at(name).data_dir).unwrap();
+    }
+    cluster.at_mut("a").spawn();
+    cluster.at_mut("b").start();
+    cluster.at_mut("a").wait_ready();
+    eventually("a new group agrees", || defines(cluster.at("b"), "after"));
+    assert_eq!(cluster.level().items, 1);
+}
+
+#[test]
+fn two_regions_and_a_witness_survive_the_loss_of_the_first() {
+    let mut cluster = two_regions(true);
+    let [a, b, witness] = cluster.all();
+    wait_for_voters(b, &["a", "b", "c"]);
+    eventually("the witness is ready", || {
+        Client::new(witness.admin).call("GET", "/readyz", None).is_ok_and(|it| it.status == 200)
+    });
+    assert_eq!(a.about()["members"], json!(["a", "b"]));
+    cluster.at_mut("a").kill();
+    let [_, b, witness] = cluster.all();
+    eventually("the second agrees with the witness", || defines(b, "notes"));
+    b.put("notes", "k", 1);
+    assert!(witness.data_dir.join("agreement").exists());
+    assert!(!witness.data_dir.join("journal").exists());
+    cluster.at_mut("c").stop();
+    assert!(!defines(cluster.at("b"), "alone"));
+}
+
+#[test]
+fn an_operator_promotes_the_second_of_two_regions() {
+    let mut cluster = two_regions(false);
+    wait_for_voters(cluster.at("b"), &["a"]);
+    let needless = cluster.at("b").ask_admin("POST", "/v1/promotion").expect(200);
+    assert_eq!(needless["without"], json!([]));
+    cluster.at_mut("a").kill();
+    let b = cluster.at("b");
+    assert!(!defines(b, "notes"));
+    promote(b);
+    Asked::of(b, &["members", "promote"]).expect(0);
+    assert_eq!(agreement(b)["voters"], json!(["b"]));
+    assert!(agreement(b)["term"].as_u64() > needless["agreement"]["term"].as_u64());
+    eventually("it agrees alone", || defines(b, "notes"));
+
+    // After a restart it cannot know that the first is still down.
+    cluster.at_mut("b").kill();
+    cluster.at_mut("b").start();
+    assert!(!defines(cluster.at("b"), "again"));
+    promote(cluster.at("b"));
+    eventually("it agrees alone again", || defines(cluster.at("b"), "again"));
+
+    cluster.at_mut("a").start();
+    let [a, b, _] = cluster.all();
+    wait_for_voters(b, &["a"]);
+    eventually("the first has its vote back", || defines(b, "later"));
+    level(&[a, b]);
+}

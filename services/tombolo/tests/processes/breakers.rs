@@ -1,0 +1,123 @@
+//! Circuit breakers between real processes: they open soon, say why, and close when the peer is well.
+
+use std::time::Duration;
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tombolo_wan::LinkShape;
+
+use crate::support::{Asked, Cluster, Distance, PATIENCE, Region, eventually, item, until};
+
+/// How soon the breakers towards a stopped region must open.
+const OPEN_WITHIN: Duration = Duration::from_secs(2);
+
+const CLOSED: [Option<&str>; 3] = [None; 3];
+
+/// Waits until the replication, forwarding and quorum breakers of all `regions` towards `b` have these causes.
+/// Returns the breakers.
+fn wait_for(within: Duration, regions: &[&Region], causes: [Option<&str>; 3]) -> Vec<Value> {
+    until(within, &format!("the causes are {causes:?}"), || {
+        let of = |region: &&Region| region.link("b")["breakers"].as_array().unwrap().clone();
+        let breakers: Vec<_> = regions.iter().flat_map(of).collect();
+        let mut pairs = breakers.iter().zip(causes.iter().cycle());
+        let is_met = pairs.all(|(breaker, cause)| {
+            breaker["cause"].as_str() == *cause && (breaker["state"] == "closed") == cause.is_none()
+        });
+        if is_met { Ok(breakers) } else { Err(Value::from(breakers).to_string()) }
+    })
+}
+
+/// Defines a quorum table and a table at home in `b`, and uses both request paths from `a` to `b`.
+fn define_tables(a: &Region) {
+    for (table, strategy) in [
+        ("carts", json!({"mode": "quorum", "preset": "balanced"})),
+        ("orders", json!({"mode": "leader_follower", "home": "b", "acks": "async"})),
+    ] {
+        let definition = json!({"type": "register", "strategy": strategy});
+        a.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.put(table, "k", 0);
+    }
+}
+
+/// A write for `b` is refused without being sent, and a quorum does without `b`.
+fn assert_b_is_avoided(a: &Region) {
+    let refused = a.ask("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
+    assert_eq!([&refused["code"], &refused["outcome"]], ["home_unavailable", "not_applied"]);
+    a.put("carts", "k", 1);
+    assert_eq!(a.value("carts", "k"), 1);
+}
+
+#[test]
+fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
+    let cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    a.define("notes", "register");
+    define_tables(a);
+    wait_for(PATIENCE, &[a, c], CLOSED);
+
+    b.process().signal(Signal::STOP);
+    for breaker in wait_for(OPEN_WITHIN, &[a, c], [Some("silence"); 3]) {
+        assert_eq!(breaker["reason"], "it was silent for too long");
+        assert_eq!(breaker["history"][0]["cause"], "silence");
+    }
+    for region in [a, c] {
+        region.put("notes", "k?w=2", 1);
+    }
+    assert_b_is_avoided(a);
+    let openings = r#"tombolo_breaker_openings_total{peer="b",path="replication",cause="silence"}"#;
+    assert!(a.metric(openings) >= 1.0);
+    assert!(a.metric(r#"tombolo_breaker_state{peer="b",path="quorum",state="open"}"#) > 0.0);
+    let links = Asked::of(a, &["links"]).expect(0).out;
+    assert!(links.contains("too long; replication, forwarding, quorum open since 20"), "{links}");
+    let shown = Asked::of(a, &["links", "breakers"]).expect(0);
+    assert!(
+        shown.lines()[1..4].iter().all(|line| line.ends_with("silent for too long")),
+        "{shown:?}"
+    );
+
+    b.process().signal(Signal::CONT);
+    for breaker in wait_for(PATIENCE, &[a, c], CLOSED) {
+        assert_eq!(breaker["history"][0]["at"], breaker["since"]);
+        assert_eq!(breaker["history"][1]["state"], "open");
+    }
+    a.put("orders", "k", 2);
+    let history = Asked::of(a, &["links", "history"]).expect(0).out;
+    assert!(history.matches("it was silent for too long").count() >= 3, "{history}");
+}
+
+#[test]
+fn a_pause_and_a_crash_are_told_from_silence() {
+    let mut cluster = Cluster::start();
+    let (b, others) = cluster.one_of("b");
+    others[0].steer("b", "pause");
+    b.steer("c", "pause");
+    wait_for(PATIENCE, &others, [Some("paused"); 3]);
+    others[0].steer("b", "resume");
+    b.steer("c", "resume");
+    wait_for(PATIENCE, &others, CLOSED);
+    b.kill();
+    wait_for(PATIENCE, &others, [Some("errors"); 3]);
+}
+
+#[test]
+fn a_slow_region_is_avoided_while_its_replication_goes_on() {
+    let delayed = |ms| LinkShape::with_delay(Duration::from_millis(ms));
+    let cluster = Cluster::start_with(Distance::Relay(delayed(1)), &|_| {});
+    let a = cluster.at("a");
+    define_tables(a);
+    // The delay grows in steps, since one leap would be a silence.
+    for ms in (1..=7).map(|step| step * 100) {
+        cluster.wan().slow("a", "b", delayed(ms)).unwrap();
+        eventually("the round trip shows it", || {
+            let rtt = Duration::from_secs_f64(a.link("b")["rtt_ms"].as_f64().unwrap_or(0.0) / 1e3);
+            rtt >= Duration::from_millis(2 * ms - 50)
+        });
+    }
+    // The quorum does not wait for the probe to `b`, which is judged all the same.
+    assert_eq!(a.value("carts", "k"), 0);
+    wait_for(PATIENCE, &[a], [None, Some("slowness"), Some("slowness")]);
+    assert_b_is_avoided(a);
+    cluster.wan().slow("a", "b", delayed(1)).unwrap();
+    wait_for(PATIENCE, &[a], CLOSED);
+    a.put("orders", "k", 2);
+}

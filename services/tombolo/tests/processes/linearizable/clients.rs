@@ -1,0 +1,173 @@
+//! Concurrent clients contend for one key after the other, and record what they are told.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use tombolo_simulation::Random;
+use tombolo_simulation::timeline::{Action, Call, Timeline, Value};
+
+use super::TABLE;
+use crate::support::{CallError, Client, Cluster, Region, eventually, item, rarely};
+
+/// Clients leave a key after this many values, so a write that is lost there stays lost.
+const VALUES_PER_KEY: u64 = 24;
+const CLIENTS_PER_REGION: usize = 2;
+const THINK: Duration = Duration::from_millis(10);
+
+/// See the module. Dropping it ends the clients.
+pub(super) struct Clients {
+    record: Arc<Record>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+struct Record {
+    began: Instant,
+    values: AtomicU64,
+    is_over: AtomicBool,
+    timelines: Mutex<BTreeMap<u64, Timeline>>,
+    failures: Mutex<Vec<String>>,
+}
+
+impl Clients {
+    pub(super) fn start(cluster: &Cluster, seed: u64) -> Self {
+        let record = Arc::new(Record {
+            began: Instant::now(),
+            values: AtomicU64::new(0),
+            is_over: AtomicBool::new(false),
+            timelines: Mutex::default(),
+            failures: Mutex::default(),
+        });
+        let mut seeds = Random::new(seed);
+        let spawn = |region: &Region| {
+            let (record, client, seed) = (Arc::clone(&record), region.client(), seeds.next_u64());
+            thread::spawn(move || record.work(client, Random::new(seed)))
+        };
+        let threads = cluster.all().repeat(CLIENTS_PER_REGION).into_iter().map(spawn).collect();
+        Self { record, threads }
+    }
+
+    /// Waits until `count` writes that begin from now on are acknowledged. Returns the time until the first.
+    pub(super) fn wait_for_writes(&self, count: usize) -> Duration {
+        let since_us = self.record.now_us();
+        let ends = || -> Vec<u64> {
+            let timelines = self.record.timelines.lock().unwrap();
+            let calls = timelines.values().flat_map(|timeline| &timeline.0);
+            let writes =
+                calls.filter(|call| matches!(call.action, Action::Write(_) | Action::Swap(..)));
+            writes
+                .filter(|call| call.began_us > since_us)
+                .filter_map(|call| call.ended_us)
+                .collect()
+        };
+        eventually("writes are acknowledged", || ends().len() >= count);
+        Duration::from_micros(ends().into_iter().min().unwrap() - since_us)
+    }
+
+    /// Ends the clients, reads every key in `region` and checks all timelines. Returns the failed requests.
+    pub(super) fn assert_linearizable(mut self, region: &Region) -> Vec<String> {
+        self.record.is_over.store(true, Ordering::Relaxed);
+        self.threads.drain(..).for_each(|thread| thread.join().unwrap());
+        let (record, mut client) = (&self.record, region.client());
+        let keys: Vec<_> = record.timelines.lock().unwrap().keys().copied().collect();
+        for key in keys {
+            eventually("the key is read", || record.read(&mut client, key).is_some());
+            let timeline = &record.timelines.lock().unwrap()[&key];
+            assert_eq!(timeline.check_linearizable(), Ok(()), "key {key}: {timeline:?}");
+        }
+        record.failures.lock().unwrap().clone()
+    }
+}
+
+impl Drop for Clients {
+    fn drop(&mut self) {
+        self.record.is_over.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Record {
+    fn work(&self, mut client: Client, mut random: Random) {
+        while !self.is_over.load(Ordering::Relaxed) {
+            rarely(THINK);
+            if client.call("GET", "/v1/tables", None).is_err() {
+                // The clients of a killed region must not use up the keys.
+                continue;
+            }
+            let value = self.values.fetch_add(1, Ordering::Relaxed);
+            let (key, value) = (value / VALUES_PER_KEY, Some(value));
+            match random.below(8) {
+                0 => self.write(&mut client, key, Action::Write(None), ""),
+                1 => self.write(&mut client, key, Action::Swap(None, value), ""),
+                2..5 => self.write(&mut client, key, Action::Write(value), ""),
+                _ => {
+                    if let Some((found, version)) = self.read(&mut client, key) {
+                        self.write(&mut client, key, Action::Swap(found, value), &version);
+                    }
+                }
+            }
+        }
+    }
+
+    fn read(&self, client: &mut Client, key: u64) -> Option<(Value, String)> {
+        let (path, began_us) = (item(TABLE, &format!("{key}?consistency=strong")), self.now_us());
+        match client.call("GET", &path, None) {
+            Ok(reply) if matches!(reply.status, 200 | 404) => {
+                let value = reply.body["value"].as_u64();
+                self.note(key, Action::Read(value), began_us, Some(self.now_us()));
+                Some((value, reply.header("etag").unwrap_or_default().to_owned()))
+            }
+            failure => {
+                self.failures
+                    .lock()
+                    .unwrap()
+                    .push(format!("GET: {:?}", failure.map(|reply| reply.text())));
+                None
+            }
+        }
+    }
+
+    fn write(&self, client: &mut Client, key: u64, action: Action, version: &str) {
+        let (method, body) = match action {
+            Action::Write(Some(value)) | Action::Swap(_, Some(value)) => ("PUT", value.to_string()),
+            _ => ("DELETE", String::new()),
+        };
+        let condition = match action {
+            Action::Swap(None, _) => Some(("If-None-Match", "*")),
+            Action::Swap(..) => Some(("If-Match", version)),
+            _ => None,
+        };
+        let (path, began_us) = (item(TABLE, &key.to_string()), self.now_us());
+        let reply = client.send(method, &path, condition.as_slice(), body.as_bytes());
+        let ended_us = Some(self.now_us());
+        match (reply.as_ref().map(|reply| reply.status), action) {
+            (Ok(200 | 201 | 204), _) => return self.note(key, action, began_us, ended_us),
+            (Ok(404), Action::Write(None)) => {
+                return self.note(key, Action::Read(None), began_us, ended_us);
+            }
+            (Ok(412), Action::Swap(from, _)) => {
+                return self.note(key, Action::Mismatch(from), began_us, ended_us);
+            }
+            (Ok(504) | Err(CallError::Unanswered(_)), _) => self.note(key, action, began_us, None),
+            (Ok(503) | Err(CallError::NotAsked(_)), _) => {}
+            _ => panic!("{action:?}: {reply:?}"),
+        }
+        self.failures
+            .lock()
+            .unwrap()
+            .push(format!("{method}: {:?}", reply.map(|reply| reply.text())));
+    }
+
+    fn note(&self, key: u64, action: Action, began_us: u64, ended_us: Option<u64>) {
+        self.timelines.lock().unwrap().entry(key).or_default().0.push(Call {
+            action,
+            began_us,
+            ended_us,
+        });
+    }
+
+    fn now_us(&self) -> u64 {
+        u64::try_from(self.began.elapsed().as_micros()).unwrap()
+    }
+}

@@ -1,0 +1,57 @@
+//! Tables with a home, tables with quorums, and global claims, as their users meet them.
+
+mod claims;
+mod failover;
+mod leader_follower;
+mod quorum;
+
+use serde_json::{Value, json};
+
+use crate::support::{Cluster, Region, Reply, eventually, item};
+
+#[track_caller]
+fn define(region: &Region, table: &str, data_type: &str, strategy: &Value) -> Value {
+    let definition = json!({"type": data_type, "strategy": strategy});
+    region.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201)
+}
+
+/// A strategy whose home moves only when an operator says so.
+fn home_at(home: &str, acks: &str) -> Value {
+    json!({"mode": "leader_follower", "home": home, "acks": acks, "failover_after_ms": null})
+}
+
+/// Writes `target`, a key with an optional query.
+fn put(region: &Region, table: &str, target: &str, headers: &[(&str, &str)], value: u64) -> Reply {
+    region
+        .client()
+        .send("PUT", &item(table, target), headers, value.to_string().as_bytes())
+        .unwrap()
+}
+
+fn get(region: &Region, table: &str, target: &str) -> Reply {
+    region.ask("GET", &item(table, target), None)
+}
+
+#[track_caller]
+fn assert_refused(reply: &Reply, status: u16, code: &str, outcome: &str) {
+    let seen = (reply.status, reply.body["code"].as_str(), reply.body["outcome"].as_str());
+    assert_eq!(seen, (status, Some(code), Some(outcome)), "{}", reply.text());
+}
+
+fn isolate(cluster: &Cluster, name: &str) {
+    steer(cluster, name, "pause", "paused");
+}
+
+fn reconnect(cluster: &Cluster, name: &str) {
+    steer(cluster, name, "resume", "up");
+}
+
+fn steer(cluster: &Cluster, name: &str, action: &str, state: &str) {
+    let region = cluster.at(name);
+    for other in cluster.all().into_iter().filter(|other| other.name != name) {
+        region.steer(&other.name, action);
+        eventually(state, || {
+            other.link(name)["state"] == state && region.link(&other.name)["state"] == state
+        });
+    }
+}

@@ -1,0 +1,51 @@
+//! A global claim takes a name once in the world.
+
+use std::thread;
+
+use super::{assert_refused, isolate, put};
+use crate::support::{Client, Cluster, eventually, item};
+
+const ABSENT: [(&str, &str); 1] = [("If-None-Match", "*")];
+
+#[test]
+fn one_of_three_claims_is_granted_and_stands() {
+    let cluster = Cluster::start();
+    cluster.at("a").define("names", "register");
+    for key in ["ada", "bob", "cy", "dee"] {
+        let claims = cluster.all().map(|region| {
+            let (api, body) = (region.api, format!("{:?}", region.name));
+            let path = item("names", key) + "?scope=global";
+            thread::spawn(move || {
+                Client::new(api).send("PUT", &path, &ABSENT, body.as_bytes()).unwrap()
+            })
+        });
+        let mut replies = claims.map(|claim| claim.join().unwrap());
+        replies.sort_by_key(|reply| reply.status);
+        assert_eq!(replies.each_ref().map(|reply| reply.status), [201, 412, 412]);
+        assert!(
+            replies.iter().all(|reply| reply.header("tombolo-condition-scope") == Some("global"))
+        );
+        cluster.level();
+        assert_eq!(
+            cluster.at("c").value("names", key),
+            replies[0].header("tombolo-region").unwrap()
+        );
+    }
+    let unconditional = put(cluster.at("b"), "names", "k?scope=global", &[], 1);
+    assert_refused(&unconditional, 422, "strategy_mismatch", "not_applied");
+}
+
+#[test]
+fn the_majority_decides_claims_and_the_minority_refuses() {
+    let cluster = Cluster::start();
+    let [a, b, _] = cluster.all();
+    a.define("names", "register");
+    put(a, "names", "ada?scope=global", &ABSENT, 1).expect(201);
+    isolate(&cluster, "a");
+    let refused = put(a, "names", "bob?scope=global&timeout_ms=300", &ABSENT, 1);
+    assert_refused(&refused, 503, "claim_undecided", "not_applied");
+    eventually("the name stays taken", || {
+        put(b, "names", "ada?scope=global", &ABSENT, 2).status == 412
+    });
+    put(b, "names", "bob?scope=global", &ABSENT, 2).expect(201);
+}

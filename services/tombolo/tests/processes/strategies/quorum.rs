@@ -1,0 +1,64 @@
+//! Any region coordinates, and overlapping quorums miss nothing.
+
+use serde_json::json;
+
+use super::{assert_refused, define, get, isolate, put, reconnect};
+use crate::support::{Cluster, eventually, item};
+
+#[test]
+fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
+    let cluster = Cluster::start();
+    let [a, _, c] = cluster.all();
+    let table = define(a, "t", "register", &json!({"mode": "quorum", "preset": "balanced"}));
+    assert_eq!((&table["consistency"], &table["warning"]), (&json!("quorum"), &json!(null)));
+    a.steer("c", "pause");
+    for value in [1, 3] {
+        assert!(put(a, "t", "k", &[], value).status < 300);
+        assert_eq!(get(c, "t", "k").expect(200)["value"], value);
+        put(a, "t", "k", &[], 0).expect(200);
+        put(c, "t", "k", &[], value + 1).expect(200);
+        let read = get(a, "t", "k").expect(200);
+        assert_eq!((&read["value"], &read["conflicts"]), (&json!(value + 1), &json!(null)));
+    }
+}
+
+#[test]
+fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
+    let cluster = Cluster::start();
+    let [a, _, c] = cluster.all();
+    let table = define(a, "t", "register", &json!({"mode": "quorum", "n": 3, "w": 2, "r": 1}));
+    isolate(&cluster, "c");
+    let (written, missed) = (put(a, "t", "k", &[], 1), get(c, "t", "k"));
+    assert_eq!((written.status, missed.status), (201, 404));
+    for reply in [written, missed] {
+        assert_eq!(reply.header("tombolo-warning").unwrap(), table["warning"]);
+    }
+    assert_eq!(get(a, "t", "k?r=2").header("tombolo-warning"), None);
+}
+
+#[test]
+fn a_failed_quorum_names_its_causes_and_a_named_increment_counts_once() {
+    let cluster = Cluster::start();
+    let [a, _, c] = cluster.all();
+    define(a, "t", "register", &json!({"mode": "quorum"}));
+    define(a, "hits", "counter", &json!({"mode": "quorum"}));
+    isolate(&cluster, "c");
+    let increment = |target| {
+        let (path, named) = (item("hits", target), [("Idempotency-Key", "once")]);
+        c.client().send("PATCH", &path, &named, br#"{"increment":1}"#).unwrap()
+    };
+    for (reply, status, code, outcome) in [
+        (get(c, "t", "k?wait_ms=0"), 503, "quorum_unavailable", "not_applied"),
+        (put(c, "t", "k?wait_ms=0", &[], 1), 503, "quorum_unavailable", "not_applied"),
+        (increment("k?timeout_ms=100"), 504, "write_concern_unmet", "unknown"),
+    ] {
+        assert_refused(&reply, status, code, outcome);
+        assert_eq!([&reply.body["needed"], &reply.body["received"]], [2, 1]);
+        assert_eq!(reply.body["causes"], json!({"a": "paused here", "b": "paused here"}));
+    }
+    put(a, "t", "hinted", &[], 7).expect(201);
+    reconnect(&cluster, "c");
+    increment("k").expect(200);
+    assert_eq!(a.value("hits", "k"), 1);
+    eventually("the journal hands the write off", || get(c, "t", "hinted?r=1").body["value"] == 7);
+}

@@ -1,0 +1,271 @@
+//! One node's Raft instance in one group. Only this module knows the `raft` crate.
+//!
+//! Raft advances as if every write were durable at once. The caller holds all effects back until it is.
+
+mod mapping;
+mod store;
+
+use std::sync::Arc;
+
+use raft::eraftpb::{self as pb, ConfChange, ConfChangeType, HardState, MessageType};
+use raft::{Config, INVALID_ID, RawNode, SnapshotStatus, StateRole};
+
+use self::store::Store;
+use crate::limits::{CHANGE_BYTES_MAX, UNCOMMITTED_MAX};
+use crate::packet::{Message, MessageKind};
+use crate::state::{Command, Entry, Log, Role, Snapshot, VoterId};
+use crate::{Fault, Options};
+
+/// See the module.
+pub(crate) struct Group {
+    id: VoterId,
+    node: RawNode<Store>,
+}
+
+/// The effects of some inputs.
+#[derive(Debug, Default)]
+pub(crate) struct Effects {
+    /// Whether term, vote, entries or seats have changed.
+    pub(crate) must_sync: bool,
+    pub(crate) messages: Vec<Message>,
+    /// Confirmed reads: context and commit index.
+    pub(crate) reads: Vec<(Vec<u8>, u64)>,
+}
+
+impl core::fmt::Debug for Group {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Group").field("snapshot", self.snapshot()).finish_non_exhaustive()
+    }
+}
+
+impl Group {
+    pub(crate) fn open(log: Log, term: u64, options: &Options) -> Result<Self, Fault> {
+        let Log { id, vote, snapshot, entries } = log;
+        let config = Config {
+            id: id.0.get(),
+            election_tick: options.election_ticks,
+            max_election_tick: usize::MAX,
+            heartbeat_tick: options.heartbeat_ticks(),
+            applied: snapshot.index,
+            pre_vote: true,
+            check_quorum: true,
+            max_size_per_msg: CHANGE_BYTES_MAX as u64,
+            ..Config::default()
+        };
+        let vote = vote.map_or(INVALID_ID, |vote| vote.0.get());
+        let store = Store {
+            initial: HardState { term, vote, commit: snapshot.index, ..HardState::default() },
+            entries: mapping::raft_entries(snapshot.index, &entries)?,
+            snapshot: Arc::new(snapshot),
+        };
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        Ok(Self { id, node: RawNode::new(&config, store, &logger)? })
+    }
+
+    /// Takes the first term without an election: nobody else knows the group yet.
+    pub(crate) fn lead_as_founder(&mut self) {
+        self.node.raft.become_candidate();
+        self.node.raft.become_leader();
+        self.node.raft.bcast_append();
+    }
+
+    pub(crate) fn log(&self) -> Result<Log, Fault> {
+        let entries = self.node.store().entries.iter().map(mapping::entry);
+        Ok(Log {
+            id: self.id,
+            vote: mapping::voter(self.node.raft.vote),
+            snapshot: Snapshot::clone(self.snapshot()),
+            entries: entries.collect::<Result<_, _>>()?,
+        })
+    }
+
+    pub(crate) fn snapshot(&self) -> &Arc<Snapshot> {
+        &self.node.store().snapshot
+    }
+
+    pub(crate) fn term(&self) -> u64 {
+        self.node.raft.term
+    }
+
+    pub(crate) fn leader(&self) -> Option<VoterId> {
+        mapping::voter(self.node.raft.leader_id)
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.node.raft.state == StateRole::Leader
+    }
+
+    /// Whether it leads, has applied its whole log, and is not handing leadership on.
+    pub(crate) fn is_idle_leader(&self) -> bool {
+        self.leads()
+            && self.last_index() == self.snapshot().index
+            && self.node.raft.lead_transferee.is_none()
+    }
+
+    /// Whether the leader knows that `id` holds every applied entry.
+    pub(crate) fn is_caught_up(&self, id: VoterId) -> bool {
+        let progress = self.node.raft.prs().get(id.0.get());
+        progress.is_some_and(|progress| progress.matched >= self.snapshot().index)
+    }
+
+    fn last_index(&self) -> u64 {
+        self.node.raft.raft_log.last_index()
+    }
+
+    /// The timeout replaces the library's random one, so that the same inputs give the same run.
+    pub(crate) fn tick(&mut self, timeout_ticks: usize) {
+        self.node.raft.set_randomized_election_timeout(timeout_ticks);
+        self.node.tick();
+    }
+
+    /// Asks for pre-votes now, if this voter knows no leader.
+    pub(crate) fn campaign(&mut self) -> Result<(), Fault> {
+        let is_free = matches!(self.node.raft.state, StateRole::Follower | StateRole::PreCandidate);
+        if is_free && self.leader().is_none() && self.snapshot().is_voter(self.id) {
+            self.node.campaign()?;
+        }
+        Ok(())
+    }
+
+    /// The process of `id` has ended. If it led, votes need not wait for its lease.
+    pub(crate) fn forget_leader(&mut self, id: VoterId) {
+        if self.leader() == Some(id) {
+            let term = self.term();
+            self.node.raft.become_follower(term, INVALID_ID);
+        }
+    }
+
+    /// Sends heartbeats now, if it leads.
+    pub(crate) fn ping(&mut self) {
+        self.node.ping();
+    }
+
+    pub(crate) fn transfer(&mut self, to: VoterId) {
+        self.node.transfer_leader(to.0.get());
+    }
+
+    pub(crate) fn read(&mut self, context: Vec<u8>) {
+        self.node.read_index(context);
+    }
+
+    /// Appends a command, if it leads and has room. Proposers repeat dropped commands.
+    pub(crate) fn append(&mut self, command: Command) -> Result<(), Fault> {
+        if !self.leads() || self.last_index() - self.snapshot().index >= UNCOMMITTED_MAX {
+            return Ok(());
+        }
+        let entries = vec![mapping::raft_entry(0, &Entry { term: 0, command })?].into();
+        let (msg_type, from) = (MessageType::MsgPropose, self.id.0.get());
+        self.step_raft(pb::Message { msg_type, from, entries, ..pb::Message::default() })
+    }
+
+    /// Whether a message proves that this log has lost entries that it had acknowledged.
+    pub(crate) fn is_disproved_by(&self, message: &Message) -> bool {
+        let applied = self.snapshot();
+        message.term >= self.term()
+            && match message.kind {
+                MessageKind::Heartbeat => message.commit > self.last_index(),
+                MessageKind::Append(_) => {
+                    message.index == applied.index && message.log_term != applied.term
+                }
+                MessageKind::Appended => {
+                    self.leads() && message.term == self.term() && message.index > self.last_index()
+                }
+                _ => false,
+            }
+    }
+
+    /// The same of the applied state of a peer in `term`.
+    pub(crate) fn contradicts(&self, theirs: &Snapshot, term: u64) -> bool {
+        let ours = self.snapshot();
+        let differs = theirs.index == ours.index
+            && (theirs.term != ours.term || theirs.frontier != ours.frontier);
+        let is_behind = self.leads() && term <= self.term() && theirs.index > self.last_index();
+        theirs.group == ours.group && (differs || is_behind)
+    }
+
+    pub(crate) fn step(&mut self, from: VoterId, message: Message) -> Result<(), Fault> {
+        // A read that was passed on would lose its origin.
+        if message.kind == MessageKind::ReadIndex && !self.leads() {
+            return Ok(());
+        }
+        self.step_raft(mapping::raft_message(from, message)?)
+    }
+
+    fn step_raft(&mut self, message: pb::Message) -> Result<(), Fault> {
+        match self.node.step(message) {
+            // Both are lost messages, which their senders repeat.
+            Err(raft::Error::ProposalDropped | raft::Error::StepPeerNotFound) => Ok(()),
+            result => Ok(result?),
+        }
+    }
+
+    /// Stores and applies all that is ready.
+    pub(crate) fn advance(&mut self, effects: &mut Effects) -> Result<(), Fault> {
+        while self.node.has_ready() {
+            let mut ready = self.node.ready();
+            effects.must_sync |= ready.must_sync();
+            let confirmed = ready.take_read_states().into_iter();
+            effects.reads.extend(confirmed.map(|read| (read.request_ctx, read.index)));
+            let store = self.node.mut_store();
+            if !ready.snapshot().is_empty() {
+                store.snapshot = Arc::new(postcard::from_bytes(&ready.snapshot().data)?);
+                store.entries.clear();
+            }
+            store.append(ready.take_entries());
+            let mut messages = ready.take_messages();
+            messages.extend(ready.take_persisted_messages());
+            let mut committed = ready.take_committed_entries();
+            let mut rest = self.node.advance_append(ready);
+            messages.extend(rest.take_messages());
+            committed.extend(rest.take_committed_entries());
+            for entry in &committed {
+                self.apply(entry, effects)?;
+            }
+            self.node.advance_apply();
+            for message in &messages {
+                if message.msg_type == MessageType::MsgSnapshot {
+                    // The next heartbeat finds out whether it has arrived.
+                    self.node.report_snapshot(message.to, SnapshotStatus::Finish);
+                }
+                effects.messages.extend(mapping::message(message)?);
+            }
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, entry: &pb::Entry, effects: &mut Effects) -> Result<(), Fault> {
+        let store = self.node.mut_store();
+        store.entries.retain(|kept| kept.index > entry.index);
+        let snapshot = Arc::make_mut(&mut store.snapshot);
+        (snapshot.index, snapshot.term) = (entry.index, entry.term);
+        match mapping::entry(entry)?.command {
+            Command::Nothing => {}
+            Command::Change(proposal) => snapshot.agree(proposal),
+            Command::Seat(id, seat) => {
+                if snapshot.reseat(id, seat) {
+                    effects.must_sync = true;
+                    self.reconfigure(id, seat.map(|seat| seat.role))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn reconfigure(&mut self, id: VoterId, role: Option<Role>) -> Result<(), Fault> {
+        let change_type = match role {
+            Some(Role::Voter) => ConfChangeType::AddNode,
+            Some(Role::Learner) => ConfChangeType::AddLearnerNode,
+            None => ConfChangeType::RemoveNode,
+        };
+        let change = ConfChange { change_type, node_id: id.0.get(), ..ConfChange::default() };
+        self.node.apply_conf_change(&change)?;
+        // A newcomer is sent its snapshot when it answers a heartbeat.
+        self.ping();
+        // The library would let a leader without a vote go on, and panic later.
+        if self.leads() && !self.snapshot().is_voter(self.id) {
+            let term = self.term();
+            self.node.raft.become_follower(term, INVALID_ID);
+        }
+        Ok(())
+    }
+}

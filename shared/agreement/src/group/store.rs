@@ -1,0 +1,73 @@
+//! Raft's storage, in memory.
+//!
+//! Each applied entry moves into the snapshot at once. So the snapshot always names the present seats,
+//! which a newcomer and a restart both rely on, and the log holds only unapplied entries.
+
+use std::sync::Arc;
+
+use raft::eraftpb::{self as pb, HardState};
+use raft::{GetEntriesContext, RaftState, Storage, StorageError};
+
+use super::mapping::{conf_state, raft_snapshot};
+use crate::state::Snapshot;
+
+/// See the module.
+pub(super) struct Store {
+    /// The term, vote and commit index at the start.
+    pub(super) initial: HardState,
+    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) entries: Vec<pb::Entry>,
+}
+
+impl Store {
+    /// Appends entries in place of those that they contradict.
+    pub(super) fn append(&mut self, entries: Vec<pb::Entry>) {
+        if let Some(first) = entries.first() {
+            self.entries.retain(|entry| entry.index < first.index);
+        }
+        self.entries.extend(entries);
+    }
+}
+
+impl Storage for Store {
+    fn initial_state(&self) -> raft::Result<RaftState> {
+        Ok(RaftState::new(self.initial.clone(), conf_state(&self.snapshot)))
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        bytes_max: impl Into<Option<u64>>,
+        _: GetEntriesContext,
+    ) -> raft::Result<Vec<pb::Entry>> {
+        if low <= self.snapshot.index {
+            return Err(StorageError::Compacted.into());
+        }
+        let wanted = self.entries.iter().filter(|entry| (low..high).contains(&entry.index));
+        let mut entries = wanted.cloned().collect();
+        raft::util::limit_size(&mut entries, bytes_max.into());
+        Ok(entries)
+    }
+
+    fn term(&self, index: u64) -> raft::Result<u64> {
+        match self.entries.iter().find(|entry| entry.index == index) {
+            Some(entry) => Ok(entry.term),
+            None if index == self.snapshot.index => Ok(self.snapshot.term),
+            None if index < self.snapshot.index => Err(StorageError::Compacted.into()),
+            None => Err(StorageError::Unavailable.into()),
+        }
+    }
+
+    fn first_index(&self) -> raft::Result<u64> {
+        Ok(self.snapshot.index + 1)
+    }
+
+    fn last_index(&self) -> raft::Result<u64> {
+        Ok(self.entries.last().map_or(self.snapshot.index, |entry| entry.index))
+    }
+
+    fn snapshot(&self, _index: u64, _to: u64) -> raft::Result<pb::Snapshot> {
+        raft_snapshot(&self.snapshot).map_err(|error| StorageError::Other(error.into()).into())
+    }
+}

@@ -1,0 +1,36 @@
+//! Agreement by a majority of regions on one order of catalog changes.
+//!
+//! ```text
+//!  tick, packet, proposal, read, facts ─▶ Node ─▶ Step::Persist ─ fdatasync ─▶ Node::synced
+//!                                           └───▶ Step::Proceed: packets, status
+//! ```
+//!
+//! Raft (Ongaro and Ousterhout, 2014) elects the leader and orders the entries. This crate founds the
+//! group, keeps its voters in step with the members, routes around cuts, and retires voters that have
+//! lost their memory. It never looks into a change. The `raft` crate's protobuf parser sees no byte from
+//! outside: messages are mapped field by field.
+
+mod group;
+mod limits;
+mod node;
+mod packet;
+mod state;
+mod status;
+mod vector;
+
+pub use limits::{CHANGE_BYTES_MAX, PACKET_BYTES_MAX, REGIONS_MAX};
+pub use node::{Facts, Node, Options, Step};
+pub use packet::{Message, MessageKind, Packet, Report, Sender};
+pub use state::{Command, Entry, GroupId, Log, Proposal, Role, Seat, Snapshot, Stored, VoterId};
+pub use status::{Confirmed, Leadership, Status};
+
+/// A broken invariant. The region must stop.
+#[derive(Debug, thiserror::Error)]
+pub enum Fault {
+    /// Raft has refused a configuration.
+    #[error("the agreement cannot go on: {0}")]
+    Raft(#[from] raft::Error),
+    /// An entry or a snapshot that this process has encoded is unreadable.
+    #[error("the agreement cannot read its own log: {0}")]
+    Encoding(#[from] postcard::Error),
+}

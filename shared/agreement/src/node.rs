@@ -1,0 +1,299 @@
+//! One region's part in the agreement.
+//!
+//! The caller hands in any number of inputs, then calls [`Node::poll`]. No packet and no status leaves
+//! the node before the record on which it rests is durable.
+
+mod founding;
+mod peers;
+mod reads;
+mod receiving;
+mod seating;
+mod sending;
+
+use core::num::NonZeroU64;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+
+use self::peers::Peer;
+use self::reads::Reads;
+use crate::Fault;
+use crate::group::{Effects, Group};
+use crate::packet::{Packet, Report, Sender};
+use crate::state::{Proposal, Snapshot, Stored, VoterId};
+use crate::status::{Leadership, Status};
+
+/// The constants of one process.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Its region.
+    pub region: RegionId,
+    /// The stream that names changes while it leads. A witness has none.
+    pub stream: Option<ReplicaId>,
+    /// The regions that vote and hold no data.
+    pub witnesses: Vec<RegionId>,
+    /// Ticks of silence after which a peer counts as away; at least 3.
+    pub election_ticks: usize,
+    /// Random bits, new for every process.
+    pub nonce: u64,
+    /// A term above all earlier ones, for a cluster that has lost every record but not its data.
+    pub recovery_term: u32,
+    /// Whether every member has confirmed at this start that the directory is no old copy.
+    pub is_confirmed: bool,
+}
+
+/// The region around the node. A witness knows only its connections.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Facts {
+    /// The members in their order, each with the change that added it.
+    pub members: Vec<(RegionId, Option<Dot>)>,
+    /// All changes that the region shows.
+    pub shown: VersionVector,
+    /// The catalog changes among them.
+    pub catalog: VersionVector,
+    /// Equal in two regions if their catalogs are.
+    pub digest: u64,
+    /// Whether it is a member that takes writes, and no sequencer is deciding there.
+    pub is_ready: bool,
+    /// The regions with which it has a connection.
+    pub connected: BTreeSet<RegionId>,
+}
+
+/// The caller's next task.
+#[derive(Debug)]
+pub enum Step {
+    /// Make this durable, call [`Node::synced`] before any other input, and poll again.
+    Persist(Box<Stored>),
+    /// Send each packet on the connection with its region, and publish the status.
+    Proceed(Vec<(RegionId, Packet)>, Box<Status>),
+}
+
+/// See the module.
+#[derive(Debug)]
+pub struct Node {
+    options: Options,
+    facts: Facts,
+    own: Sender,
+    group: Option<Group>,
+    /// The highest term outside the present group.
+    term_floor: u64,
+    ticks: usize,
+    peers: BTreeMap<RegionId, Peer>,
+    lost: BTreeSet<RegionId>,
+    has_heard_all: bool,
+    last_leader: Option<RegionId>,
+    /// The tick since which the group has been beyond repair.
+    defunct_since: Option<usize>,
+    reads: Reads,
+    effects: Effects,
+    /// A proposal on its way to the leader.
+    proposal: Option<Proposal>,
+    relayed: Vec<(RegionId, Packet)>,
+    last_report: Option<Report>,
+    /// The regions that were sent that report since the last heartbeat.
+    informed: BTreeSet<RegionId>,
+}
+
+impl Options {
+    pub(crate) fn heartbeat_ticks(&self) -> usize {
+        (self.election_ticks + 1) / 3
+    }
+}
+
+fn voter_of(nonce: u64) -> VoterId {
+    VoterId(NonZeroU64::new(nonce).unwrap_or(NonZeroU64::MIN))
+}
+
+impl Node {
+    /// Starts from a valid record. Without a log in it the node takes a new id.
+    pub fn new(options: Options, stored: Stored) -> Result<Self, Fault> {
+        let Stored { revision, term, log } = stored;
+        let own = Sender {
+            region: options.region,
+            id: log.as_ref().map_or(voter_of(options.nonce), |log| log.id),
+            process: options.nonce,
+            sequence: 0,
+            first_revision: revision,
+            revision,
+        };
+        Ok(Self {
+            group: log.map(|log| Group::open(log, term, &options)).transpose()?,
+            has_heard_all: options.is_confirmed,
+            options,
+            facts: Facts::default(),
+            own,
+            term_floor: term,
+            ticks: 0,
+            peers: BTreeMap::new(),
+            lost: BTreeSet::new(),
+            last_leader: None,
+            defunct_since: None,
+            reads: Reads::default(),
+            effects: Effects::default(),
+            proposal: None,
+            relayed: Vec::new(),
+            last_report: None,
+            informed: BTreeSet::new(),
+        })
+    }
+
+    /// Gives up its id and log, because it may have forgotten a vote or an entry. It rejoins as a learner.
+    fn retire(&mut self) {
+        self.replace_group(None);
+        self.own.process = self.own.process.wrapping_add(1);
+        self.own.id = voter_of(self.own.process);
+    }
+
+    fn replace_group(&mut self, group: Option<Group>) {
+        self.term_floor = self.term();
+        self.group = group;
+        self.effects = Effects { must_sync: true, ..Effects::default() };
+        (self.proposal, self.defunct_since) = (None, None);
+        self.reads.restart();
+    }
+
+    /// Takes in the region's present situation.
+    pub fn observe(&mut self, facts: Facts) {
+        self.facts = facts;
+    }
+
+    /// One tick has passed.
+    pub fn tick(&mut self) {
+        self.ticks += 1;
+        if self.ticks.is_multiple_of(self.options.heartbeat_ticks()) {
+            self.informed.clear();
+            self.reads.repeat();
+        }
+        let timeout_ticks = self.timeout_ticks();
+        if let Some(group) = &mut self.group {
+            group.tick(timeout_ticks);
+        }
+    }
+
+    /// Each voter has a timeout of its own, so that votes are seldom split. Two can still tie while their
+    /// lists of members differ, so each term adds another bit of the voter's id.
+    fn timeout_ticks(&self) -> usize {
+        let election_ticks = self.options.election_ticks;
+        let bit = usize::from((self.own.id.0.get() >> (self.term() % 64)) & 1 == 1);
+        election_ticks + 1 + self.rank() * (election_ticks / 5).max(2) + bit
+    }
+
+    /// Its place among the members. Witnesses come last.
+    fn rank(&self) -> usize {
+        let place = self.participants().position(|it| it == self.own.region).unwrap_or_default();
+        let voters = self.snapshot().map_or(0, |snapshot| snapshot.voters().count());
+        if self.is_witness() { voters + place } else { place }
+    }
+
+    /// Proposes a change. It may be dropped; the status shows it once it is agreed.
+    pub fn propose(&mut self, proposal: Proposal) -> Result<(), Fault> {
+        if self.group.as_ref().is_some_and(Group::leads) {
+            return self.append(proposal);
+        }
+        self.proposal = Some(proposal).filter(Proposal::is_valid);
+        Ok(())
+    }
+
+    /// The record of the last [`Step::Persist`] is durable.
+    pub fn synced(&mut self) {
+        self.own.revision += 1;
+        self.effects.must_sync = false;
+    }
+
+    /// Acts on all inputs so far.
+    pub fn poll(&mut self) -> Result<Step, Fault> {
+        self.review_peers();
+        self.advance()?;
+        self.found()?;
+        if let Some(group) = self.group.as_mut().filter(|it| it.snapshot().voters().count() == 1) {
+            group.campaign()?;
+        }
+        self.advance()?;
+        self.reseat()?;
+        self.request_read();
+        self.advance()?;
+        if self.effects.must_sync {
+            let log = self.group.as_ref().map(Group::log).transpose()?;
+            let stored = Stored { revision: self.own.revision + 1, term: self.term(), log };
+            return Ok(Step::Persist(Box::new(stored)));
+        }
+        self.last_leader = self.leadership().map(|it| it.leader).or(self.last_leader);
+        Ok(Step::Proceed(self.packets(), Box::new(self.status())))
+    }
+
+    fn advance(&mut self) -> Result<(), Fault> {
+        if let Some(group) = &mut self.group {
+            group.advance(&mut self.effects)?;
+        }
+        self.confirm_reads();
+        Ok(())
+    }
+
+    fn status(&self) -> Status {
+        let is_silent = |region: &RegionId| !self.hears(*region) && !self.is_lost(*region);
+        Status {
+            term: self.highest_term(),
+            snapshot: self.snapshot().cloned(),
+            leadership: self.leadership(),
+            stream: self.leaders_stream().filter(|_| !self.awaits_members()),
+            last_leader: self.last_leader,
+            silent: self.participants().filter(is_silent).collect(),
+            has_heard_all: self.has_heard_all,
+            confirmed: self.reads.confirmed.clone(),
+            due: self.due().filter(|_| self.facts.is_ready).cloned(),
+        }
+    }
+
+    fn is_witness(&self) -> bool {
+        self.options.stream.is_none()
+    }
+
+    fn term(&self) -> u64 {
+        self.group.as_ref().map_or(self.term_floor, Group::term)
+    }
+
+    fn highest_term(&self) -> u64 {
+        let reports = self.peers.values().filter_map(|peer| peer.report.as_ref());
+        reports.map(|report| report.term).fold(self.term(), u64::max)
+    }
+
+    fn snapshot(&self) -> Option<&Arc<Snapshot>> {
+        self.group.as_ref().map(Group::snapshot)
+    }
+
+    fn leaders_stream(&self) -> Option<ReplicaId> {
+        let leader = self.group.as_ref()?.leader()?;
+        if leader == self.own.id {
+            return self.options.stream;
+        }
+        // A learner holds no elections, so Raft lets it believe in a silent leader for ever.
+        let peer = self.peers.values().find(|peer| peer.sender.id == leader)?;
+        self.fresh_report(peer.sender.region)?.stream
+    }
+
+    fn leadership(&self) -> Option<Leadership> {
+        let term = u32::try_from(self.term()).ok()?;
+        Some(Leadership { leader: self.leaders_stream()?.region, term })
+    }
+
+    /// A sole voter has no majority to expose an old copy of its record, or a promotion in its absence.
+    /// So it hears all members before its first change.
+    fn awaits_members(&self) -> bool {
+        let is_alone = |it: &Arc<Snapshot>| it.voters().all(|(id, _)| id == self.own.id);
+        !self.has_heard_all && self.snapshot().is_some_and(is_alone)
+    }
+
+    /// The next agreed change that the region can apply. A newcomer takes a member's state first.
+    fn due(&self) -> Option<&Proposal> {
+        let (snapshot, shown) = (self.snapshot()?, &self.facts.shown);
+        let seat = snapshot.seats.get(&self.own.id)?;
+        let next = snapshot.recent.iter().find(|proposal| !shown.contains(&proposal.dot))?;
+        let has_joined = seat.since.is_none_or(|since| shown.contains(&since));
+        (has_joined && shown.descends(&next.basis)).then_some(next)
+    }
+
+    fn is_settled(&self) -> bool {
+        self.facts.is_ready && self.due().is_none()
+    }
+}

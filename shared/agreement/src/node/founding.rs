@@ -1,0 +1,92 @@
+//! Founding a group: the first one, or one in place of a group that can never agree again.
+//!
+//! The first member founds it once every member is heard and shows the same catalog. Only an operator
+//! can excuse a member from that, by declaring it lost.
+
+use tombolo_causality::RegionId;
+
+use super::Node;
+use super::seating::MAJORITY_VOTERS_MIN;
+use crate::Fault;
+use crate::group::Group;
+use crate::state::{GroupId, Log, Role, Snapshot, VoterId};
+
+/// Terms that a new group skips: voters that are gone may have used some that nobody has heard of.
+const SKIPPED_TERMS: u64 = 100;
+
+impl Node {
+    pub(super) fn found(&mut self) -> Result<(), Fault> {
+        let is_founder = self.members().find(|it| !self.is_lost(*it)) == Some(self.own.region);
+        if !(is_founder && self.is_defunct() && self.members_are_level()) {
+            self.defunct_since = None;
+            return Ok(());
+        }
+        // The last packets of the old group may still be on their way.
+        let since = *self.defunct_since.get_or_insert(self.ticks);
+        let has_waited = self.ticks - since > self.options.election_ticks;
+        if self.group.is_some() && !has_waited && !self.participants().any(|it| self.is_lost(it)) {
+            return Ok(());
+        }
+        let snapshot = self.first_snapshot();
+        let term = snapshot.term;
+        let log = Log { id: self.own.id, vote: None, snapshot, entries: Vec::new() };
+        let mut group = Group::open(log, term, &self.options)?;
+        group.lead_as_founder();
+        self.replace_group(Some(group));
+        Ok(())
+    }
+
+    /// Whether there is no group, half of its voters are gone, or this region cannot get its changes.
+    fn is_defunct(&self) -> bool {
+        let own = self.snapshot().map(|snapshot| &**snapshot);
+        let reports = self.participants().filter_map(|region| self.report_of(region));
+        let known = reports.filter_map(|report| report.snapshot.as_ref()).chain(own);
+        let Some(latest) = known.max_by_key(|it| (it.group, it.index)) else { return true };
+        let gone = latest.voters().filter(|(id, region)| self.is_gone(*id, *region)).count();
+        let lacks_changes = own.is_some_and(|own| {
+            own.index == latest.index && !self.facts.shown.descends(&own.frontier)
+        });
+        2 * gone >= latest.voters().count() || lacks_changes
+    }
+
+    /// A removed region counts as gone even while it is heard: it may be unable to hand its vote over.
+    fn is_gone(&self, id: VoterId, region: RegionId) -> bool {
+        let is_replaced = self.id_of(region).is_some_and(|present| present != id);
+        is_replaced || self.is_lost(region) || !self.participates(region)
+    }
+
+    fn members_are_level(&self) -> bool {
+        let facts = &self.facts;
+        let mut others = self.members().filter(|it| *it != self.own.region && !self.is_lost(*it));
+        self.is_settled()
+            && others.all(|region| {
+                self.report_of(region).is_some_and(|it| {
+                    it.is_settled && it.catalog == facts.catalog && it.digest == facts.digest
+                })
+            })
+    }
+
+    fn first_snapshot(&self) -> Snapshot {
+        let has_agreed = self.facts.catalog.iter().any(|(replica, _)| replica.is_agreed());
+        let term = match self.highest_term() {
+            0 if has_agreed => u64::from(self.options.recovery_term).max(1),
+            0 => 1,
+            term => term + SKIPPED_TERMS,
+        };
+        let heard = || self.participants().filter_map(|it| Some((self.id_of(it)?, it)));
+        let all_vote = heard().count() >= MAJORITY_VOTERS_MIN;
+        let seats = heard().map(|(id, region)| {
+            let role = if all_vote || id == self.own.id { Role::Voter } else { Role::Learner };
+            (id, self.seat_for(region, role))
+        });
+        Snapshot {
+            group: GroupId { term, founder: self.own.id },
+            index: 1,
+            term,
+            seats: seats.collect(),
+            frontier: self.facts.catalog.clone(),
+            changes: 0,
+            recent: Vec::new(),
+        }
+    }
+}

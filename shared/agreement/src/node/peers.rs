@@ -1,0 +1,102 @@
+//! The other nodes: which of them are heard, and by which route.
+
+use tombolo_causality::RegionId;
+
+use super::Node;
+use crate::packet::{Report, Sender};
+use crate::state::VoterId;
+
+/// The latest news of another node.
+#[derive(Debug)]
+pub(super) struct Peer {
+    pub(super) sender: Sender,
+    pub(super) report: Option<Report>,
+    pub(super) heard_at_tick: usize,
+    /// A process of it that has started from an old record.
+    pub(super) outdated: Option<u64>,
+}
+
+impl Node {
+    /// An operator says that `region` is gone for good. That holds until it is heard again.
+    pub fn declare_lost(&mut self, region: RegionId) {
+        self.lost.insert(region);
+    }
+
+    /// Takes such a declaration back.
+    pub fn withdraw_loss(&mut self, region: RegionId) {
+        self.lost.remove(&region);
+    }
+
+    pub(super) fn members(&self) -> impl Iterator<Item = RegionId> + '_ {
+        self.facts.members.iter().map(|(region, _)| *region)
+    }
+
+    /// The members, then the witnesses.
+    pub(super) fn participants(&self) -> impl Iterator<Item = RegionId> + '_ {
+        let witnesses = self.options.witnesses.iter().copied();
+        self.members().chain(witnesses.filter(|it| !self.members().any(|member| member == *it)))
+    }
+
+    pub(super) fn participates(&self, region: RegionId) -> bool {
+        self.participants().any(|it| it == region)
+    }
+
+    /// Whether packets of `region` count. A removed member takes part until it has lost its seat.
+    pub(super) fn knows(&self, region: RegionId) -> bool {
+        let mut seats = self.snapshot().into_iter().flat_map(|it| it.seats.values());
+        self.is_witness() || self.participates(region) || seats.any(|seat| seat.region == region)
+    }
+
+    /// The connection for a packet to `region`: its own, or that of a region that sees both ends.
+    pub(super) fn route(&self, region: RegionId) -> Option<RegionId> {
+        if self.facts.connected.contains(&region) {
+            return Some(region);
+        }
+        self.facts.connected.iter().copied().find(|relay| {
+            self.fresh_report(*relay).is_some_and(|report| report.connected.contains(&region))
+        })
+    }
+
+    pub(super) fn fresh_report(&self, region: RegionId) -> Option<&Report> {
+        let peer = self.peers.get(&region)?;
+        let is_fresh = self.ticks - peer.heard_at_tick <= self.options.election_ticks;
+        peer.report.as_ref().filter(|_| is_fresh)
+    }
+
+    /// The report of a peer that is heard now.
+    pub(super) fn report_of(&self, region: RegionId) -> Option<&Report> {
+        self.fresh_report(region).filter(|_| self.route(region).is_some())
+    }
+
+    pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
+        self.peers.keys().filter_map(|region| self.report_of(*region))
+    }
+
+    /// The present id of a region that is heard, or of this one.
+    pub(super) fn id_of(&self, region: RegionId) -> Option<VoterId> {
+        if region == self.own.region {
+            return Some(self.own.id);
+        }
+        self.report_of(region).and(self.peers.get(&region)).map(|peer| peer.sender.id)
+    }
+
+    pub(super) fn hears(&self, region: RegionId) -> bool {
+        self.id_of(region).is_some()
+    }
+
+    pub(super) fn is_lost(&self, region: RegionId) -> bool {
+        !self.hears(region)
+            && (self.lost.contains(&region) || self.reports().any(|it| it.lost.contains(&region)))
+    }
+
+    /// Drops knowledge that no longer holds.
+    pub(super) fn review_peers(&mut self) {
+        self.lost = self.lost.iter().copied().filter(|it| self.participates(*it)).collect();
+        let has_reported = |region| {
+            region == self.own.region
+                || self.peers.get(&region).is_some_and(|peer| peer.report.is_some())
+                || self.is_lost(region)
+        };
+        self.has_heard_all = self.has_heard_all || self.members().all(has_reported);
+    }
+}

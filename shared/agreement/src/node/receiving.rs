@@ -1,0 +1,141 @@
+//! Incoming packets.
+//!
+//! A node that has forgotten a vote or an entry could help to elect a second leader. So each packet
+//! names the revision from which its process started. A peer that has seen a later revision ignores that
+//! process, and tells it to retire its id.
+
+use tombolo_causality::RegionId;
+
+use super::Node;
+use super::peers::Peer;
+use crate::Fault;
+use crate::group::Group;
+use crate::limits::REGIONS_MAX;
+use crate::packet::{Message, Packet, Report, Sender};
+use crate::state::{Command, Log, Proposal, VoterId};
+
+impl Node {
+    /// Takes in a valid packet that came on the connection with `via`.
+    pub fn receive(&mut self, via: RegionId, packet: Packet) -> Result<(), Fault> {
+        let from = packet.from;
+        if !self.knows(via) || from.region == self.own.region || from.id == self.own.id {
+            return Ok(());
+        }
+        if packet.to != self.own.region {
+            // One hop only, so that no packet circles.
+            if from.region == via && self.facts.connected.contains(&packet.to) {
+                self.relayed.push((packet.to, packet));
+            }
+            return Ok(());
+        }
+        if packet.outdated == Some(self.own.process) {
+            self.retire();
+        }
+        let known = self.peers.get(&from.region).map(|peer| peer.sender);
+        let restarted = known.filter(|known| known.process != from.process);
+        let is_new = restarted.is_some() || !self.hears(from.region);
+        if !self.admit(from) {
+            return Ok(());
+        }
+        if let Some(report) = packet.report {
+            self.take_report(from.region, report)?;
+            if is_new {
+                self.greet(from.region)?;
+            }
+        }
+        if let (Some(before), Some(group)) = (restarted, &mut self.group) {
+            group.forget_leader(before.id);
+        }
+        if packet.group != self.snapshot().map(|snapshot| snapshot.group) {
+            return Ok(());
+        }
+        for message in packet.messages {
+            self.step(from.id, message)?;
+        }
+        packet.proposal.map_or(Ok(()), |proposal| self.append(proposal))
+    }
+
+    /// Notes a sender. Refuses repeated packets, late ones, and those of an outdated process.
+    fn admit(&mut self, from: Sender) -> bool {
+        let mut report = None;
+        if let Some(peer) = self.peers.get_mut(&from.region) {
+            let known = peer.sender;
+            if known.process == from.process {
+                if from.sequence <= known.sequence {
+                    return false;
+                }
+                report = peer.report.take();
+            } else if known.id == from.id && from.first_revision < known.revision {
+                if peer.outdated.replace(from.process) != Some(from.process) {
+                    self.informed.remove(&from.region);
+                }
+                return false;
+            }
+        } else if self.peers.len() >= REGIONS_MAX {
+            let oldest = self.peers.values().min_by_key(|peer| peer.heard_at_tick);
+            let oldest = oldest.map(|peer| peer.sender.region);
+            self.peers.retain(|region, _| Some(*region) != oldest);
+        }
+        let peer = Peer { sender: from, report, heard_at_tick: self.ticks, outdated: None };
+        self.peers.insert(from.region, peer);
+        self.lost.remove(&from.region);
+        true
+    }
+
+    /// Spares a peer that has just appeared the wait for a heartbeat or an election timeout.
+    fn greet(&mut self, region: RegionId) -> Result<(), Fault> {
+        if self.hears(region) {
+            self.informed.remove(&region);
+        }
+        let is_first = self.rank() == 0;
+        let Some(group) = &mut self.group else { return Ok(()) };
+        group.ping();
+        if is_first { group.campaign() } else { Ok(()) }
+    }
+
+    /// Joins the peer's group, if that is a later one.
+    fn take_report(&mut self, region: RegionId, report: Report) -> Result<(), Fault> {
+        if let Some(theirs) = report.snapshot.as_ref().filter(|_| self.knows(region)) {
+            if self.group.as_ref().is_some_and(|group| group.contradicts(theirs, report.term)) {
+                self.retire();
+            }
+            if self.snapshot().is_none_or(|ours| ours.group < theirs.group) {
+                let (id, snapshot) = (self.own.id, theirs.clone());
+                let log = Log { id, vote: None, snapshot, entries: Vec::new() };
+                let group = Group::open(log, report.term.max(self.term()), &self.options)?;
+                self.replace_group(Some(group));
+            }
+        }
+        if let Some(peer) = self.peers.get_mut(&region) {
+            peer.report = Some(report);
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, from: VoterId, message: Message) -> Result<(), Fault> {
+        match self.group.as_mut().filter(|_| message.to == self.own.id) {
+            Some(group) if group.is_disproved_by(&message) => self.retire(),
+            Some(group) => group.step(from, message)?,
+            None => {}
+        }
+        self.advance()
+    }
+
+    /// Appends a proposal that continues this leader's stream, and lacks no change known to be agreed.
+    ///
+    /// Each leader names changes in a stream of its own. So even a promotion beside a living leader gives
+    /// no name to two changes.
+    pub(super) fn append(&mut self, proposal: Proposal) -> Result<(), Fault> {
+        let catalogs = self.reports().map(|report| &report.catalog);
+        let is_taken = catalogs.chain([&self.facts.shown]).any(|it| it.contains(&proposal.dot));
+        let is_next = Some(proposal.dot.replica) == self.options.stream
+            && self.snapshot().is_some_and(|it| proposal.basis.descends(&it.frontier));
+        let may_append = self.participates(self.own.region) && !self.awaits_members();
+        match &mut self.group {
+            Some(group) if may_append && is_next && !is_taken && proposal.is_valid() => {
+                group.append(Command::Change(proposal))
+            }
+            _ => Ok(()),
+        }
+    }
+}

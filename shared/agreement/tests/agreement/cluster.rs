@@ -1,0 +1,207 @@
+//! Nodes in one thread, with disks, cuts and a record of all that was agreed.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use tombolo_agreement::{Facts, GroupId, Node, Options, Packet, Proposal, Status, Step, Stored};
+use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, VersionVector};
+
+pub(crate) const ELECTION_TICKS: usize = 10;
+
+pub(crate) fn name(place: usize) -> RegionId {
+    RegionId::new(&format!("r{place}")).unwrap()
+}
+
+fn place(region: RegionId) -> usize {
+    region.as_str()[1..].parse().unwrap()
+}
+
+#[derive(Default)]
+pub(crate) struct Region {
+    pub(crate) node: Option<Node>,
+    pub(crate) disk: Stored,
+    pub(crate) shown: VersionVector,
+    pub(crate) status: Status,
+    /// Its disk completes no sync.
+    pub(crate) is_stalled: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Cluster {
+    pub(crate) regions: Vec<Region>,
+    pub(crate) members: Vec<usize>,
+    witnesses: Vec<usize>,
+    pub(crate) cuts: BTreeSet<(usize, usize)>,
+    /// From, to, and the packet.
+    pub(crate) under_way: VecDeque<(usize, usize, Packet)>,
+    nonces: u64,
+    /// By the group and the change's number: its call.
+    history: BTreeMap<(GroupId, u64), u64>,
+    leaders: BTreeMap<u32, RegionId>,
+}
+
+impl Cluster {
+    /// The members come first, then the witnesses.
+    pub(crate) fn new(members: usize, witnesses: usize) -> Self {
+        let all = members + witnesses;
+        let mut cluster = Self {
+            regions: (0..all).map(|_| Region::default()).collect(),
+            members: (0..members).collect(),
+            witnesses: (members..all).collect(),
+            ..Self::default()
+        };
+        (0..all).for_each(|at| cluster.start(at));
+        cluster.settle();
+        cluster
+    }
+
+    fn nonce(&mut self) -> u64 {
+        self.nonces += 1_000;
+        self.nonces
+    }
+
+    pub(crate) fn start(&mut self, at: usize) {
+        let (region, nonce) = (name(at), self.nonce());
+        let stream =
+            ReplicaId { region, incarnation: Incarnation(nonce), partition: Partition::AGREED };
+        let options = Options {
+            region,
+            stream: (!self.witnesses.contains(&at)).then_some(stream),
+            witnesses: self.witnesses.iter().copied().map(name).collect(),
+            election_ticks: ELECTION_TICKS,
+            nonce,
+            recovery_term: u32::try_from(nonce).unwrap(),
+            is_confirmed: false,
+        };
+        self.regions[at].node = Some(Node::new(options, self.regions[at].disk.clone()).unwrap());
+    }
+
+    pub(crate) fn kill(&mut self, at: usize) {
+        (self.regions[at].node, self.regions[at].status) = (None, Status::default());
+    }
+
+    pub(crate) fn isolate(&mut self, at: usize) {
+        self.cuts.extend((0..self.regions.len()).map(|other| (at, other)));
+    }
+
+    fn peers(&self, at: usize) -> impl Iterator<Item = usize> + '_ {
+        (0..self.regions.len()).filter(move |other| {
+            let is_cut = self.cuts.contains(&(at, *other)) || self.cuts.contains(&(*other, at));
+            *other != at && !is_cut && self.regions[*other].node.is_some()
+        })
+    }
+
+    /// Gives a running node an input, and performs what follows.
+    pub(crate) fn with(&mut self, at: usize, input: impl FnOnce(&mut Node)) {
+        let mut facts = Facts { connected: self.peers(at).map(name).collect(), ..Facts::default() };
+        let region = &mut self.regions[at];
+        if !self.witnesses.contains(&at) {
+            facts.members = self.members.iter().map(|it| (name(*it), None)).collect();
+            (facts.shown, facts.catalog) = (region.shown.clone(), region.shown.clone());
+            facts.is_ready = self.members.contains(&at);
+        }
+        let Some(node) = &mut region.node else { return };
+        node.observe(facts);
+        input(node);
+        loop {
+            match node.poll().unwrap() {
+                Step::Persist(_) if region.is_stalled => return,
+                Step::Persist(stored) => {
+                    assert!(stored.is_valid(), "{stored:?}");
+                    region.disk = *stored;
+                    node.synced();
+                }
+                Step::Proceed(packets, status) => {
+                    region.status = *status;
+                    for (via, packet) in packets {
+                        assert!(packet.is_valid(), "{packet:?}");
+                        self.under_way.push_back((at, place(via), packet));
+                    }
+                    return self.check(at);
+                }
+            }
+        }
+    }
+
+    fn check(&mut self, at: usize) {
+        let Region { status, shown, .. } = &mut self.regions[at];
+        if let Some(it) = status.leadership {
+            assert_eq!(*self.leaders.entry(it.term).or_insert(it.leader), it.leader, "two leaders");
+        }
+        let Some(snapshot) = &status.snapshot else { return };
+        for (number, agreed) in (1..=snapshot.changes).rev().zip(snapshot.recent.iter().rev()) {
+            let first = self.history.entry((snapshot.group, number)).or_insert(agreed.call);
+            assert_eq!(*first, agreed.call, "two histories");
+        }
+        if let Some(due) = &status.due {
+            shown.learn(due.dot);
+            self.with(at, |_| {});
+        }
+    }
+
+    pub(crate) fn deliver(&mut self, (from, to, packet): (usize, usize, Packet)) {
+        if self.peers(from).any(|peer| peer == to) {
+            self.with(to, |node| node.receive(name(from), packet).unwrap());
+        }
+    }
+
+    /// Delivers all packets while no time passes.
+    pub(crate) fn settle(&mut self) {
+        (0..self.regions.len()).for_each(|at| self.with(at, |_| {}));
+        for _ in 0..100_000 {
+            let Some(next) = self.under_way.pop_front() else { return };
+            self.deliver(next);
+        }
+        unreachable!("the nodes never fall silent");
+    }
+
+    /// One tick for all. Members also ship each other what they show.
+    pub(crate) fn tick(&mut self) {
+        for at in 0..self.regions.len() {
+            if self.members.contains(&at) && self.regions[at].node.is_some() {
+                for peer in self.peers(at).collect::<Vec<_>>() {
+                    let theirs = self.regions[peer].shown.clone();
+                    self.regions[at].shown.join(&theirs);
+                }
+            }
+            self.with(at, Node::tick);
+        }
+    }
+
+    /// Lets so many election timeouts pass.
+    pub(crate) fn run(&mut self, timeouts: usize) {
+        for _ in 0..timeouts * ELECTION_TICKS {
+            self.tick();
+            self.settle();
+        }
+    }
+
+    /// Proposes a change, if the region knows a leader; answers the call.
+    pub(crate) fn propose(&mut self, at: usize) -> u64 {
+        let (call, basis) = (self.nonce(), self.regions[at].shown.clone());
+        if let Some(stream) = self.regions[at].status.stream {
+            let dot = Dot::new(stream, basis.get(&stream) + 1);
+            let proposal = Proposal { call, dot, basis, hash_before: [0; 16], change: vec![1] };
+            self.with(at, |node| node.propose(proposal).unwrap());
+        }
+        call
+    }
+
+    pub(crate) fn knows(&self, at: usize, call: u64) -> bool {
+        let snapshot = self.regions[at].status.snapshot.as_ref();
+        snapshot.is_some_and(|it| it.recent.iter().any(|agreed| agreed.call == call))
+    }
+
+    pub(crate) fn agrees(&mut self, at: usize) -> bool {
+        let call = self.propose(at);
+        self.settle();
+        self.knows(at, call)
+    }
+
+    pub(crate) fn leader(&self, at: usize) -> Option<usize> {
+        self.regions[at].status.leadership.map(|it| place(it.leader))
+    }
+
+    pub(crate) fn voters(&self, at: usize) -> Vec<usize> {
+        self.regions[at].status.voters().into_iter().map(place).collect()
+    }
+}

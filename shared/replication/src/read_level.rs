@@ -1,0 +1,57 @@
+//! A read level says what a region must show, and whom it must ask, before it answers.
+
+mod bounded;
+mod eventual;
+mod monotonic_reads;
+mod quorum;
+mod read_your_writes;
+mod session;
+mod strong;
+
+use tombolo_causality::{Session, VersionVector};
+
+use crate::{Consistency, Strategy};
+
+/// The strategy interface of read levels. The defaults demand nothing.
+pub trait ReadLevel {
+    /// The changes of `session` that the answering region must show.
+    fn required(&self, _session: &Session) -> VersionVector {
+        VersionVector::new()
+    }
+
+    /// The bound on staleness of a request that names none.
+    fn staleness_ms_max(&self) -> Option<u64> {
+        None
+    }
+
+    /// The regions that vouch for an answer about a table of `strategy`.
+    fn source(&self, _strategy: Strategy, _members: usize) -> Source {
+        Source::Any
+    }
+}
+
+/// The regions that vouch for an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// Any one region that shows enough.
+    Any,
+    /// This many regions, the coordinator included.
+    Quorum(usize),
+    /// The table's home, once a majority has confirmed it.
+    Home,
+}
+
+impl Consistency {
+    /// The level of that name.
+    pub fn level(self) -> &'static dyn ReadLevel {
+        match self {
+            Self::Eventual => &eventual::Eventual,
+            Self::ReadYourWrites => &read_your_writes::ReadYourWrites,
+            Self::MonotonicReads => &monotonic_reads::MonotonicReads,
+            Self::Session => &session::WholeSession,
+            Self::Bounded => &bounded::Bounded,
+            Self::Quorum => &quorum::QuorumRead,
+            Self::Strong => &strong::Strong,
+        }
+    }
+}

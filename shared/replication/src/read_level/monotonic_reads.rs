@@ -1,0 +1,13 @@
+//! `monotonic_reads` never shows less than the session has read.
+
+use tombolo_causality::{Session, VersionVector};
+
+use super::ReadLevel;
+
+pub(super) struct MonotonicReads;
+
+impl ReadLevel for MonotonicReads {
+    fn required(&self, session: &Session) -> VersionVector {
+        session.read().clone()
+    }
+}

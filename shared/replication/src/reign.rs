@@ -1,0 +1,151 @@
+//! A reign is the time in which one replica accepts the writes of a table. Its epoch fences the one before.
+//!
+//! ```text
+//! serving ─ a majority agrees on a home ─▶ taking over ─ it has the former reign's writes ─▶ serving
+//! ```
+//!
+//! Both steps are changes of the catalog. A follower that shows the first step no longer counts for the
+//! former home. The new home asks enough of those followers to meet every acknowledged write.
+
+mod failure_detector;
+mod reconfiguration;
+
+use std::collections::BTreeSet;
+
+use tombolo_causality::{Dot, RegionId, ReplicaId};
+
+pub use self::failure_detector::successor;
+pub use self::reconfiguration::{Opening, Reconfiguration};
+use crate::{Acks, Membership};
+
+/// See the module. The default belongs to a table that never had a home.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Reign {
+    /// The fencing number. Every write of the table carries it in its stamp.
+    pub epoch: u32,
+    /// The takeover that is under way. The home serves when there is none.
+    pub takeover: Option<Takeover>,
+    /// The replica that served last. During a takeover this is the former home.
+    pub holder: Option<Holder>,
+    /// Regions that a failover left behind. Writes do not wait for them until they are back.
+    pub deposed: BTreeSet<RegionId>,
+    /// The ends of the latest reigns, the oldest first.
+    pub ends: Vec<ReignEnd>,
+}
+
+/// The kind of a takeover says whom the new home waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Takeover {
+    /// The table is new, so the home waits for nobody.
+    First,
+    /// The home waits until no acknowledged write can be missing.
+    Planned,
+    /// The same, but writes of an `async` table may be stranded.
+    Unplanned,
+    /// The home serves with the regions that answer. Any write may be stranded.
+    Forced,
+}
+
+/// The replica that opened a reign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The replica. Another incarnation of its region must take over first.
+    pub replica: ReplicaId,
+    /// The epoch that it opened.
+    pub epoch: u32,
+    /// The copies of its acknowledged writes.
+    pub redundancy: Redundancy,
+    /// Whether it promised that acknowledged writes outlive it.
+    pub survives_failover: bool,
+}
+
+/// A lower bound: every acknowledged write has `copies` among `members`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Redundancy {
+    /// The regions that hold each write, the home included.
+    pub copies: usize,
+    /// The members at that time.
+    pub members: usize,
+}
+
+/// The record that divides the accepted writes of a former reign from the stranded ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReignEnd {
+    /// The epoch that ended.
+    pub epoch: u32,
+    /// Its holder.
+    pub replica: ReplicaId,
+    /// The last sequence of the holder that the next home had when it began to serve.
+    pub accepted: u64,
+    /// The change that fenced the holder, if the holder did not answer. Only then writes can be stranded.
+    pub fenced_by: Option<Dot>,
+}
+
+impl Reign {
+    /// The number of former reigns that a table remembers.
+    pub const ENDS_MAX: usize = 16;
+
+    /// The reign of a new table.
+    pub fn first() -> Self {
+        Self { epoch: 1, takeover: Some(Takeover::First), ..Self::default() }
+    }
+
+    /// Whether `replica` serves.
+    pub fn is_held_by(&self, replica: ReplicaId) -> bool {
+        self.takeover.is_none() && self.holder.is_some_and(|holder| holder.replica == replica)
+    }
+
+    /// The copies that a write needs now.
+    pub fn redundancy(&self, acks: Acks, members: &Membership) -> Redundancy {
+        let members = members.members();
+        let present = members.iter().filter(|member| !self.deposed.contains(&member.region));
+        let followers = acks.policy().followers(present.count().saturating_sub(1));
+        Redundancy { copies: followers + 1, members: members.len() }
+    }
+
+    /// Whether `takeover` may complete without all acknowledged writes.
+    pub fn may_strand(&self, takeover: Takeover) -> bool {
+        match takeover {
+            Takeover::First | Takeover::Forced => true,
+            Takeover::Unplanned => !self.holder.is_some_and(|holder| holder.survives_failover),
+            Takeover::Planned => false,
+        }
+    }
+
+    /// The regions that must answer a takeover without the former home, the new home included.
+    pub fn answers_needed(&self, takeover: Takeover, members: usize) -> usize {
+        match self.holder {
+            _ if self.may_strand(takeover) => 1,
+            // Any region may have written before the table had a home.
+            None => members,
+            Some(Holder { redundancy, .. }) => {
+                let lacking = members.max(redundancy.members).saturating_sub(redundancy.copies);
+                members.min(lacking + 1)
+            }
+        }
+    }
+
+    /// Whether `replica` alone has every write that the former reign acknowledged and that still exists.
+    pub fn is_complete_at(&self, replica: ReplicaId) -> bool {
+        self.holder.is_some_and(|holder| {
+            let was_alone = holder.survives_failover && holder.redundancy.copies == 1;
+            holder.replica == replica || was_alone && holder.replica.region == replica.region
+        })
+    }
+
+    /// Whether the successor of `epoch` is known to have begun without the change `dot`.
+    pub fn has_stranded(&self, epoch: u32, dot: Dot) -> bool {
+        self.ends.iter().any(|end| end.epoch == epoch) && !self.has_inherited(epoch, dot)
+    }
+
+    /// Whether the successor of `epoch` had the change `dot` when it began to serve.
+    pub fn has_inherited(&self, epoch: u32, dot: Dot) -> bool {
+        let end = self.ends.iter().find(|end| end.epoch == epoch);
+        end.is_some_and(|end| {
+            end.fenced_by.is_none() || end.replica == dot.replica && dot.seq <= end.accepted
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

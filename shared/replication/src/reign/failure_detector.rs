@@ -1,0 +1,25 @@
+//! Followers decide together that a home has failed, so that one cut link moves no home.
+
+use std::collections::BTreeSet;
+
+use tombolo_causality::RegionId;
+
+use crate::{Membership, Reign, Takeover};
+
+/// The region that takes over when `suspects` reach each other and do not hear the home.
+///
+/// The suspects must be at least half of the members, and enough to complete the takeover. A deposed
+/// region does not take the table back from a home that serves.
+pub fn successor(
+    reign: &Reign,
+    members: &Membership,
+    suspects: &BTreeSet<RegionId>,
+) -> Option<RegionId> {
+    let members = members.members();
+    let needed = reign.answers_needed(Takeover::Unplanned, members.len());
+    if suspects.len() < needed.max(members.len().div_ceil(2)) {
+        return None;
+    }
+    let may_stand = |region: &RegionId| reign.takeover.is_some() || !reign.deposed.contains(region);
+    members.iter().map(|member| member.region).filter(may_stand).find(|it| suspects.contains(it))
+}

@@ -1,0 +1,114 @@
+//! A reconfiguration changes the strategy, the home or the reign of a table while it is in use.
+
+use std::collections::BTreeSet;
+
+use tombolo_causality::{RegionId, ReplicaId};
+
+use super::{Holder, Redundancy, Reign, ReignEnd, Takeover};
+use crate::leader::Refusal;
+use crate::{Consistency, LeaderFollower, Strategy, TableDefinition};
+
+/// See the module. Homes ask for theirs on the condition that the table's version is unchanged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reconfiguration {
+    /// Sets the strategy, and the default consistency if one is named.
+    Strategy(Strategy, Option<Consistency>),
+    /// Begins a takeover by that region.
+    Home(RegionId, Takeover),
+    /// Completes the takeover.
+    Open(Opening),
+    /// Counts a deposed region as a follower again.
+    Readmit(RegionId),
+    /// Records that all acknowledged writes have this many copies.
+    Replicated(Redundancy),
+}
+
+/// The findings of a takeover.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Opening {
+    /// The new holder.
+    pub replica: ReplicaId,
+    /// The copies of the writes that it inherits.
+    pub redundancy: Redundancy,
+    /// The regions that stay deposed.
+    pub deposed: BTreeSet<RegionId>,
+    /// The end of the former reign, if there was one.
+    pub end: Option<ReignEnd>,
+}
+
+impl TableDefinition {
+    /// The table after `change`.
+    pub fn reconfigured(&self, change: Reconfiguration) -> Result<Self, Refusal> {
+        let mut table = self.clone();
+        let settings = self.shape.strategy.leader_follower().ok_or(Refusal::NoHome);
+        match change {
+            Reconfiguration::Strategy(strategy, consistency) => {
+                table.set_strategy(strategy, consistency)?;
+            }
+            Reconfiguration::Home(home, takeover) => {
+                let settings = settings?;
+                if takeover != Takeover::Planned {
+                    table.reign.deposed.insert(settings.home);
+                }
+                table.shape.strategy =
+                    Strategy::LeaderFollower(LeaderFollower { home, ..settings });
+                table.reign.begin(home, takeover);
+            }
+            Reconfiguration::Open(opening) => table.reign.open(opening, settings?),
+            Reconfiguration::Readmit(region) => {
+                table.reign.deposed.remove(&region);
+            }
+            Reconfiguration::Replicated(redundancy) => {
+                table.reign.holder.as_mut().ok_or(Refusal::NoHome)?.redundancy = redundancy;
+            }
+        }
+        Ok(table)
+    }
+
+    fn set_strategy(
+        &mut self,
+        strategy: Strategy,
+        consistency: Option<Consistency>,
+    ) -> Result<(), Refusal> {
+        let before = core::mem::replace(&mut self.shape.strategy, strategy);
+        if self.shape.consistency == Consistency::default_of(before) {
+            self.shape.consistency = Consistency::default_of(strategy);
+        }
+        self.shape.consistency = consistency.unwrap_or(self.shape.consistency);
+        if !self.shape.consistency.fits(strategy) {
+            return Err(Refusal::NoHome);
+        }
+        let promise = |of: Strategy| of.leader_follower().map(|it| (it.home, it.acks));
+        if promise(before) == promise(strategy) {
+            return Ok(());
+        }
+        if let Some(home) = strategy.home() {
+            self.reign.begin(home, Takeover::Planned);
+        } else {
+            let (epoch, ends) = (self.reign.epoch.saturating_add(1), self.reign.ends.clone());
+            self.reign = Reign { epoch, ends, ..Reign::default() };
+        }
+        Ok(())
+    }
+}
+
+impl Reign {
+    fn begin(&mut self, home: RegionId, takeover: Takeover) {
+        self.epoch = self.epoch.saturating_add(1);
+        self.deposed.remove(&home);
+        // A table that no home has served has no writes to wait for.
+        if self.takeover != Some(Takeover::First) {
+            self.takeover = Some(takeover);
+        }
+    }
+
+    fn open(&mut self, opening: Opening, settings: LeaderFollower) {
+        let Opening { replica, redundancy, deposed, end } = opening;
+        let survives_failover = settings.acks.policy().survives_failover();
+        self.holder = Some(Holder { replica, epoch: self.epoch, redundancy, survives_failover });
+        self.takeover = None;
+        self.deposed = deposed;
+        self.ends.extend(end);
+        self.ends.drain(..self.ends.len().saturating_sub(Self::ENDS_MAX));
+    }
+}

@@ -1,0 +1,123 @@
+//! A table passes from home to home.
+
+use tombolo_causality::Incarnation;
+use tombolo_datatypes::DataType;
+use tombolo_resolvers::ResolverKind;
+
+use super::*;
+use crate::leader::Refusal;
+use crate::{
+    Consistency, LeaderFollower, MemberAddress, Preset, Quorum, SemiSync, Strategy,
+    TableDefinition, TableId, TableName, TableShape,
+};
+
+const SEMI_SYNC: Acks = Acks::SemiSync(SemiSync { followers: 1 });
+
+fn region(name: &str) -> RegionId {
+    RegionId::new(name).unwrap()
+}
+
+fn replica(name: &str) -> ReplicaId {
+    ReplicaId::new(region(name), Incarnation(1))
+}
+
+fn members() -> Membership {
+    Membership::founding(
+        ["a", "b", "c"].map(|name| (region(name), MemberAddress::new("h:1").unwrap())),
+    )
+}
+
+fn opened(table: &TableDefinition) -> TableDefinition {
+    let LeaderFollower { home, acks, .. } = table.shape.strategy.leader_follower().unwrap();
+    let opening = Opening {
+        replica: replica(home.as_str()),
+        redundancy: table.reign.redundancy(acks, &members()),
+        deposed: table.reign.deposed.clone(),
+        end: None,
+    };
+    table.reconfigured(Reconfiguration::Open(opening)).unwrap()
+}
+
+fn served_by_a(acks: Acks) -> TableDefinition {
+    let settings = LeaderFollower { home: region("a"), acks, failover_after_ms: None };
+    let shape = TableShape {
+        data_type: DataType::Register,
+        resolver: ResolverKind::LastWriteWins,
+        strategy: Strategy::LeaderFollower(settings),
+        consistency: Consistency::Eventual,
+    };
+    opened(&TableDefinition::new(
+        TableId(Dot::new(replica("a"), 1)),
+        TableName::new("t").unwrap(),
+        shape,
+    ))
+}
+
+fn failed_over(table: &TableDefinition) -> TableDefinition {
+    table.reconfigured(Reconfiguration::Home(region("b"), Takeover::Unplanned)).unwrap()
+}
+
+#[test]
+fn nobody_writes_between_two_reigns() {
+    let writers =
+        |table: &TableDefinition| ["a", "b"].map(|name| table.is_writable_by(replica(name)));
+    let table = served_by_a(Acks::Sync);
+    assert_eq!(writers(&table), [true, false]);
+    assert!(!table.is_writable_by(ReplicaId::new(region("a"), Incarnation(2))));
+    let table = failed_over(&table);
+    assert_eq!((table.reign.epoch, writers(&table)), (2, [false, false]));
+    assert_eq!(writers(&opened(&table)), [false, true]);
+}
+
+#[test]
+fn a_takeover_asks_enough_regions_to_meet_every_acknowledged_write() {
+    let needed = |takeover, members| {
+        [Acks::Async, SEMI_SYNC, Acks::Sync]
+            .map(|acks| served_by_a(acks).reign.answers_needed(takeover, members))
+    };
+    assert_eq!(needed(Takeover::Planned, 3), [3, 2, 1]);
+    assert_eq!(needed(Takeover::Unplanned, 3), [1, 2, 1]);
+    assert_eq!(needed(Takeover::Unplanned, 4), [1, 3, 2]);
+    assert_eq!(needed(Takeover::Unplanned, 2), [1, 2, 1]);
+    assert_eq!(needed(Takeover::Forced, 3), [1, 1, 1]);
+}
+
+#[test]
+fn a_readmitted_home_counts_for_writes_before_it_counts_for_takeovers() {
+    let counts = |table: &TableDefinition| {
+        let reign = &table.reign;
+        (
+            reign.redundancy(Acks::Sync, &members()).copies,
+            reign.answers_needed(Takeover::Unplanned, 3),
+        )
+    };
+    let table = opened(&failed_over(&served_by_a(Acks::Sync)));
+    assert_eq!(counts(&table), (2, 2));
+    let table = table.reconfigured(Reconfiguration::Readmit(region("a"))).unwrap();
+    assert_eq!(counts(&table), (3, 2));
+    let replicated = Reconfiguration::Replicated(Redundancy { copies: 3, members: 3 });
+    assert_eq!(counts(&table.reconfigured(replicated).unwrap()), (3, 1));
+}
+
+#[test]
+fn one_cut_link_moves_no_home_and_a_deposed_home_does_not_stand() {
+    let of = |table: &TableDefinition, suspects: &[&str]| {
+        successor(&table.reign, &members(), &suspects.iter().copied().map(region).collect())
+    };
+    let table = served_by_a(Acks::Sync);
+    assert_eq!(of(&table, &["b"]), None);
+    assert_eq!(of(&table, &["b", "c"]), Some(region("b")));
+    assert_eq!(of(&opened(&failed_over(&table)), &["a", "c"]), Some(region("c")));
+}
+
+#[test]
+fn the_epoch_outlives_the_home_and_the_default_read_follows_the_strategy() {
+    let quorum = Strategy::Quorum(Quorum::preset(Preset::Balanced, 3));
+    let to_quorum = |consistency| {
+        served_by_a(SEMI_SYNC).reconfigured(Reconfiguration::Strategy(quorum, consistency))
+    };
+    let table = to_quorum(None).unwrap();
+    assert_eq!((table.reign.epoch, table.shape.consistency), (2, Consistency::Quorum));
+    assert!(table.is_writable_by(replica("c")));
+    assert_eq!(to_quorum(Some(Consistency::Strong)), Err(Refusal::NoHome));
+}

@@ -1,0 +1,64 @@
+//! A strategy says which regions accept a table's writes, and how many must hold one.
+//!
+//! All strategies share one log. They differ only in where a request is decided and in what its answer
+//! waits for.
+
+mod acks;
+mod quorum;
+
+use tombolo_causality::RegionId;
+
+pub use self::acks::{AckPolicy, Acks, SemiSync};
+pub use self::quorum::{Preset, Quorum, majority};
+
+/// The replication strategy of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum Strategy {
+    /// Any region accepts a write and acknowledges it when it is durable there.
+    #[default]
+    MultiLeader,
+    /// One region accepts writes; the others forward to it.
+    LeaderFollower(LeaderFollower),
+    /// Any region coordinates: a write waits for W regions, and a read asks R.
+    Quorum(Quorum),
+}
+
+/// The settings of a table with a home.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaderFollower {
+    /// The region that accepts writes.
+    pub home: RegionId,
+    /// The followers that a write waits for.
+    pub acks: Acks,
+    /// The silence of the home after which another region takes over. `None` leaves that to operators.
+    pub failover_after_ms: Option<u64>,
+}
+
+impl LeaderFollower {
+    /// The default for tables that lose no acknowledged write in a failover.
+    pub const FAILOVER_AFTER_MS_DEFAULT: u64 = 1_500;
+}
+
+impl Strategy {
+    /// Its `mode` in a table's definition.
+    pub fn mode(self) -> &'static str {
+        match self {
+            Self::MultiLeader => "multi_leader",
+            Self::LeaderFollower(_) => "leader_follower",
+            Self::Quorum(_) => "quorum",
+        }
+    }
+
+    /// Its settings, if it has a home.
+    pub fn leader_follower(self) -> Option<LeaderFollower> {
+        match self {
+            Self::LeaderFollower(settings) => Some(settings),
+            Self::MultiLeader | Self::Quorum(_) => None,
+        }
+    }
+
+    /// Its home, if it has one.
+    pub fn home(self) -> Option<RegionId> {
+        self.leader_follower().map(|settings| settings.home)
+    }
+}
