@@ -18,7 +18,7 @@ use crate::support::{Cluster, Distance, Level, PATIENCE, Region, eventually};
 const CROWD: usize = 1_000;
 /// How long one of them waits to be let in, in which it knocks twice; the others then do not try.
 const AT_THE_DOOR: Duration = Duration::from_millis(2_500);
-/// What memory may differ by between two waves of the same.
+/// The growth of memory that one round of nine crowds may cause: under 1 KiB a connection.
 const RESIDENT_BYTES_SLACK: u64 = 8 << 20;
 
 /// A cluster that gives a stranger a third of a second to say who it is, and holds one item.
@@ -132,25 +132,30 @@ fn crowds_that_say_nothing_or_half_a_word_leave_nothing_behind() {
     let a = cluster.at("a");
     let lost_before = cluster.all().map(links_lost);
     let descriptors = a.process().descriptors_beside_journal();
-    let mut resident_bytes = None;
-    for word in [&b""[..], b"G", b"PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\n"] {
-        for address in [a.api, a.admin, a.replication] {
-            let crowd = crowd(address, word);
-            assert_eq!(a.value("notes", "k"), 1, "the others are answered");
-            assert!(crowd.len() > 250, "{} were let in", crowd.len());
-            for stream in crowd.iter().step_by(2) {
-                // Half of them go without a word, half by halves.
-                stream.shutdown(Shutdown::Write).ok();
+    let round = || {
+        for word in [&b""[..], b"G", b"PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\n"] {
+            for address in [a.api, a.admin, a.replication] {
+                let crowd = crowd(address, word);
+                assert_eq!(a.value("notes", "k"), 1, "the others are answered");
+                assert!(crowd.len() > 250, "{} were let in", crowd.len());
+                for stream in crowd.iter().step_by(2) {
+                    // Half of them go without a word, half by halves.
+                    stream.shutdown(Shutdown::Write).ok();
+                }
+                drop(crowd);
+                eventually("all of them are gone", || {
+                    a.process().descriptors_beside_journal() <= descriptors
+                });
             }
-            drop(crowd);
-            eventually("all of them are gone", || {
-                a.process().descriptors_beside_journal() <= descriptors
-            });
         }
-        let now = a.process().resident_bytes();
-        // What the first wave has made room for is used again by the others.
-        let first = *resident_bytes.get_or_insert(now);
-        assert!(now < first + RESIDENT_BYTES_SLACK, "{now} bytes after {first}");
+        a.process().resident_bytes()
+    };
+    // Memory follows the most connections that were open at once, and any round may set that record.
+    // Only a leak grows in every round.
+    let mut resident_bytes = vec![round()];
+    while resident_bytes.windows(2).all(|pair| pair[1] >= pair[0] + RESIDENT_BYTES_SLACK) {
+        assert!(resident_bytes.len() < 6, "memory grows in every round: {resident_bytes:?}");
+        resident_bytes.push(round());
     }
     assert_eq!(cluster.all().map(links_lost), lost_before);
     assert_well(&cluster, &before);
