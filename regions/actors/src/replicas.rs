@@ -18,7 +18,7 @@ pub(crate) use self::probing::{Probed, RETRY};
 use crate::catch_up_state::CatchUpState;
 use crate::clock::monotonic_ms;
 use crate::error::Shortfall;
-use crate::links::Links;
+use crate::links::{Links, Path};
 use crate::roster::Roster;
 use crate::watch;
 
@@ -67,6 +67,17 @@ impl Replicas {
     /// Waits until this region shows `changes`. Returns false if time is up before.
     pub(crate) async fn shows(&self, changes: &VersionVector, deadline: Instant) -> bool {
         self.until(deadline, |view| view.vector().descends(changes).then_some(())).await.is_some()
+    }
+
+    /// Waits until every member holds all that any member holds now.
+    pub(crate) async fn synchronize(&self, deadline: Instant) -> Result<(), Shortfall> {
+        let members = self.roster.members().members().len();
+        self.read_quorum(None, members, deadline, deadline).await?;
+        let shown = self.views.load().vector().clone();
+        let is_everywhere =
+            |view: &View| (self.followers(view, &shown).len() >= members).then_some(());
+        let held = self.until(deadline, is_everywhere).await;
+        held.ok_or_else(|| self.shortfall(members, self.followers(&self.views.load(), &shown)))
     }
 
     /// The members that hold `changes`, which this region shows.
@@ -119,6 +130,9 @@ impl Replicas {
     pub(crate) fn cause(&self, peer: RegionId) -> String {
         let Some(link) = self.links.get(&peer) else { return "it is no member".to_owned() };
         let status = link.status(self.views.load().vector(), self.silence_ms_max, |_, _| 0);
-        status.reason.unwrap_or_else(|| "it did not answer in time".to_owned())
+        let refusing = || {
+            [Path::Quorum, Path::Forwarding].into_iter().find_map(|path| link.breakers.reason(path))
+        };
+        status.reason.or_else(refusing).unwrap_or_else(|| "it did not answer in time".to_owned())
     }
 }

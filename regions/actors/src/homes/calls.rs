@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::{Refusal, TableCommand, TableOperation};
-use tombolo_replication::{Reconfiguration, ReignEnd, TableDefinition, Takeover};
+use tombolo_replication::{Reconfiguration, ReignEnd, Strategy, TableDefinition, Takeover};
 
 use super::stranded::{StrandedWrite, search};
 use super::{Homes, ROUND};
@@ -30,7 +30,7 @@ pub struct HomeReport {
 }
 
 impl Homes {
-    /// Has a client's call on a table agreed, and waits until a new home serves.
+    /// Has a client's call on a table agreed, and waits until the table keeps its new promises.
     pub(crate) async fn call_table(
         &self,
         command: TableCommand,
@@ -39,7 +39,17 @@ impl Homes {
         if command.operation.needs_upgrade() {
             self.tables.ordering.upgraded().await?;
         }
+        let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
+            if matches!(**change, Reconfiguration::Strategy(Strategy::Quorum(_), _)));
         let mut answer = self.tables.call(command, reach).await?;
+        if sets_quorums && reach == Reach::Everywhere {
+            // Earlier writes may have too few copies for the new R.
+            let copied =
+                self.replicas.synchronize(Instant::now() + self.tables.ordering.wait).await;
+            copied.map_err(|shortfall| TableError::Pending {
+                regions: shortfall.causes.into_keys().collect(),
+            })?;
+        }
         if let Some(table) = &mut answer.table
             && let Some(home) = table.shape.strategy.home()
         {

@@ -13,7 +13,7 @@ use crate::clock::monotonic_ms;
 /// The staleness against the member that is worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Staleness {
-    /// That member; nothing in a region without others.
+    /// The worst member. A region without peers has none.
     pub(super) behind: Option<RegionId>,
     /// The age of the oldest write that may be missing, in ms; `u64::MAX` before the member's first answer.
     pub(super) ms: u64,

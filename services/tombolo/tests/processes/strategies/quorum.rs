@@ -62,3 +62,15 @@ fn a_failed_quorum_names_its_causes_and_a_named_increment_counts_once() {
     assert_eq!(a.value("hits", "k"), 1);
     eventually("the journal hands the write off", || get(c, "t", "hinted?r=1").body["value"] == 7);
 }
+
+#[test]
+fn new_quorums_are_confirmed_once_earlier_writes_have_their_copies() {
+    let cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    define(a, "t", "counter", &json!({"mode": "quorum", "preset": "write_heavy"}));
+    b.ask("PATCH", &item("t", "k"), Some(&json!({"increment": 1}))).expect(201);
+    let read_heavy = json!({"strategy": {"mode": "quorum", "preset": "read_heavy"}});
+    a.ask("PATCH", "/v1/tables/t", Some(&read_heavy)).expect(200);
+    isolate(&cluster, "c");
+    assert_eq!(c.value("t", "k"), 1);
+}
