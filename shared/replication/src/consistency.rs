@@ -87,6 +87,6 @@ mod tests {
         for consistency in Consistency::ALL {
             assert_eq!(consistency.name().parse(), Ok(consistency));
         }
-        assert_eq!("strong".parse::<Consistency>(), Err(UnknownConsistency));
+        assert_eq!("strict".parse::<Consistency>(), Err(UnknownConsistency));
     }
 }

@@ -177,7 +177,8 @@ impl<'a> Life<'a> {
         } else if self.random.one_in(2) {
             self.machine.drop_table(now_ms, SCRATCH).map(Some)
         } else {
-            let consistency = one_of(self.random, &Consistency::ALL);
+            let without_home = Consistency::ALL.into_iter().filter(|it| *it != Consistency::Strong);
+            let consistency = one_of(self.random, &without_home.collect::<Vec<_>>());
             self.machine.alter(now_ms, SCRATCH, consistency)
         };
         match change {

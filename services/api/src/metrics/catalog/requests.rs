@@ -118,7 +118,7 @@ pub(super) static METRICS: [Metric; 16] = [
         "tombolo_forwards_total",
         Counter,
         "requests",
-        "Requests passed on to a peer because this region was behind their session, by what came of it: answered, unanswered, or not_sent",
+        "Requests forwarded to a peer for their session, their home or a claim, by outcome: answered, unanswered, or not_sent",
         |now, out| {
             let meters = now.region.meters();
             out.value(&[("outcome", "answered")], meters.forwards_answered.get());
