@@ -24,11 +24,12 @@ const LATENCY: &str = "latency --no-cuts";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
 /// What is run, as on the command line; what depends on the minute at three times, and judged by all of them. The
 /// numbers of rounds are even, so that each side goes first as often as the others.
-const RUNS: [&str; 13] = [
+const RUNS: [&str; 14] = [
     WRITE,
     LATENCY,
     REDIS,
     "heal",
+    "strategies --only-goals",
     "wire --rounds 6",
     "peers --stores postgres,pouchdb --rounds 2 --only-goals",
     WRITE,
@@ -41,18 +42,11 @@ const RUNS: [&str; 13] = [
 ];
 
 /// What is wanted of what nothing here measures, and the table that a region would have to have.
-const UNMEASURED: [(&str, Wanted, &str); 2] = [
-    (
-        "home failover, unplanned, s",
-        Wanted::AtMost(5.0),
-        r#"{"type":"register","strategy":{"mode":"leader_follower","home":"us-east"}}"#,
-    ),
-    (
-        "text: an editing trace of 259,778 edits applied and read back, s",
-        Wanted::AtMost(3.0),
-        r#"{"type":"text"}"#,
-    ),
-];
+const UNMEASURED: [(&str, Wanted, &str); 1] = [(
+    "text: an editing trace of 259,778 edits applied and read back, s",
+    Wanted::AtMost(3.0),
+    r#"{"type":"text"}"#,
+)];
 
 /// How the benchmark is run.
 #[derive(Debug, Args, Serialize)]
@@ -171,7 +165,7 @@ mod tests {
         assert_eq!(lines("heal").unwrap(), ["heal"]);
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
-            refusal.ends_with("there are growth, heal, latency, peers, wire, write"),
+            refusal.ends_with("there are growth, heal, latency, peers, strategies, wire, write"),
             "{refusal}"
         );
     }

@@ -13,18 +13,19 @@ mod tables;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use self::configuration::{CONFIGURATIONS, REGIONS};
-use self::failures::Failure;
+use self::configuration::{ASYNC, CONFIGURATIONS, REGIONS};
+use self::failures::{Failure, Outcome};
 use crate::binary::workspace;
 use crate::cluster::{Cluster, Distance, Way};
 use crate::http;
-use crate::report::progress;
+use crate::report::{Goal, Wanted, progress};
 use crate::run::{Benchmark, Run, check_file};
 
 /// The options of `strategies`.
@@ -36,6 +37,9 @@ pub(crate) struct Options {
     /// Writes strategies-measured.md and its picture to this folder, and not to docs/.
     #[arg(long, value_name = "DIR")]
     docs: Option<PathBuf>,
+    /// Judges the goals and writes no page.
+    #[arg(long, conflicts_with = "docs")]
+    only_goals: bool,
 }
 
 impl Benchmark for Options {
@@ -66,15 +70,32 @@ impl Benchmark for Options {
             let (mut cluster, distance) = start(run, &format!("{failure:?}")).await?;
             let found = Box::pin(failure.measure(&mut cluster, &distance)).await?;
             broken.extend(found.iter().filter_map(|outcome| outcome.broken(failure)));
+            if failure == Failure::Home {
+                run.report.goals.push(failover_goal(&found));
+            }
             let section = tables::failure(failure, &found);
             section.add_to(&mut run.report);
             sections.push(section);
             outcomes.push((failure, found));
         }
         ensure!(broken.is_empty(), "guarantees were broken:\n{}", broken.join("\n"));
+        if self.only_goals {
+            return Ok(());
+        }
         write(&docs.join(picture::FILE), &picture::draw(&healthy, &outcomes))?;
         write(&page, &document::text(&run.report, self.samples, &sections)?)
     }
+}
+
+/// The longest time for which a surviving region could not write to a table with automatic failover.
+fn failover_goal(outcomes: &[Outcome]) -> Goal {
+    let automatic =
+        outcomes.iter().filter(|it| it.configuration.has_home() && it.configuration != ASYNC);
+    // The first region is the lost home.
+    let pauses: Option<Vec<_>> =
+        automatic.flat_map(|it| &it.writes[1..]).map(|it| it.as_ref().ok()).collect();
+    let longest = pauses.into_iter().flatten().max().map(Duration::as_secs_f64);
+    Goal::new("home failover, unplanned, s", Wanted::AtMost(5.0), longest)
 }
 
 /// Starts a cluster in the subfolder `name`, with a table for each configuration.
