@@ -1,5 +1,6 @@
 //! Tables: defined, looked up, listed, altered and dropped.
 
+mod altering;
 mod tag;
 
 use std::borrow::Cow;
@@ -12,6 +13,7 @@ use actix_web::http::header::HeaderMap;
 use serde::Serialize;
 use tombolo_actors::{Guarantees, Reach, RequestError, Served, SubmitError, TableError};
 use tombolo_causality::{RegionId, Session};
+use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::{Condition, Refusal, TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName};
 use tombolo_storage::View;
@@ -22,7 +24,6 @@ use crate::api::Api;
 use crate::body::{Media, read_json};
 use crate::caller::Caller;
 use crate::definition::strategy::StrategyBody;
-use crate::definition::{self, alteration};
 use crate::forwarding::{coordinator, passed_back};
 use crate::idempotency::IDEMPOTENCY_KEY;
 use crate::percent::{Plus, decode};
@@ -30,7 +31,7 @@ use crate::problem::Problem;
 use crate::query::Query;
 use crate::reply::{acknowledged_by, tagged};
 use crate::route::Verb;
-use crate::{conditions, guarantees, idempotency};
+use crate::{conditions, definition, guarantees, idempotency};
 
 /// A table's definition with its defaults filled in.
 #[derive(Serialize, ToSchema)]
@@ -152,13 +153,16 @@ pub(crate) async fn answer(
     if asked.consistency == Some(Consistency::Strong) {
         return Err(Problem::StrongNeedsHome);
     }
-    let command = read(api, table, verb, headers, caller, payload).await?;
+    let (command, alteration) = read(api, table, verb, headers, caller, payload).await?;
     let is_conditional = command.condition.is_some();
     let reply = if command.operation == TableOperation::Drop {
         drop_table(api, command, asked, &mut caller.client.session).await?
     } else {
         // Every region confirms it, so as many hold it as can be asked for.
-        let done = api.region().call_table(command, Reach::Everywhere).await?;
+        let done = match alteration {
+            Some(body) => altering::alter(api, command, &body).await?,
+            None => api.region().call_table(command, Reach::Everywhere).await?,
+        };
         caller.client.session.wrote(done.dot);
         let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
         let table = done.table.ok_or(TableError::Gone)?;
@@ -190,7 +194,7 @@ fn read_one(api: &Api, table: &str, headers: &HeaderMap) -> Result<HttpResponse,
     Ok(if must_be.is_some() { conditions::scoped(shown) } else { shown })
 }
 
-/// What a call on a table asks for.
+/// Reads a call on a table. The body of a PATCH is returned beside it: its meaning depends on the table.
 async fn read(
     api: &Api,
     table: &str,
@@ -198,7 +202,7 @@ async fn read(
     headers: &HeaderMap,
     caller: &Caller<'_>,
     payload: &mut Payload,
-) -> Result<TableCommand, Problem> {
+) -> Result<(TableCommand, Option<JsonText>), Problem> {
     let regions = api.regions();
     let regions = RegionsTag::of(&names(&regions));
     let condition = conditions::read_with(headers, &|tag| regions.version(tag))?;
@@ -216,18 +220,14 @@ async fn read(
     };
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
     let request = idempotency::read(caller, headers, body)?;
-    let operation = match (verb, sent) {
+    let (operation, alteration) = match (verb, sent) {
         (Verb::Put, Some(text)) => {
-            TableOperation::Define(definition::parse(&text, &api.regions())?)
+            (TableOperation::Define(definition::parse(&text, &api.regions())?), None)
         }
-        (Verb::Patch, Some(text)) => {
-            let table = api.region().view().catalog().by_name(name.as_str()).cloned();
-            let present = table.map(|table| table.shape.strategy).unwrap_or_default();
-            alteration::parse(&text, present, &api.regions())?
-        }
-        _ => TableOperation::Drop,
+        (Verb::Patch, Some(text)) => (TableOperation::Alter(None), Some(text)),
+        _ => (TableOperation::Drop, None),
     };
-    Ok(TableCommand { name, operation, condition, request })
+    Ok((TableCommand { name, operation, condition, request }, alteration))
 }
 
 /// An end is answered when the table is gone here and in as many regions as were asked for; without

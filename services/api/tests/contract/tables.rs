@@ -141,9 +141,8 @@ async fn what_never_changes_or_cannot_be_read_is_refused_and_changes_nothing() {
         (r#"{"resolver":"max"}"#, 422, "fixed_member"),
         (r#"{"regions":["us-east"]}"#, 422, "fixed_member"),
         (r#"{"consistency":"session","ttl":5}"#, 422, "unknown_member"),
-        (r#"{"strategy":{"mode":"quorum","preset":"balanced"}}"#, 422, "not_supported_yet"),
+        (r#"{"strategy":{"mode":"quorum","w":2}}"#, 422, "strategy_mismatch"),
         (r#"{"resolver_version":2}"#, 422, "not_supported_yet"),
-        (r#"{"consistency":"bounded"}"#, 422, "not_supported_yet"),
         (r#"{"consistency":"strong"}"#, 422, "strong_needs_home"),
     ] {
         let reply = running.patch("/v1/tables/reg", body).await;
@@ -155,5 +154,25 @@ async fn what_never_changes_or_cannot_be_read_is_refused_and_changes_nothing() {
     let reply = running.call("PATCH", "/v1/tables/reg", form, "consistency=session").await;
     assert_eq!(reply.refusal(), refused(415, "unsupported_media_type"));
     assert_eq!(vector().await, before);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_change_of_strategy_obeys_its_condition_and_is_done_once() {
+    let running = Running::with_tables().await;
+    let path = "/v1/tables/reg";
+    let first = format!("If-Match: {}\r\n", running.get(path).await.header("etag").unwrap());
+    let named = format!("{first}Idempotency-Key: once\r\n");
+    for (headers, status, mode) in [
+        ("If-None-Match: *\r\n", 412, "multi_leader"),
+        (&named, 200, "quorum"),
+        (&named, 200, "quorum"),
+        (&first, 412, "quorum"),
+        ("If-Match: *\r\n", 200, "quorum"),
+    ] {
+        let reply = running.call("PATCH", path, headers, r#"{"strategy":{"mode":"quorum"}}"#).await;
+        assert_eq!(reply.status, status, "{headers}");
+        assert_eq!(running.get(path).await.json()["strategy"]["mode"], mode, "{headers}");
+    }
     running.stop().await;
 }

@@ -45,7 +45,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Tables) -> Result<(), Failure
         }
         TableAction::Alter(alter) => {
             let table = all().below(&alter.name);
-            let body = alteration(desk, alter, &table)?.to_string();
+            let body = alteration(alter)?.to_string();
             let reply = desk.client.ask(Call::new("PATCH", &desk.asking.url, table).json(body))?;
             show(desk, &reply, |reply| Ok(vec![reply.read()?]))
         }
@@ -87,12 +87,11 @@ fn definition(define: &Define) -> Result<Value, Failure> {
     Ok(body.into())
 }
 
-/// The body that alters a table. A region takes a strategy as a whole, so the present one completes it.
-fn alteration(desk: &Desk<'_>, alter: &Alter, table: &Resource) -> Result<Value, Failure> {
+/// The body that alters a table. It has only the named options, so it cannot undo a failover.
+fn alteration(alter: &Alter) -> Result<Value, Failure> {
     let mut body = Map::new();
     if let Some(changed) = strategy::from_options(&alter.strategy)? {
-        let present: Definition = ask(desk, "GET", table.clone())?.read()?;
-        body.insert("strategy".to_owned(), strategy::complete(changed, &present.strategy).into());
+        body.insert("strategy".to_owned(), changed.into());
     }
     if let Some(consistency) = &alter.consistency {
         body.insert("consistency".to_owned(), consistency.clone().into());

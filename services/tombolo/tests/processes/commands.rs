@@ -161,7 +161,7 @@ fn tables_are_defined_listed_shown_altered_and_dropped() {
     let altered = "notes  register  last_write_wins  multi_leader  session      a,b,c";
     assert_eq!(ask(&alter).lines(), [head, altered]);
     assert_eq!(ask(&alter).lines(), [head, altered]);
-    Asked::of(a, &["tables", "alter", "notes", "--consistency", "bounded"]).expect(4);
+    Asked::of(a, &["tables", "alter", "notes", "--consistency", "strong"]).expect(4);
     Asked::of(a, &["tables", "alter", "absent", "--consistency", "session"]).expect(3);
     Asked::of(a, &["tables", "alter", "notes"]).expect(2);
     assert_eq!(ask(&["tables", "show", "notes"]).lines(), [head, altered]);

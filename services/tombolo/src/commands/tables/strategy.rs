@@ -40,33 +40,6 @@ pub(super) fn from_options(options: &Strategy) -> Result<Option<Members>, Failur
     Ok((options.mode.is_some() || !members.is_empty()).then_some(members))
 }
 
-/// Fills in the members that `changed` does not name from the `present` strategy of the same mode.
-pub(super) fn complete(mut changed: Members, present: &Members) -> Members {
-    if changed.get("mode") != present.get("mode") {
-        return changed;
-    }
-    let old_acks = present.get("acks");
-    let new_acks = changed.get("acks").or(old_acks);
-    let is_async = |acks: Option<&Value>| acks.is_some_and(|acks| acks == "async");
-    let has_preset = changed.contains_key("preset");
-    for (name, is_kept) in [
-        ("home", true),
-        ("acks", true),
-        ("followers", new_acks == old_acks && old_acks.is_some_and(|acks| acks == "semi_sync")),
-        // A table that becomes async must not inherit a failover that strands its writes.
-        ("failover_after_ms", is_async(new_acks) == is_async(old_acks)),
-        ("n", !has_preset),
-        ("w", !has_preset),
-        ("r", !has_preset),
-        ("ordered", true),
-    ] {
-        if let Some(value) = present.get(name).filter(|_| is_kept) {
-            changed.entry(name).or_insert_with(|| value.clone());
-        }
-    }
-    changed
-}
-
 /// The mode and its main parameters, such as `quorum(n=3,w=2,r=2)`. It has no spaces, for scripts.
 pub(super) fn summary(strategy: &Members) -> String {
     let is = |name: &str, value: Value| strategy.get(name) == Some(&value);
@@ -129,21 +102,19 @@ mod tests {
     }
 
     #[test]
-    fn altering_keeps_the_parameters_that_still_apply() {
-        let altered =
-            |present, line| summary(&complete(parse(line).unwrap(), &parse(present).unwrap()));
-        let led = "--home a --followers 2 --failover-after-ms 900";
+    fn only_the_named_options_are_sent() {
+        let acks = json!({"mode": "leader_follower", "acks": "sync"});
+        assert_eq!(Value::from(parse("--acks sync").unwrap()), acks);
+    }
+
+    #[test]
+    fn a_summary_has_the_mode_and_its_parameters() {
+        let of = |line| summary(&parse(line).unwrap());
         assert_eq!(
-            altered(led, "--home b"),
-            "leader_follower(home=b,acks=semi_sync,followers=2,failover_after_ms=900)"
+            of("--home a --followers 2 --failover-after-ms 900"),
+            "leader_follower(home=a,acks=semi_sync,followers=2,failover_after_ms=900)"
         );
-        assert_eq!(
-            altered(led, "--acks sync"),
-            "leader_follower(home=a,acks=sync,failover_after_ms=900)"
-        );
-        assert_eq!(altered(led, "--acks async"), "leader_follower(home=a,acks=async)");
-        assert_eq!(altered(led, "--strategy multi_leader"), "multi_leader");
-        assert_eq!(altered("-n 3 -w 2 -r 2", "-w 3"), "quorum(n=3,w=3,r=2)");
-        assert_eq!(altered("-n 3 -w 2 -r 2", "--preset read_heavy"), "quorum");
+        assert_eq!(of("--strategy multi_leader"), "multi_leader");
+        assert_eq!(of("-n 3 -w 3 -r 2"), "quorum(n=3,w=3,r=2)");
     }
 }

@@ -1,5 +1,8 @@
 //! Strategies, read levels, claims and failovers from the command line.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
 use crate::support::{Asked, Cluster, Region, eventually};
 
 /// Runs a command that must end with `code`. Returns its output and errors with single spaces between words.
@@ -65,4 +68,33 @@ fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_liste
         b.steer(peer, "resume");
     }
     eventually("the write is listed", || run(a, "failover t", 0).contains("VALUE unshipped 20"));
+}
+
+#[test]
+fn an_alteration_in_a_region_that_missed_a_failover_keeps_the_new_home() {
+    let cluster = Cluster::start();
+    let [a, b, _] = cluster.all();
+    run(a, "tables define t --type register --home b --acks async", 0);
+    run(a, "put t k 1 -w 3", 0);
+    for peer in ["a", "c"] {
+        b.steer(peer, "pause");
+        eventually("b is cut off", || cluster.at(peer).link("b")["state"] == "paused");
+    }
+    run(a, "failover t --to c --unplanned", 0);
+
+    // The request is written by hand, so that it is under way before the links resume.
+    let body = r#"{"strategy":{"mode":"leader_follower","failover_after_ms":900000}}"#;
+    let head = "PATCH /v1/tables/t HTTP/1.1\r\nHost: localhost\r\nConnection: close";
+    let mut request = TcpStream::connect(b.api).unwrap();
+    write!(request, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+    says(b, "tables show t", 0, "home=b");
+    for peer in ["a", "c"] {
+        b.steer(peer, "resume");
+    }
+    let mut answer = String::new();
+    request.read_to_string(&mut answer).unwrap();
+    // On a slow machine the links return after the request has given up.
+    let is_done = answer.contains(r#""home":"c","acks":"async","failover_after_ms":900000"#);
+    assert!(is_done || answer.contains("definition_pending"), "{answer}");
+    says(a, "tables show t", 0, "home=c");
 }
