@@ -37,17 +37,17 @@ pub(crate) struct Documents {
     admin: OnceLock<Vec<u8>>,
 }
 
-const ABOUT: &str = "A geo-replicated store in which every region is a leader. `HEAD` is answered \
-wherever `GET` is. Every refusal is `application/problem+json` with a stable `code`, whether \
+const ABOUT: &str = "A geo-replicated store with multi-leader, leader-follower and quorum tables. \
+`HEAD` is answered wherever `GET` is. \
+Every refusal is `application/problem+json` with a stable `code`, whether \
 repeating it is safe and may succeed (`retryable`), and what became of it (`outcome`); a path that \
 names nothing is 404 `no_such_route`, a method that a resource does not take 405 \
 `method_not_allowed` with `Allow`. A path of more than 8192 bytes is 414 `path_too_long`. \
 What is no HTTP at all has a status and no body. Every answer carries a session token; whoever sends the \
 latest one back, to any region, is shown nothing older than what was written and read with it. A \
 query parameter that no call has is 400 `unknown_parameter`; one that is another call's is passed \
-over, unless it names an item or a range and the call changes a table. What the contract has and \
-this version does not (`r`, other words of `consistency`) is 422 \
-`not_supported_yet`.";
+over, unless it names an item or a range and the call changes a table. A definition that needs a \
+feature of a later version is 422 `not_supported_yet`.";
 
 /// What operations are about, in the order in which one comes to need them.
 const TAGS: [(&str, &str); 7] = [

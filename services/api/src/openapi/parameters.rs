@@ -212,8 +212,8 @@ pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
         schema: at_least_one,
         ..header(
             "Tombolo-Session-Lost",
-            "Of how many replicas the session has forgotten something: no region has it any more, or the \
-             token has no room for it.",
+            "Of how many replicas the session has forgotten something: no region has it any more, a failover \
+             has stranded it, or the token has no room for it.",
         )
     },
 ];

@@ -35,7 +35,7 @@ pub(super) const OF_TABLE_ASKED: Codes =
     &["bad_table_name", "no_such_table", "stopping", "storage_unreadable"];
 pub(super) const KEY_OF_ITEM: Codes = &["bad_key"];
 /// What is asked for beside the operation, and is not to be had.
-pub(super) const PROMISES: Codes = &["bad_parameter", "not_supported_yet", "strong_needs_home"];
+pub(super) const PROMISES: Codes = &["bad_parameter", "strong_needs_home"];
 /// How many regions a write asks for.
 pub(super) const CONCERN: Codes = &["write_concern_too_large"];
 /// That they do not hold it in time.
@@ -81,6 +81,7 @@ pub(super) const DEFINE: Codes = &[
     "bad_path",
     "bad_table_name",
     "bad_definition",
+    "not_supported_yet",
     "unknown_member",
     "resolver_mismatch",
     "fields_mismatch",
@@ -101,6 +102,7 @@ pub(super) const DEFINE: Codes = &[
 ];
 pub(super) const ALTER: Codes = &[
     "bad_definition",
+    "not_supported_yet",
     "unknown_member",
     "fixed_member",
     "regions_mismatch",

@@ -42,7 +42,7 @@ struct TableDefinition {
     /// Of a document.
     #[schema(required = false, value_type = Object)]
     fields: Json,
-    /// What reads with a session get that ask for nothing.
+    /// The default read level.
     #[schema(required = false, schema_with = parameters::consistency)]
     consistency: String,
 }
@@ -53,8 +53,8 @@ struct TableAlteration {
     /// Members that it leaves out stay as they are.
     #[schema(required = false)]
     strategy: Strategy,
-    /// What reads get that ask for nothing.
-    #[schema(required = false)]
+    /// The default read level.
+    #[schema(required = false, schema_with = parameters::consistency)]
     consistency: String,
 }
 

@@ -43,7 +43,8 @@ fn every_route_and_method_is_documented_where_it_is_served_and_nothing_else_is()
 /// The codes that the table of refusals has, found in its source: whoever adds one there adds a
 /// sample of it and the operations that it can refuse.
 fn codes_in_the_table() -> BTreeSet<String> {
-    let source = include_str!("../problem/table.rs");
+    let source =
+        concat!(include_str!("../problem/table/request.rs"), include_str!("../problem/table.rs"));
     let code = source.split("#[cfg(test)]").next().unwrap_or_default();
     // The words of outcomes, and the code of what nothing here is refused for yet.
     let others = ["not_applied", "applied_locally", "unknown", "refused"];
@@ -94,7 +95,7 @@ fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
     // Those of calls, or of promises, that this version does not have.
     let undocumented: Vec<_> =
         PARAMETERS.iter().filter(|name| !documented.contains(*name)).collect();
-    assert_eq!(undocumented, [&"r", &"since"]);
+    assert_eq!(undocumented, [&"since"]);
 }
 
 #[test]

@@ -36,19 +36,27 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
     if media.ends_with("json") {
         let body = serde_json::from_slice(&reply.body).unwrap();
         fits(document, reference, &body);
+        if let Some(code) = body["code"].as_str() {
+            let codes = documented["description"].as_str().unwrap();
+            assert!(codes.contains(&format!("`{code}`")), "{method} {path}: {code}");
+        }
     }
 }
 
 /// Whether `body` has the shape of the schema that `reference` names.
 fn fits(document: &Value, reference: &str, body: &Value) {
     let name = reference.strip_prefix("#/components/schemas/").unwrap();
-    let schema = &document["components"]["schemas"][name];
+    let mut schema = &document["components"]["schemas"][name];
     if let Some(shapes) = schema["oneOf"].as_array() {
-        let names = shapes.iter().map(|shape| shape["$ref"].as_str().unwrap());
-        // Which of them it is, the members tell.
-        let wanted = if body.get("siblings").is_some() { "Siblings" } else { "Value" };
-        let of = names.filter(|name| name.ends_with(wanted)).collect::<Vec<_>>();
-        return fits(document, of[0], body);
+        if let Some(mode) = body.get("mode") {
+            let has_mode = |shape: &&Value| shape["properties"]["mode"]["enum"][0] == *mode;
+            schema = shapes.iter().find(has_mode).unwrap();
+        } else {
+            let mut names = shapes.iter().map(|shape| shape["$ref"].as_str().unwrap());
+            // An item's members tell its shape.
+            let wanted = if body.get("siblings").is_some() { "Siblings" } else { "Value" };
+            return fits(document, names.find(|name| name.ends_with(wanted)).unwrap(), body);
+        }
     }
     let Some(properties) = schema["properties"].as_object() else { return };
     let required = schema["required"].as_array();
@@ -223,5 +231,38 @@ async fn a_page_is_told_to_fetch_nothing_from_elsewhere() {
         assert_eq!(page.header("x-content-type-options"), Some("nosniff"));
     }
     assert_eq!(running.get("/console").await.refusal(), refused(404, "no_such_route"));
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn strategies_homes_and_claims_are_answered_as_the_document_says() {
+    let running = Running::with_tables().await;
+    let document = call(running.admin, "GET", "/openapi.json", "", "").await.json();
+    let (table, home) = ("/v1/tables/{table}", "/v1/tables/{table}/home");
+    let item = "/v1/tables/{table}/items/{key}";
+    let quorum = r#"{"strategy":{"mode":"quorum","preset":"balanced"}}"#;
+    let led = r#"{"strategy":{"mode":"leader_follower","home":"us-east"}}"#;
+    let (to_here, absent) = (r#"{"region":"us-east","dry_run":true}"#, "If-None-Match: *\r\n");
+    for (method, path, of, headers, body, status) in [
+        ("PUT", "/v1/tables/reg/items/k?scope=global", item, absent, "1", 201),
+        ("PUT", "/v1/tables/reg/items/k?scope=global", item, absent, "1", 412),
+        ("PATCH", "/v1/tables/reg", table, "", r#"{"consistency":"bounded"}"#, 200),
+        ("PATCH", "/v1/tables/reg", table, "", quorum, 200),
+        ("GET", "/v1/tables/reg/items/k?r=1", item, "", "", 200),
+        ("GET", "/v1/tables/reg/items/k?r=2", item, "", "", 422),
+        ("GET", "/v1/tables/reg/home", home, "", "", 422),
+        ("PATCH", "/v1/tables/reg", table, "", led, 200),
+        ("GET", "/v1/tables/reg/items/k?consistency=strong", item, "", "", 200),
+        ("GET", "/v1/tables/reg/home", home, "", "", 200),
+        ("POST", "/v1/tables/reg/home", home, "", to_here, 200),
+        ("POST", "/v1/tables/reg/home", home, "", r#"{"region":"mars"}"#, 422),
+        ("POST", "/v1/tables/reg/home", home, "", "{}", 400),
+        ("GET", "/v1/members", "/v1/members", "", "", 200),
+        ("POST", "/v1/promotion", "/v1/promotion", "", "", 200),
+    ] {
+        let reply = call(running.admin, method, path, headers, body).await;
+        assert_eq!(reply.status, status, "{method} {path}: {}", reply.text());
+        check(&document, (method, of), &reply);
+    }
     running.stop().await;
 }

@@ -38,12 +38,13 @@ async fn other_methods_are_refused_with_those_that_are_taken() {
 }
 
 #[actix_rt::test]
-async fn promises_that_cannot_be_kept_yet_are_refused() {
+async fn promises_that_cannot_be_kept_are_refused() {
     let running = Running::with_tables().await;
     let path = "/v1/tables/reg/items/k";
     for (query, status, code) in [
-        ("consistency=quorum", 422, "not_supported_yet"),
+        ("r=2", 422, "read_quorum_too_large"),
         // A region without others lacks nothing.
+        ("consistency=quorum", 404, "no_such_item"),
         ("consistency=bounded&max_staleness_ms=0", 404, "no_such_item"),
         ("consistency=strong", 422, "strong_needs_home"),
         ("consistency=best", 400, "bad_parameter"),
@@ -75,22 +76,22 @@ async fn a_parameter_that_no_call_has_is_refused_with_those_that_this_call_reads
     let running = Running::with_tables().await;
     let item = "/v1/tables/reg/items/k";
     for (method, path, read) in [
-        ("PUT", item, "w, timeout_ms, consistency, wait_ms, session"),
-        ("DELETE", item, "w, timeout_ms, consistency, wait_ms, session"),
-        ("GET", item, "consistency, max_staleness_ms, wait_ms, session"),
+        ("PUT", item, "w, timeout_ms, consistency, wait_ms, scope, session"),
+        ("DELETE", item, "w, timeout_ms, consistency, wait_ms, scope, session"),
+        ("GET", item, "consistency, max_staleness_ms, wait_ms, r, timeout_ms, session"),
         ("HEAD", item, ""),
-        ("GET", "/v1/tables", "consistency, max_staleness_ms, wait_ms, session"),
+        ("GET", "/v1/tables", "consistency, max_staleness_ms, wait_ms, r, timeout_ms, session"),
         ("GET", "/v1/region", "session"),
         ("DELETE", "/v1/tables/reg", "w, timeout_ms, session"),
         (
             "GET",
             "/v1/tables/reg/items",
-            "prefix, from, to, cursor, limit, consistency, max_staleness_ms, wait_ms, session",
+            "prefix, from, to, cursor, limit, consistency, max_staleness_ms, wait_ms, r, timeout_ms, session",
         ),
         (
             "GET",
             "/v1/conflicts",
-            "table, key, state, cursor, limit, consistency, max_staleness_ms, wait_ms, session",
+            "table, key, state, cursor, limit, consistency, max_staleness_ms, wait_ms, r, timeout_ms, session",
         ),
     ] {
         let reply = running.call(method, &format!("{path}?w=1&ttl=5"), "", "1").await;
