@@ -54,9 +54,13 @@ fn check_under(change: &Change, resolver: usize) {
     assert!(encode_exceptions(&exceptions).is_ok(), "an exception that cannot be written");
 }
 
-/// The tables that `change` writes to, each of the type of the first delta for it.
+/// The tables that `change` writes to, each of the type of the first delta for it, or redefines.
 fn tables(change: &Change, resolver: usize) -> Catalog {
     let mut catalog = Catalog::default();
+    if let Body::Redefine(table) = &change.body {
+        let shape = TableShape { strategy: Strategy::MultiLeader, ..table.shape };
+        catalog.define(TableDefinition::new(table.id, table.name.clone(), shape));
+    }
     let Body::Items(items) = &change.body else { return catalog };
     for (nth, item) in items.iter().enumerate() {
         if catalog.by_id(&item.table).is_some() {

@@ -1,9 +1,9 @@
-//! What a peer may send: frames on a connection, batches, the changes in them.
+//! What a peer may send: frames on a connection, batches, the changes in them, and probes.
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
-    BatchFrame, DecodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, change_dot,
-    decode_change, decode_frame, encode_frame, seal,
+    BatchFrame, DecodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, Probe, ProbeReply,
+    change_dot, decode_change, decode_frame, encode_frame, seal,
 };
 use tombolo_replication::RunningHash;
 
@@ -18,7 +18,24 @@ const UNPACKED_BYTES_MAX: usize = 1 << 20;
 pub fn frames(bytes: &[u8]) {
     connection(bytes);
     connection(&framed(bytes));
+    // A mutated frame has lost its checksum, so it gets a new header.
+    connection(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default()));
     packed(bytes);
+    probe(bytes);
+}
+
+/// Reads `bytes` as a probe and as the reply to one.
+fn probe(bytes: &[u8]) {
+    match Probe::decode(bytes) {
+        Ok(probe) => check_comes_back(&probe, Probe::encode, |bytes| Probe::decode(bytes)),
+        Err(error) => check_clear(&error),
+    }
+    match ProbeReply::decode(bytes) {
+        Ok(reply) => {
+            check_comes_back(&reply, ProbeReply::encode, |bytes| ProbeReply::decode(bytes));
+        }
+        Err(error) => check_clear(&error),
+    }
 }
 
 /// All frames that `bytes` hold, until one is refused or is not all there.
@@ -40,8 +57,11 @@ fn connection(mut bytes: &[u8]) {
 
 fn check_frame(frame: &Frame) {
     check_comes_back(frame, encode_frame, |encoded| read(encoded));
-    if let Frame::Batch(batch) = frame {
-        check_batch(batch);
+    match frame {
+        Frame::Batch(batch) => check_batch(batch),
+        Frame::Forward(request) => probe(&request.body),
+        Frame::Forwarded(answer) => probe(&answer.body),
+        _ => {}
     }
 }
 

@@ -30,7 +30,9 @@ const CRC_AT: usize = 12;
 pub fn journal(bytes: &[u8]) {
     stored(bytes);
     voter_record(bytes);
-    voter_record(&[bytes, &crc32c::crc32c(bytes).to_le_bytes()].concat());
+    // A mutated record has lost its checksum, so it gets a new one.
+    let content = &bytes[..bytes.len().saturating_sub(size_of::<u32>())];
+    voter_record(&[content, &crc32c::crc32c(content).to_le_bytes()].concat());
     payload(bytes);
     file(bytes);
     file(&mended(bytes));

@@ -25,7 +25,7 @@ impl Target {
         Self {
             name: "frames",
             run: frames,
-            golden: &["frame-", "change-"],
+            golden: &["frame-", "change-", "probe"],
             files: &[],
             // What a batch may claim to unpack to, and the window that packing it takes.
             memory_base_bytes_max: 3 << 20,

@@ -15,6 +15,8 @@ mod frames;
 mod rows;
 #[path = "golden/stored.rs"]
 mod stored;
+#[path = "golden/strategies.rs"]
+mod strategies;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,13 +24,13 @@ use std::path::PathBuf;
 
 use tombolo_causality::{Dot, Session};
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameHeader, JournalFrame, JournalFrameBuilder, Record, RowReplicas,
-    ScanCursor, SessionKey, change_dot, decode_catalog, decode_change, decode_cursor,
-    decode_exceptions, decode_frame, decode_joined_item, decode_kept_record, decode_position,
-    decode_row, decode_session, decode_timeline, decode_voter_record, encode_catalog,
-    encode_cursor, encode_exceptions, encode_frame, encode_joined_item, encode_kept_record,
-    encode_position, encode_row, encode_session, encode_timeline, encode_version,
-    encode_voter_record, seal,
+    FRAME_HEADER_BYTES, Frame, FrameHeader, JournalFrame, JournalFrameBuilder, Probe, ProbeReply,
+    Record, RowReplicas, ScanCursor, SessionKey, change_dot, decode_catalog, decode_change,
+    decode_cursor, decode_exceptions, decode_frame, decode_joined_item, decode_kept_record,
+    decode_position, decode_row, decode_session, decode_timeline, decode_voter_record,
+    encode_catalog, encode_cursor, encode_exceptions, encode_frame, encode_joined_item,
+    encode_kept_record, encode_position, encode_row, encode_session, encode_timeline,
+    encode_version, encode_voter_record, seal,
 };
 use tombolo_replication::idempotency::KeptRecord;
 use tombolo_replication::{Key, TableId};
@@ -66,7 +68,7 @@ fn read_frame(bytes: &[u8]) -> Frame {
 
 #[test]
 fn changes() {
-    for (name, change) in changes::all() {
+    for (name, change) in changes::all().into_iter().chain(strategies::changes()) {
         let bytes = golden(name, &seal(change.clone()).unwrap().bytes);
         assert_eq!(change_dot(&bytes), Ok(change.dot), "{name}");
         assert_eq!(decode_change(&bytes), Ok(change), "{name}");
@@ -75,7 +77,7 @@ fn changes() {
 
 #[test]
 fn rows() {
-    for (name, state) in rows::all() {
+    for (name, state) in rows::all().into_iter().chain([("row-in-epoch", strategies::row())]) {
         let bytes = golden(name, &encode_row(&state).unwrap());
         assert_eq!(decode_row(&bytes), Ok(state), "{name}");
     }
@@ -93,7 +95,7 @@ fn rows_in_a_state_file() {
 
 #[test]
 fn frames() {
-    for (name, frame) in frames::all() {
+    for (name, frame) in frames::all().into_iter().chain(strategies::frames()) {
         let bytes = golden(name, &encode_frame(&frame).unwrap());
         assert_eq!(read_frame(&bytes), frame, "{name}");
     }
@@ -166,6 +168,16 @@ fn catalogs() {
     let catalog = stored::catalog_with_cut();
     let bytes = golden("catalog-with-cut", &encode_catalog(&catalog).unwrap());
     assert_eq!(decode_catalog(&bytes), Ok(catalog));
+    let catalog = strategies::catalog();
+    let bytes = golden("catalog-with-reign", &encode_catalog(&catalog).unwrap());
+    assert_eq!(decode_catalog(&bytes), Ok(catalog));
+}
+
+#[test]
+fn probes() {
+    let (probe, reply) = (strategies::probe(), strategies::probe_reply());
+    assert_eq!(Probe::decode(&golden("probe", &probe.encode().unwrap())), Ok(probe));
+    assert_eq!(ProbeReply::decode(&golden("probe-reply", &reply.encode().unwrap())), Ok(reply));
 }
 
 #[test]
@@ -232,9 +244,10 @@ fn session_tokens() {
 
 #[test]
 fn every_file_is_held_against_the_code() {
-    let named = changes::all().into_iter().map(|(name, _)| name);
+    let named = changes::all().into_iter().chain(strategies::changes()).map(|(name, _)| name);
     let named = named.chain(rows::all().into_iter().map(|(name, _)| name));
-    let named = named.chain(frames::all().into_iter().map(|(name, _)| name));
+    let named =
+        named.chain(frames::all().into_iter().chain(strategies::frames()).map(|(name, _)| name));
     let named =
         named.chain(["journal-frame", "position", "catalog", "version", "cursor", "session"]);
     let named = named.chain([
@@ -251,6 +264,10 @@ fn every_file_is_held_against_the_code() {
         "catalog-with-cut",
         "timeline",
         "voter-record",
+        "row-in-epoch",
+        "catalog-with-reign",
+        "probe",
+        "probe-reply",
     ]);
     let named: BTreeSet<_> = named.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());

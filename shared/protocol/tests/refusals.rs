@@ -88,8 +88,8 @@ fn a_version_or_a_kind_that_is_not_known_is_named() {
     assert_eq!(JournalFrame::decode(&[2]).unwrap_err(), unknown("journal frame"));
 
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
-    let body = decode_change(&change_bytes(&[], 6, &[]));
-    assert_eq!(body, Err(unknown("change bodies", 6)));
+    let body = decode_change(&change_bytes(&[], 7, &[]));
+    assert_eq!(body, Err(unknown("change bodies", 7)));
     assert_eq!(items(&[((1, 1), "k", vec![], 9, &[])]), Err(unknown("deltas", 9)));
     assert_eq!(decode_row(&[1, 0, 0, 0, 9, 0, 0]), Err(unknown("rows", 9)));
 }
@@ -197,7 +197,7 @@ fn a_definition_is_of_this_very_change_and_of_what_is_known_here() {
     assert_eq!(data_type, unknown("the table's data type"));
     let strategy = decode("counter", "merge", "quorum", &[]);
     assert_eq!(strategy, unknown("the table's replication strategy"));
-    let consistency = decoded(&("users", "counter", "merge", "multi_leader", "strong", &[]));
+    let consistency = decoded(&("users", "counter", "merge", "multi_leader", "best", &[]));
     assert_eq!(consistency, unknown("the table's default consistency"));
     let regions = decode("counter", "merge", "multi_leader", &["a"]);
     assert_eq!(regions, unknown("a table that some regions only hold"));
@@ -233,7 +233,7 @@ fn an_alteration_is_of_a_table_and_to_what_is_known_here() {
     let table = TableId(Dot::new(replica(1), 7));
     let consistency = Consistency::Session;
     assert_eq!(decode((1, 7), "session"), Ok(Body::Alter { table, consistency }));
-    for word in ["strong", "", "Session", "session "] {
+    for word in ["best", "", "Session", "session "] {
         let what = "the table's default consistency";
         assert_eq!(decode((1, 7), word), Err(DecodeError::UnknownName { what }), "{word:?}");
     }
@@ -405,4 +405,24 @@ fn a_row_from_a_peer_is_held_to_what_a_client_is() {
         assert_eq!(offered(&written(text)), Err(refused), "{text}");
     }
     assert!(offered(b"\x01\x00").is_err() && offered(b"").is_err());
+}
+
+#[test]
+fn a_definition_of_version_2_has_one_form_and_counts_that_fit() {
+    let decode = |altered: WireDot, mode: &str, version_and_strategy: &[u8]| {
+        let names = ("users", "counter", "merge", mode, "eventual", Vec::<&str>::new());
+        let no_reign = [0; 5];
+        let definition = [&bytes(&names), version_and_strategy, &no_reign].concat();
+        let table: (WireDot, _, _) = ((1, 7), Some(altered), definition);
+        decode_change(&change_bytes(&[], 6, &bytes(&table))).map(|_| ())
+    };
+    let (own, other) = ((0, 1), (0, 2));
+    assert_eq!(decode(own, "quorum", &[2, 2, 3, 2, 2, 1]), Ok(()));
+    assert_eq!(decode(other, "quorum", &[2, 2, 3, 2, 2, 1]), malformed("definition"));
+    for [n, w, r] in [[3, 0, 2], [3, 4, 2], [3, 2, 4], [65, 2, 2]] {
+        assert_eq!(decode(own, "quorum", &[2, 2, n, w, r, 1]), malformed("definition"));
+    }
+    assert_eq!(decode(own, "multi_leader", &[2, 0]), malformed("definition"));
+    let later = DecodeError::UnknownVersion { what: "definition", version: 3 };
+    assert_eq!(decode(own, "quorum", &[3]), Err(later));
 }
