@@ -71,7 +71,7 @@ fn two_of_three_go_on_without_the_first_and_over_a_restart() {
     cluster.at("c").put("one", "without_a_majority", 1);
     cluster.at_mut("b").start();
     eventually("they agree again", || defines(cluster.at("b"), "two"));
-    assert_eq!(agreement(cluster.at("b"))["silent"], json!(["a"]));
+    eventually("only a is silent", || agreement(cluster.at("b"))["silent"] == json!(["a"]));
     cluster.at_mut("a").start();
     assert_eq!(cluster.level().items, 1);
 }

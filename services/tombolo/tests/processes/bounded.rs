@@ -39,7 +39,7 @@ fn nothing_is_missing_that_was_acknowledged_longer_ago() {
         a.ask("PUT", &item("notes", "k"), Some(&json!(value)));
         acknowledged.push((Instant::now(), value));
         let asked_at = Instant::now();
-        let reply = read(b, "max_staleness_ms=400");
+        let reply = read(b, "max_staleness_ms=400&wait_ms=5000");
         assert_eq!(reply.status, 200, "{reply:?}");
         let is_due = |(at, _): &&(Instant, usize)| *at + bound < asked_at;
         let due = acknowledged.iter().rfind(is_due).map_or(0, |(_, value)| *value);

@@ -66,9 +66,15 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
     assert_b_is_avoided(a);
     let openings = r#"tombolo_breaker_openings_total{peer="b",path="replication",cause="silence"}"#;
     assert!(a.metric(openings) >= 1.0);
-    assert!(a.metric(r#"tombolo_breaker_state{peer="b",path="quorum",state="open"}"#) > 0.0);
-    let links = Asked::of(a, &["links"]).expect(0).out;
-    assert!(links.contains("too long; replication, forwarding, quorum open since 20"), "{links}");
+    // A breaker is half open during each trial.
+    eventually("the metric shows it", || {
+        a.metric(r#"tombolo_breaker_state{peer="b",path="quorum",state="open"}"#) > 0.0
+    });
+    until(PATIENCE, "the command shows it", || {
+        let links = Asked::of(a, &["links"]).expect(0).out;
+        let is_shown = links.contains("too long; replication, forwarding, quorum open since 20");
+        is_shown.then_some(()).ok_or(links)
+    });
     let shown = Asked::of(a, &["links", "breakers"]).expect(0);
     assert!(
         shown.lines()[1..4].iter().all(|line| line.ends_with("silent for too long")),

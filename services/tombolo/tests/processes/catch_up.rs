@@ -13,7 +13,8 @@ use tombolo_topology::Settings;
 use tombolo_wan::LinkShape;
 
 use crate::support::{
-    Asked, Client, Cluster, Distance, Level, Load, Region, Tally, eventually, item, noise, rarely,
+    Asked, Client, Cluster, Distance, Level, Load, PATIENCE, Region, Tally, eventually, item,
+    noise, rarely, until,
 };
 
 /// What a region writes that is to be away for too long for its own log.
@@ -160,7 +161,7 @@ fn a_region_that_was_away_longer_than_the_log_catches_up_by_state() {
         level(&cluster);
         is_over.store(true, Ordering::Relaxed);
     });
-    assert_eq!(cluster.all().map(has_caught_up), [false, false, true]);
+    eventually("only c has caught up", || cluster.all().map(has_caught_up) == [false, false, true]);
     for region in cluster.all() {
         assert_eq!(region.value("notes", "of_c"), "written while away");
         assert_eq!(region.value("notes", "gone"), Value::Null);
@@ -187,7 +188,7 @@ fn regions_that_are_all_behind_catch_up_with_each_other() {
     a.increment("hits", "home", 10);
     reunite(&cluster);
     let level = level(&cluster);
-    assert_eq!(cluster.all().map(has_caught_up), [true, true, true]);
+    eventually("all have caught up", || cluster.all().into_iter().all(has_caught_up));
     assert_eq!(level.items, 2 * MANY as u64 + 4);
     for region in [a, b, c] {
         assert_eq!(region.value("hits", "home"), 11);
@@ -201,9 +202,13 @@ fn regions_that_are_all_behind_catch_up_with_each_other() {
 #[test]
 fn a_crash_half_way_shows_nothing_and_it_goes_on() {
     let shape = LinkShape::with_delay(Duration::from_millis(2));
-    let shape = shape.bandwidth(NonZeroU64::new(2 << 20).unwrap());
     let mut cluster = cluster_without_c(Distance::Relay(shape));
     write_many(cluster.at("a"), 1);
+    // The state takes seconds to cross, so both restarts interrupt it.
+    let narrow = shape.bandwidth(NonZeroU64::new(256 << 10).unwrap());
+    for peer in ["a", "b"] {
+        cluster.wan().slow(peer, "c", narrow).unwrap();
+    }
     let ready = |cluster: &Cluster| cluster.at("c").ask("GET", "/readyz", None).status == 200;
     for kill in [true, false] {
         if kill {
@@ -221,6 +226,9 @@ fn a_crash_half_way_shows_nothing_and_it_goes_on() {
         assert!(!ready(&cluster));
         let refused = cluster.at("c").ask("GET", &item("notes", "of_c"), None);
         assert_eq!((refused.status, &refused.body["code"]), (503, &json!("catching_up")));
+    }
+    for peer in ["a", "b"] {
+        cluster.wan().slow(peer, "c", shape).unwrap();
     }
     level(&cluster);
     for region in cluster.all() {
@@ -241,7 +249,7 @@ fn a_region_that_has_lost_its_directory_is_given_what_it_had_also_past_the_log()
     fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
     cluster.at_mut("c").start_anew();
     let level = level(&cluster);
-    assert!(has_caught_up(cluster.at("c")));
+    eventually("c has caught up", || has_caught_up(cluster.at("c")));
     assert_eq!(level.replicas("c").len(), 1);
     let c = cluster.at("c");
     assert_eq!(c.value("notes", "of_c"), "written while away");
@@ -262,6 +270,14 @@ fn writes_go_on_in_all_regions_while_one_catches_up_and_none_is_lost() {
     meanwhile.end(&mut tally);
     level(&cluster);
     tally.check(&cluster);
-    let asked = Asked::of(cluster.at("c"), &["verify"]).expect(0);
+    // After catching up, a region runs a comparison of its own and refuses a second one.
+    let asked = until(PATIENCE, "c is free to compare", || {
+        let asked = Asked::of(cluster.at("c"), &["verify"]);
+        if asked.errors.contains("verify_running") {
+            Err(asked.errors)
+        } else {
+            Ok(asked.expect(0))
+        }
+    });
     assert_eq!(asked.lines().len(), 3, "{asked:?}");
 }

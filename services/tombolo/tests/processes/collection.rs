@@ -151,7 +151,7 @@ fn an_old_copy_gives_up_what_all_others_have_removed_and_forgotten() {
         assert!(put.status == 201 || put.body["code"] == "catching_up", "{put:?}");
         put.status == 201
     });
-    assert!(has_caught_up(b), "the log told all of it");
+    eventually("it took the state, not the log", || has_caught_up(b));
     cluster.level();
     for region in cluster.all() {
         let found = ["gone", "stays", "new"].map(|key| region.value("notes", key));

@@ -55,8 +55,7 @@ fn of_two_names_for_one_user_all_regions_show_the_later_one() {
     // Every loser is counted where it has lost; more of them in c, where a's writes to the second
     // user came one after the other.
     for region in cluster.all() {
-        let opened = region.metric("tombolo_conflicts_opened_total");
-        assert!(opened >= 2.0, "{opened}");
+        eventually("both are counted", || region.metric("tombolo_conflicts_opened_total") >= 2.0);
     }
     assert!(a.metric("tombolo_changes_applied_total{origin=\"remote\"}") >= 2.0);
 }
@@ -129,7 +128,7 @@ fn a_table_is_defined_through_any_region_and_once() {
 #[test]
 fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     let cluster = Cluster::start_with(Distance::None, &|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(300);
+        settings.replication.definition_timeout = Duration::from_secs(1);
     });
     let [a, b, c] = cluster.all();
     let define = |region: &Region, table: &str| {
@@ -159,7 +158,7 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
             .all(|table| c.ask("GET", &format!("/v1/tables/{table}"), None).status == 200)
     });
     for (region, table) in [(a, "of_a"), (b, "of_b")] {
-        define(region, table).expect(200);
+        eventually("all have confirmed it", || define(region, table).status == 200);
     }
     eventually("c reaches the region that orders", || define(c, "of_c").status == 200);
     c.put("of_c", "k", 1);

@@ -162,7 +162,9 @@ fn peers_that_come_later_refuse_another_history_also_of_an_earlier_life() {
             reason.contains("another history") && reason.contains("tombolo recover-fork")
         });
     }
-    assert!(cluster.at("b").log().contains("the history of this region has forked"));
+    eventually("the log says so", || {
+        cluster.at("b").log().contains("the history of this region has forked")
+    });
     // Neither side takes anything of the other.
     assert_eq!(cluster.at("a").value("notes", "later"), Value::Null);
     assert_eq!(cluster.at("b").value("notes", "original"), Value::Null);

@@ -52,14 +52,14 @@ fn the_page_and_the_demo_walk_through_a_failover() {
     let _turn = Turn::take();
     let (folder, port, steps) = (tempfile::tempdir().unwrap(), base_port(3), steps());
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
-    let printed = demo.process.log();
     for (command, _) in &steps[..3] {
         let line = match command.strip_prefix("tombolo") {
             Some(arguments) => format!("{arguments} --url {}\n", url(&demo)),
             None => format!("  kill -9 {}\n", demo.pids[1]),
         };
-        assert!(printed.contains(&line), "{line}{printed}");
+        eventually(&format!("it prints {line}"), || demo.process.log().contains(&line));
     }
+    let printed = demo.process.log();
     assert!(printed.contains(tombolo().get_program().to_str().unwrap()), "{printed}");
 
     let (switchover, failover) = steps.split_last().unwrap();

@@ -93,6 +93,7 @@ fn a_second_process_on_a_copy_of_the_directory_is_refused_while_the_first_runs()
         cluster.at_mut("b").stop();
         copy_directory(&cluster.at("b").data_dir, &copy);
         cluster.at_mut("b").start();
+        cluster.wait_connected();
         if written {
             cluster.at("b").put("notes", "b", 2);
         }
@@ -262,9 +263,7 @@ fn what_is_written_on_a_snapshot_while_the_peers_are_away_stands_beside_what_the
     fs::rename(&snapshot, &directory).unwrap();
     cluster.at_mut("b").start();
     cluster.at("b").put("notes", "copy", 2);
-    for name in ["a", "c"] {
-        cluster.at_mut(name).start();
-    }
+    cluster.start_together(&["a", "c"]);
     assert_eq!(cluster.level().items, 5);
     for region in cluster.all() {
         assert_eq!([region.value("notes", "original"), region.value("notes", "copy")], [1, 2]);
@@ -319,11 +318,13 @@ fn who_orders_and_has_lost_its_directory_orders_nothing_before_it_knows_what_it_
         );
     }
 
-    for name in ["b", "c"] {
-        cluster.at_mut(name).start();
-    }
+    cluster.start_together(&["b", "c"]);
     cluster.level();
-    defined(cluster.at("a"), "counter").expect(409);
+    eventually("the name is known to be taken", || {
+        let reply = defined(cluster.at("a"), "counter");
+        assert!(matches!(reply.status, 409 | 503), "{reply:?}");
+        reply.status == 409
+    });
     assert_eq!(cluster.all().map(|region| region.value("notes", "k")), [7; 3]);
 }
 

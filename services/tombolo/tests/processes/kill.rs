@@ -20,9 +20,15 @@ pub(crate) fn advance(region: &Region, changes: u64) {
     eventually("the load goes on", || written(region) >= before + changes);
 }
 
+/// How many changes all regions have written together. A third of a load's changes are registers.
+pub(crate) fn written_by_all(cluster: &Cluster) -> u64 {
+    cluster.all().into_iter().map(written).sum()
+}
+
 /// Kills the victims at random moments under load, together, and starts them again at a random
 /// moment; then lets the load go on in all regions before it ends.
 fn round(cluster: &mut Cluster, random: &mut Random, victims: &[&str], tally: &mut Tally) {
+    let before = written_by_all(cluster);
     let load = Load::begin(cluster, random.next_u64());
     for victim in victims {
         advance(cluster.at(victim), 1 + random.below(200));
@@ -38,6 +44,7 @@ fn round(cluster: &mut Cluster, random: &mut Random, victims: &[&str], tally: &m
         cluster.at_mut(victim).wait_ready();
         advance(cluster.at(victim), 20);
     }
+    eventually("enough is written", || written_by_all(cluster) > before + 400);
     load.end(tally);
     cluster.level();
 }
@@ -102,6 +109,10 @@ fn a_region_that_was_away_fetches_what_it_missed_and_no_more() {
         ["a", "c"].iter().map(|peer| cluster.at("b").link_number(peer, "bytes_received")).sum();
     let missed = MISSED * 512;
     assert!((missed..whole / 4).contains(&received), "{received} of {whole} bytes");
+    eventually("the senders have counted it", || {
+        let (bytes, batches) = to_b(&cluster);
+        bytes >= before.0 + missed && batches > before.1
+    });
     let (bytes, batches) = to_b(&cluster);
     let (bytes, batches) = (bytes - before.0, batches - before.1);
     assert!((missed..whole / 4).contains(&bytes), "{bytes} of {whole} bytes");

@@ -12,10 +12,10 @@ use tombolo_topology::Settings;
 use tombolo_topology::settings::Member;
 use tombolo_wan::LinkShape;
 
-use crate::kill::advance;
+use crate::kill::{advance, written_by_all};
 use crate::support::{
-    Asked, Cluster, Distance, Level, Load, Region, Reply, Tally, eventually, free_ports, item,
-    level,
+    Asked, Cluster, Distance, Level, Load, PATIENCE, Region, Reply, Tally, eventually, free_ports,
+    item, level, until,
 };
 
 /// The settings of a region that is to be added: it names itself and one member.
@@ -76,6 +76,11 @@ pub(crate) fn eventually_ready(region: &Region) {
     eventually("it is ready", || region.ask("GET", "/readyz", None).status == 200);
 }
 
+/// Calls that wait for a dead member end sooner.
+fn short_timeout(settings: &mut Settings) {
+    settings.replication.definition_timeout = Duration::from_secs(2);
+}
+
 /// Waits until the load has gone on for a while.
 fn goes_on(region: &Region) {
     advance(region, 50);
@@ -105,12 +110,15 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     for region in [a, b, c] {
         assert_eq!(names(region), ["a", "b", "c", "d"], "{}", region.name);
         let counted = ["tombolo_members", "tombolo_membership_epoch"];
-        assert_eq!(counted.map(|series| region.metric(series).to_string()), ["4", "1"]);
+        eventually("the metrics show it", || {
+            counted.map(|series| region.metric(series).to_string()) == ["4", "1"]
+        });
     }
     // The same again is the same.
     add(a, &d).expect(200);
     eventually_ready(&d);
     goes_on(c);
+    eventually("enough is written", || written_by_all(&cluster) > 400);
     let mut tally = Tally::default();
     load.end(&mut tally);
     let all = [a, b, c, &d];
@@ -128,7 +136,14 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     d.put("late", "of_d", 1);
     let level = level(&all);
     assert_eq!(level.replicas("d").len(), 1);
-    let compared = d.ask_admin("POST", "/v1/verify").expect(200);
+    let compared = until(PATIENCE, "the comparison after its catch-up has ended", || {
+        let reply = d.ask_admin("POST", "/v1/verify");
+        if reply.body["code"] == "verify_running" {
+            Err(reply.text())
+        } else {
+            Ok(reply.expect(200))
+        }
+    });
     let compared = compared["regions"].as_array().unwrap();
     assert_eq!(compared.len(), 3);
     assert!(compared.iter().all(|region| region["identical"] == true), "{compared:?}");
@@ -167,14 +182,17 @@ fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut()
     for region in [a, b] {
         assert_eq!(applied_of(region, "c"), 50);
         assert_eq!(region.value("marks", "of_c49"), 49);
+        eventually("nobody is behind", || members(region)["removed"][0]["behind"] == json!([]));
         let shown = members(region);
         assert_eq!((&shown["epoch"], names(region)), (&json!(1), vec!["a".into(), "b".into()]));
         let left = &shown["removed"][0];
         assert_eq!((&left["region"], &left["behind"]), (&json!("c"), &json!([])));
         let last: Vec<_> = left["last"].as_object().unwrap().values().collect();
         assert_eq!(last, [50]);
-        let links = region.ask_admin("GET", "/v1/links").expect(200);
-        assert_eq!(links["links"].as_array().unwrap().len(), 1, "{links}");
+        eventually("one link is left", || {
+            let links = region.ask_admin("GET", "/v1/links").expect(200);
+            links["links"].as_array().unwrap().len() == 1
+        });
     }
     // Nothing waits for it any more.
     a.define("late", "register");
@@ -324,7 +342,7 @@ fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is
 /// What it has forgotten it may have told the new member alone, of which its directory does not know.
 #[test]
 fn who_was_away_while_a_member_came_begins_a_new_incarnation() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     Load::prepare(&cluster);
     cluster.at("b").increment("hits", "b", 1);
     cluster.level();
@@ -350,9 +368,10 @@ fn the_region_that_orders_is_removed_and_the_next_orders_from_then_on() {
     let refused = remove(a, "a");
     assert_eq!((refused.status, &refused.body["code"]), (409, &json!("asked_to_leave")));
     remove(c, "a").expect(204);
+    eventually("a knows", || a.about()["is_member"] == false);
     assert_eq!(a.ask("PUT", "/v1/tables/x", Some(&json!({"type": "flag"}))).status, 409);
     for region in [b, c] {
-        assert_eq!(members(region)["orderer"], "b");
+        eventually("b orders", || members(region)["orderer"] == "b");
     }
     c.define("late", "register");
     let mut d = newcomer_of(&cluster, "b", "d");
@@ -379,7 +398,7 @@ fn the_region_that_orders_is_removed_and_the_next_orders_from_then_on() {
 
 #[test]
 fn what_cannot_be_a_change_of_members_is_refused() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     let a = cluster.at("a");
     assert_eq!(members(a)["epoch"], 0);
     let post = |body: Value| {

@@ -13,7 +13,7 @@ fn define(region: &Region) -> Reply {
 
 /// Three regions of which b would order tables as well as a; each has heard of it.
 fn of_two_minds() -> Cluster {
-    let cluster = Cluster::start_with(Distance::None, &|settings: &mut Settings| {
+    let cluster = Cluster::start_unsettled(Distance::None, &|settings: &mut Settings| {
         if settings.region.name.as_str() == "b" {
             settings.cluster.regions.swap(0, 1);
         }
@@ -50,6 +50,9 @@ fn while_two_regions_would_order_by_their_settings_none_does_and_each_says_why()
 fn whose_settings_were_wrong_hinders_nobody_once_it_is_said_to_be_lost() {
     let mut cluster = of_two_minds();
     cluster.at_mut("b").kill();
+    for name in ["a", "c"] {
+        eventually("b is missed", || cluster.at(name).link("b")["state"] == "down");
+    }
     let c = cluster.at("c");
     assert_eq!(c.ask_admin("DELETE", "/v1/members/b").status, 409);
     c.ask_admin("DELETE", "/v1/members/b?lost=true").expect(204);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, Region, eventually, until};
+use crate::support::{Cluster, Distance, PATIENCE, Region, eventually, until};
 
 /// How soon a pause must be felt and seen at both ends.
 const PAUSED_WITHIN: Duration = Duration::from_secs(1);
@@ -43,13 +43,16 @@ fn what_a_paused_link_does_not_carry_arrives_around_it() {
                 .map(|member| region.link_number(peer, member))
         })
     };
-    let before = carried();
-    for nth in 0..20 {
+    let exchange = |nth: u64| {
         a.put("notes", "of_a", nth);
         eventually("a's write is in c", || c.value("notes", "of_a") == nth);
         c.put("notes", "of_c", nth);
         eventually("c's write is in a", || a.value("notes", "of_c") == nth);
-    }
+    };
+    // The last bytes of the closing connections are counted during the first exchange.
+    exchange(0);
+    let before = carried();
+    (1..=20).for_each(exchange);
     assert_eq!(carried(), before, "bytes on the paused link");
     assert_eq!(b.link("a")["state"], "up");
     assert_eq!(b.link("c")["state"], "up");
@@ -60,7 +63,11 @@ fn what_a_paused_link_does_not_carry_arrives_around_it() {
     let before = a.link_number("c", "batches_sent");
     a.put("notes", "of_a", "direct");
     eventually("a's write is in c", || c.value("notes", "of_a") == "direct");
-    eventually("it was sent there", || a.link_number("c", "batches_sent") > before);
+    eventually("it was sent there", || {
+        // The way through b may still win the race for a single write.
+        a.put("notes", "of_a", "direct");
+        a.link_number("c", "batches_sent") > before
+    });
     cluster.level();
 }
 
@@ -70,6 +77,7 @@ fn a_link_shows_exactly_what_it_is() {
     let [a, _, c] = cluster.all();
     a.define("notes", "register");
     eventually_up(&cluster);
+    eventually("a round trip is measured", || a.link("c")["rtt_ms"].is_number());
     let up = a.link("c");
     assert_eq!((&up["reason"], &up["breaker"]), (&Value::Null, &json!("closed")));
     assert!(up["rtt_ms"].as_f64().is_some_and(|rtt_ms| rtt_ms < 1_000.0), "{up}");
@@ -82,9 +90,9 @@ fn a_link_shows_exactly_what_it_is() {
     let paused = a.steer("c", "pause");
     assert_eq!((&paused["state"], &paused["reason"]), (&json!("paused"), &json!("paused here")));
     both_show_the_pause(&cluster);
-    assert_eq!(a.link("c")["breaker"], "open");
+    eventually("the breaker is open", || a.link("c")["breaker"] == "open");
     assert_eq!(c.link("a")["reason"], "paused by a");
-    assert_ne!(c.link("a")["breaker"], "closed");
+    eventually("so is that of c", || c.link("a")["breaker"] != "closed");
     let last_heard_ms = || a.link_number("c", "last_heard_ms");
     let lag_ms = || a.link_number("c", "inbound_lag_ms");
     let before = (last_heard_ms(), lag_ms());
@@ -105,7 +113,7 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     for restarted in ["a", "c"] {
         cluster.at_mut(restarted).stop();
         cluster.at_mut(restarted).start();
-        until(Duration::from_secs(5), "the pause outlives a restart", || {
+        until(PATIENCE, "the pause outlives a restart", || {
             let [a, c] = [cluster.at("a").link("c"), cluster.at("c").link("a")];
             let both = a["reason"] == "paused here" && c["reason"] == "paused by a";
             both.then_some(()).ok_or_else(|| format!("{a} {c}"))

@@ -5,6 +5,7 @@ mod traveller;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -40,7 +41,13 @@ fn paused(links: [bool; 3]) -> usize {
 /// answers how often it has paused one.
 fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize {
     let (mut is_paused, mut count) = ([false; 3], 0);
-    while recorder.len() < OPERATIONS {
+    // Timing decides how many pauses and refusals fit in, so the run goes on until there are enough.
+    let is_enough = |pauses| {
+        recorder.len() >= OPERATIONS
+            && pauses > 10
+            && tally(recorder.history().operations()).get("stale_replica") > Some(&10)
+    };
+    while !is_enough(count) && recorder.len() < 4 * OPERATIONS {
         let nth = usize::try_from(random.below(3)).unwrap();
         let (one, other) = LINKS[nth];
         let action = if is_paused[nth] { "resume" } else { "pause" };
@@ -55,7 +62,7 @@ fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize 
         let is_one_alone = paused(is_paused) == 2;
         let some = if is_one_alone { 5 + random.below(20) } else { 20 + random.below(60) };
         let some = usize::try_from(some).unwrap();
-        recorder.wait_for((recorder.len() + some).min(OPERATIONS));
+        recorder.wait_for(recorder.len() + some);
     }
     for (one, other) in LINKS {
         cluster.at(one).steer(other, "resume");
@@ -92,13 +99,14 @@ fn no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes() {
     let mut random = Random::new(seed.get());
     let cluster = apart();
     let recorder = Arc::new(Recorder::of(&[("notes", "last_write_wins")]));
+    let is_over = Arc::new(AtomicBool::new(false));
     let travellers: Vec<_> = (0..TRAVELLERS)
         .map(|session| {
             let mut traveller = Traveller::new(&cluster, session, Tokens::Kept, &recorder);
             let mut random = Random::new(random.next_u64());
-            let recorder = Arc::clone(&recorder);
+            let is_over = Arc::clone(&is_over);
             thread::spawn(move || {
-                while recorder.len() < OPERATIONS {
+                while !is_over.load(Ordering::Relaxed) {
                     traveller.wander(&mut random);
                 }
                 traveller
@@ -106,6 +114,7 @@ fn no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes() {
         })
         .collect();
     let pauses = unrest(&cluster, &recorder, &mut random);
+    is_over.store(true, Ordering::Relaxed);
     let mut travellers: Vec<_> = travellers.into_iter().map(|t| t.join().unwrap()).collect();
     cluster.level();
     recorder.level();

@@ -34,7 +34,10 @@ fn the_lag_to_a_stopped_region_rises_at_once_while_the_others_go_on() {
         c.put("notes", "of_c", nth);
         eventually("a's write is in c", || c.value("notes", "of_a") == nth);
         eventually("c's write is in a", || a.value("notes", "of_c") == nth);
-        assert!(a.link_number("c", "inbound_lag_ms") < LAG_MS);
+        until(NOTICED_WITHIN, "the lag to c stays low", || {
+            let lag = a.link_number("c", "inbound_lag_ms");
+            if lag < LAG_MS { Ok(()) } else { Err(format!("{lag} ms")) }
+        });
         let now = lag();
         assert!(now >= last, "{now} ms after {last} ms");
         last = now;

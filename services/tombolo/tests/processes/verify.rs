@@ -265,7 +265,15 @@ fn what_is_being_written_everywhere_is_no_difference() {
     let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
     Load::prepare(&cluster);
     let load = Load::begin(&cluster, 1);
-    eventually("all write", || Level::of(cluster.at("c")).items > 100);
+    // Items in flight are not compared, so all regions need a hundred besides the counters.
+    eventually("all write", || Level::of(cluster.at("c")).items > 110);
+    let written = Level::of(cluster.at("c")).vector;
+    for region in cluster.all() {
+        eventually("it has those items", || {
+            let shown = &region.about()["version_vector"];
+            written.iter().all(|(replica, seq)| shown[replica].as_u64() >= Some(*seq))
+        });
+    }
     for name in NAMES {
         for region in verify(cluster.at(name)) {
             assert_eq!(region["identical"], true, "{region}");

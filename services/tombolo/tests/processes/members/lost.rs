@@ -1,17 +1,13 @@
 //! Members that are gone for good, with and without a majority of the others.
 
-use std::time::Duration;
-
 use serde_json::json;
 
-use super::{members, names, remove};
+use super::{members, names, remove, short_timeout};
 use crate::support::{Asked, Cluster, Distance, Region, Reply, eventually};
 
 /// Three regions with a table.
 fn impatient() -> Cluster {
-    let cluster = Cluster::start_with(Distance::None, &|settings| {
-        settings.replication.definition_timeout = Duration::from_secs(2);
-    });
+    let cluster = Cluster::start_with(Distance::None, &short_timeout);
     cluster.at("a").define("notes", "register");
     cluster.level();
     cluster

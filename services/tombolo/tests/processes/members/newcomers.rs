@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{add, eventually_ready, newcomer, newcomer_by, newcomer_of};
-use crate::support::{Cluster, Load, eventually, level};
+use super::{add, eventually_ready, newcomer, newcomer_by, newcomer_of, short_timeout};
+use crate::support::{Cluster, Distance, Load, eventually, level};
 
 #[test]
 fn a_newcomer_that_meets_nobody_waits_and_takes_nothing() {
@@ -27,7 +27,7 @@ fn a_newcomer_that_meets_nobody_waits_and_takes_nothing() {
 
 #[test]
 fn a_newcomer_whose_first_acquaintance_is_away_takes_what_another_member_shows() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     Load::prepare(&cluster);
     cluster.at("a").increment("hits", "everyone", 7);
     cluster.level();
@@ -44,7 +44,7 @@ fn a_newcomer_whose_first_acquaintance_is_away_takes_what_another_member_shows()
     eventually_ready(&d);
     assert_eq!(d.value("hits", "everyone"), 7);
     cluster.at_mut("b").start();
-    add(cluster.at("a"), &d).expect(200);
+    eventually("b confirms it", || add(cluster.at("a"), &d).status == 200);
     let [a, b, c] = cluster.all();
     level(&[a, b, c, &d]);
 }

@@ -9,7 +9,7 @@ use tombolo_topology::settings::Member;
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::region::Change;
-use super::{Region, Turn, free_ports};
+use super::{PATIENCE, Region, Turn, free_ports, until};
 
 /// The regions, in their order.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -38,12 +38,34 @@ impl Cluster {
         Self::start_with(Distance::None, &|_| {})
     }
 
-    /// Starts all of them on empty directories, with settings changed by `change`.
+    /// Starts all of them with settings changed by `change`, and waits for all links and a leader.
     pub(crate) fn start_with(distance: Distance, change: Change<'_>) -> Self {
-        let mut cluster = Self::unstarted(distance, change);
-        cluster.regions.iter_mut().for_each(Region::spawn);
-        cluster.regions.iter_mut().for_each(Region::wait_ready);
+        let cluster = Self::start_unsettled(distance, change);
+        cluster.wait_connected();
+        for region in cluster.all() {
+            until(PATIENCE, "the agreement has a leader", || {
+                let now = &region.ask_admin("GET", "/v1/members").expect(200)["agreement"];
+                now["leader"].is_string().then_some(()).ok_or_else(|| now.to_string())
+            });
+        }
         cluster
+    }
+
+    /// Starts all of them, and waits only until they take requests.
+    pub(crate) fn start_unsettled(distance: Distance, change: Change<'_>) -> Self {
+        let mut cluster = Self::unstarted(distance, change);
+        cluster.start_together(&NAMES);
+        cluster
+    }
+
+    /// Starts these regions at once, so that none waits in vain for another at its identity check.
+    pub(crate) fn start_together(&mut self, names: &[&str]) {
+        for name in names {
+            self.at_mut(name).spawn();
+        }
+        for name in names {
+            self.at_mut(name).wait_ready();
+        }
     }
 
     /// Their settings on empty directories; nothing runs but the relay.
@@ -77,6 +99,18 @@ impl Cluster {
         let regions = NAMES.iter().zip(&listeners);
         let regions = regions.map(|(name, listen)| Region::new(&settings(name, *listen))).collect();
         Self { regions, wan, folder, _turn: turn }
+    }
+
+    /// Waits until every region has completed its handshake with each peer.
+    pub(crate) fn wait_connected(&self) {
+        for region in self.all() {
+            for peer in NAMES.into_iter().filter(|peer| *peer != region.name) {
+                until(PATIENCE, "every link is connected", || {
+                    let link = region.link(peer);
+                    (link["breaker"] == "closed").then_some(()).ok_or_else(|| link.to_string())
+                });
+            }
+        }
     }
 
     /// One of them.

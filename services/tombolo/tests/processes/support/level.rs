@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, ReplicaId};
 
 use super::{Cluster, PATIENCE, Region, until};
 
@@ -22,19 +22,31 @@ impl Level {
     /// What `region` holds now, its vector and digest of one moment.
     #[track_caller]
     pub(crate) fn of(region: &Region) -> Self {
-        let shown = region.ask_admin("GET", "/v1/digests").expect(200);
+        Self::unless_catching_up(region).unwrap()
+    }
+
+    #[track_caller]
+    fn unless_catching_up(region: &Region) -> Result<Self, String> {
+        let reply = region.ask_admin("GET", "/v1/digests");
+        if reply.body["code"] == "catching_up" {
+            return Err(format!("{} is catching up", region.name));
+        }
+        let shown = reply.expect(200);
         let vector = shown["version_vector"].as_object().unwrap().iter();
         assert_eq!(shown["exceptions"], Value::Array(Vec::new()));
-        Self {
+        Ok(Self {
             vector: vector.map(|(replica, seq)| (replica.clone(), seq.as_u64().unwrap())).collect(),
             digest: shown["digest"].as_str().unwrap().to_owned(),
             items: shown["items"].as_u64().unwrap(),
-        }
+        })
     }
 
-    /// Which replicas of `region` have written.
+    /// Which replicas of `region` have written items. The agreed stream is left out: any region may lead.
     pub(crate) fn replicas(&self, region: &str) -> Vec<&str> {
-        let own = |replica: &&String| replica.split(':').next() == Some(region);
+        let own = |replica: &&String| {
+            let replica: ReplicaId = replica.parse().unwrap();
+            replica.region.as_str() == region && !replica.is_agreed()
+        };
         self.vector.keys().filter(own).map(String::as_str).collect()
     }
 }
@@ -52,7 +64,8 @@ impl Cluster {
 #[track_caller]
 pub(crate) fn level(regions: &[&Region]) -> Level {
     until(PATIENCE, "all regions have the same vector", || {
-        let mut levels: Vec<_> = regions.iter().map(|region| Level::of(region)).collect();
+        let levels = regions.iter().map(|region| Level::unless_catching_up(region));
+        let mut levels = levels.collect::<Result<Vec<_>, _>>()?;
         for (nth, one) in levels.iter().enumerate() {
             for other in &levels[nth + 1..] {
                 if one.vector == other.vector {
