@@ -227,8 +227,11 @@ mod tests {
         command.arg("1000");
         let process = Process::start("sleep", &mut command, folder.path().join("log")).unwrap();
         let place = Path::new("/proc").join(process.child.id().to_string());
+        // Its memory is unsettled until the program is loaded and sleeps.
+        while !fs::read_to_string(place.join("stat")).unwrap().contains("(sleep) S") {
+            std::thread::yield_now();
+        }
         process.forget_peak().unwrap();
-        // It may still grow.
         let resident_bytes = process.resident_bytes().unwrap();
         assert!(resident_bytes > 0 && process.peak_bytes().unwrap() >= resident_bytes);
         assert!(place.exists());

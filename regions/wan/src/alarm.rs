@@ -146,6 +146,8 @@ impl Drop for Bell {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc;
+    use std::task::Wake;
     use std::time::Duration;
 
     use super::*;
@@ -153,21 +155,39 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     #[tokio::test]
-    async fn a_bell_never_rings_early_and_bells_ring_in_the_order_of_their_times() {
+    async fn a_bell_never_rings_early() {
         let alarm = Alarm::start().unwrap();
         let start = Instant::now();
-        let rung = Mutex::new(Vec::new());
         let after = |millis: u32| {
             let mut bell = alarm.agenda().bell();
-            let rung = &rung;
             async move {
                 bell.rings_at(start + MS * millis).await;
                 assert!(start.elapsed() >= MS * millis);
-                rung.lock().unwrap().push(millis);
             }
         };
         tokio::join!(after(60), after(5), after(30), after(0));
-        assert_eq!(*rung.lock().unwrap(), [0, 5, 30, 60]);
+    }
+
+    /// Sends its number when it is woken.
+    struct Numbered(u32, mpsc::Sender<u32>);
+
+    impl Wake for Numbered {
+        fn wake(self: Arc<Self>) {
+            self.1.send(self.0).unwrap();
+        }
+    }
+
+    #[test]
+    fn bells_ring_in_the_order_of_their_times() {
+        let alarm = Alarm::start().unwrap();
+        let (start, (rings, rung)) = (Instant::now(), mpsc::channel());
+        // All are set under one lock, so a stall cannot change their order.
+        let bells = [60, 5, 30, 0].into_iter().zip(0..).map(|(millis, number)| {
+            ((start + MS * millis, number), Waker::from(Arc::new(Numbered(millis, rings.clone()))))
+        });
+        alarm.agenda.lock().set.extend(bells);
+        alarm.agenda.changed.notify_one();
+        assert_eq!(rung.iter().take(4).collect::<Vec<_>>(), [0, 5, 30, 60]);
     }
 
     #[tokio::test]
@@ -204,12 +224,12 @@ mod tests {
     fn a_bell_that_is_rung_while_it_is_polled_is_not_set_again() {
         let agenda = Arc::new(Agenda::default());
         let mut bell = agenda.bell();
-        let at = Instant::now() + 200 * MS;
         let context = || Context::from_waker(Waker::noop());
-        assert!(bell.poll(at, &context()).is_pending());
+        let mut times = (0..10).map(|_| Instant::now() + 200 * MS);
+        let at = times.find(|at| bell.poll(*at, &context()).is_pending()).unwrap();
 
         let mut entries = agenda.lock();
-        let (starts, started) = std::sync::mpsc::channel();
+        let (starts, started) = mpsc::channel();
         let other = std::thread::spawn(move || {
             starts.send(()).unwrap();
             (bell.poll(at, &context()), bell)

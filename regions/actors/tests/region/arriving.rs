@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
+use tokio::net::TcpSocket;
 use tokio::task::yield_now;
 use tokio::time::timeout;
 use tombolo_causality::RegionId;
@@ -39,7 +40,9 @@ async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 /// for a sync, they were seconds behind each other, and more with every second.
 #[actix_rt::test]
 async fn what_arrives_while_the_disk_is_waited_for_shares_the_next_sync() {
-    let nowhere = "127.0.0.1:1";
+    let closed = TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let nowhere = &*closed.local_addr().unwrap().to_string();
     let (there, disk, _directory) =
         start("eu-west", |settings| knows(settings, [("us-east", nowhere), ("eu-west", nowhere)]))
             .await;
@@ -70,6 +73,7 @@ async fn what_arrives_while_the_disk_is_waited_for_shares_the_next_sync() {
     }
     let sent = link_here().bytes_sent;
     until("all of it arrives", || there.links()[0].bytes_received >= sent).await;
+    until("the first sync has begun", || syncs.load(Ordering::SeqCst) > 0).await;
     assert_eq!(syncs.load(Ordering::SeqCst), 1);
 
     drop(go_on);

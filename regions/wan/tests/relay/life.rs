@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tombolo_wan::{LinkShape, Wan, WanError, WanPlan};
 
-use crate::support::{World, listener, ms, read_error};
+use crate::support::{World, listener, ms, read_error, reserved_port};
 
 #[test]
 fn dropping_the_relay_closes_every_socket() {
@@ -41,9 +41,7 @@ async fn a_relay_starts_fails_and_ends_inside_a_runtime() {
 
 #[test]
 fn a_link_listens_where_it_was_told_to() {
-    // A port that the system has just given and got back.
-    let (free, address) = listener();
-    drop(free);
+    let (_reserved, address) = reserved_port();
     let plan = WanPlan::new(1)
         .place("a", address)
         .place("b", address)
@@ -56,16 +54,19 @@ fn a_link_listens_where_it_was_told_to() {
 
 #[test]
 fn a_place_that_does_not_listen_resets_its_clients() {
-    let (closed, address) = listener();
-    drop(closed);
+    let (_reserved, address) = reserved_port();
     let plan = WanPlan::new(1).place("a", address).place("b", address).link(
         "a",
         "b",
         LinkShape::default(),
     );
     let wan = Wan::start(&plan).unwrap();
-    let mut client = TcpStream::connect(wan.address("a", "b").unwrap()).unwrap();
-    assert_eq!(read_error(&mut client), ErrorKind::ConnectionReset);
+    // The reset may come before `connect` returns.
+    let error = match TcpStream::connect(wan.address("a", "b").unwrap()) {
+        Ok(mut client) => read_error(&mut client),
+        Err(error) => error.kind(),
+    };
+    assert_eq!(error, ErrorKind::ConnectionReset);
 }
 
 #[test]
