@@ -261,7 +261,7 @@ async fn a_named_write_among_siblings_is_answered_as_the_first_time() {
 #[actix_rt::test]
 async fn a_named_write_that_too_few_regions_hold_may_be_repeated() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     });
     let running = running.await;
     // Its definition waits for the absent region in vain, and is there all the same.

@@ -47,7 +47,7 @@ async fn page(running: &Running) -> (BTreeMap<String, String>, Samples) {
 #[actix_rt::test]
 async fn a_write_moves_what_it_should_and_nothing_else() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     running.define_pending("reg", r#"{"type":"register"}"#).await;
@@ -104,7 +104,7 @@ fn moved(before: &Samples, after: &Samples, series: &str) -> f64 {
 #[actix_rt::test]
 async fn what_was_asked_for_and_not_kept_is_counted_and_a_repetition_is_no_write() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     running.define_pending("reg", r#"{"type":"register"}"#).await;

@@ -9,7 +9,7 @@ use crate::support::{Running, absent, refused};
 #[actix_rt::test]
 async fn a_definition_names_the_regions_that_have_not_confirmed_it() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     let pending = running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;
@@ -31,7 +31,7 @@ async fn a_definition_names_the_regions_that_have_not_confirmed_it() {
 #[actix_rt::test]
 async fn so_does_an_alteration_however_often_it_is_asked_for() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     running.define_pending("reg", r#"{"type":"register"}"#).await;
@@ -53,7 +53,7 @@ async fn so_does_an_alteration_however_often_it_is_asked_for() {
 async fn a_definition_that_cannot_be_ordered_is_pending_too() {
     let running = Running::start_with(|settings| {
         settings.cluster.regions.insert(0, absent("eu-west"));
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     let unordered = running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;

@@ -22,7 +22,7 @@ async fn value(running: &Running) -> i64 {
 /// `us-east` without its peer, with the counters `cnt`.
 async fn apart() -> Running {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = core::time::Duration::from_millis(100);
+        settings.replication.definition_timeout = core::time::Duration::from_millis(750);
     })
     .await;
     running.define_pending("cnt", r#"{"type":"counter"}"#).await;

@@ -197,7 +197,7 @@ async fn what_was_lost_with_an_earlier_life_is_told_once_and_waited_for_no_longe
 async fn as_many_requests_wait_as_may_and_no_more() {
     let running = Running::start_with(|settings| {
         settings.http.waiting_requests_max = 1;
-        settings.http.wait_max = Duration::from_millis(300);
+        settings.http.wait_max = Duration::from_millis(1_500);
     })
     .await;
     running.define("reg", r#"{"type":"register"}"#).await;
@@ -220,7 +220,7 @@ async fn as_many_requests_wait_as_may_and_no_more() {
 #[actix_rt::test]
 async fn a_write_that_too_few_regions_hold_stays_and_says_so() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(50);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;

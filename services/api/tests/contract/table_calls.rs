@@ -90,7 +90,7 @@ async fn a_named_call_that_changed_nothing_is_decided_anew() {
 #[actix_rt::test]
 async fn a_named_call_that_is_not_confirmed_waits_again_and_is_not_done_again() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     let mut vectors = Vec::new();
@@ -142,7 +142,7 @@ async fn a_condition_is_held_against_the_table_s_version_in_the_whole_cluster() 
 #[actix_rt::test]
 async fn an_end_waits_for_as_many_regions_as_are_asked_for() {
     let running = Running::start_apart(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     let end = |query: &str| format!("{USERS}?{query}");

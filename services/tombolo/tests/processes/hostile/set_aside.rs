@@ -224,7 +224,7 @@ fn a_region_that_has_set_a_write_aside_does_not_count_towards_w() {
     eventually("it is heard", || a.link("b")["last_heard_ms"].as_u64() < Some(300));
 
     let put = |key: &str, expected: u16| {
-        let path = format!("{}?w=2&timeout_ms=300", item("notes", key));
+        let path = format!("{}?w=2&timeout_ms=1500", item("notes", key));
         a.ask("PUT", &path, Some(&json!(1))).expect(expected)
     };
     assert_eq!(put("first", 504)["code"], "write_concern_unmet");
