@@ -1,0 +1,62 @@
+//! Saves every page in light and dark at 1,280 px, and in light at 360 px and 2,560 px.
+//!
+//! The regions run at their real distances. The last pictures show them after one was killed.
+
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use rustix::process::Signal;
+use serde_json::json;
+use tombolo_browser::{Cluster, PAGES, Tab, eventually, sample};
+
+const HEIGHT: u64 = 800;
+const HEIGHT_MAX: u64 = 2_400;
+
+fn main() {
+    let folder = PathBuf::from(std::env::args_os().nth(1).expect("name a folder"));
+    std::fs::create_dir_all(&folder).unwrap();
+    let cluster = Cluster::start_with("real", None, &[]);
+    let [us, _, ap] = &cluster.regions;
+    sample::fill(&cluster);
+    us.define_registers("sessions");
+    let started = Instant::now();
+    eventually("the charts have half a minute of traffic", || {
+        for region in &cluster.regions {
+            region.load("sessions", [(region.name.clone(), json!("active"))].into_iter());
+        }
+        started.elapsed().as_secs() > 30
+    });
+    let tab = Tab::new(us);
+    for (name, page) in PAGES.map(|page| (page, page)).into_iter().chain(sample::DETAIL_PAGES) {
+        tab.open(page);
+        save(&tab, &folder, name);
+    }
+    tab.open("conflicts");
+    tab.follow("a.restore", "");
+    save(&tab, &folder, "conflict-review");
+
+    ap.signal(Signal::KILL);
+    us.load("sessions", (0..240).map(|nth| (format!("guest-{nth}"), json!("active"))));
+    for page in ["overview", "map", "links"] {
+        tab.open(page);
+        tab.see("[data-state=down]", "");
+        save(&tab, &folder, &format!("outage-{page}"));
+    }
+}
+
+fn save(tab: &Tab, folder: &Path, name: &str) {
+    tab.wait_loaded();
+    for (scheme, width) in [("light", 2560), ("light", 360), ("dark", 1280), ("light", 1280)] {
+        tab.prefer(scheme);
+        tab.resize(width, HEIGHT);
+        let height = tab.read("html", "scrollHeight").as_u64().unwrap();
+        tab.resize(width, height.min(HEIGHT_MAX));
+        // Charts redraw in the frame after a resize.
+        tab.evaluate(
+            "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))",
+        );
+        let file = folder.join(format!("{name}-{scheme}-{width}.png"));
+        std::fs::write(&file, tab.screenshot()).unwrap();
+        println!("{}", file.display());
+    }
+}

@@ -1,0 +1,33 @@
+//! Three real regions and a headless Chromium, for the console's tests and screenshots.
+//!
+//! Every step waits for a condition and panics if it never holds. No process outlives its test.
+
+mod cluster;
+mod driver;
+mod http;
+mod process;
+mod region;
+pub mod sample;
+mod tab;
+mod wait;
+
+pub use cluster::Cluster;
+pub use http::encode;
+pub use region::Region;
+pub use tab::{ENTER, TAB, Tab};
+pub use wait::eventually;
+
+/// The pages of the navigation, as paths below `/console/`.
+pub const PAGES: [&str; 11] = [
+    "overview",
+    "map",
+    "links",
+    "latency",
+    "tables",
+    "items",
+    "conflicts",
+    "failover",
+    "convergence",
+    "members",
+    "settings",
+];

@@ -1,0 +1,10 @@
+//! The console as an operator uses it, against three real regions.
+//!
+//! Every test with a browser also fails on a logged error or a request to another host.
+
+mod conflicts;
+mod failover;
+mod items;
+mod links;
+mod pages;
+mod scale;

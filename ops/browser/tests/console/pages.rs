@@ -1,0 +1,150 @@
+//! Properties of all pages: layout, labels, keyboard, themes and the read-only setting.
+
+use serde_json::json;
+use tombolo_browser::{Cluster, ENTER, PAGES, TAB, Tab, eventually, sample};
+
+const UNLABELLED: &str = "
+    [...document.querySelectorAll('input:not([type=hidden]), select, textarea')]
+        .filter((field) => !field.labels.length && !field.ariaLabel).map((field) => field.name)";
+
+/// The content that a page shows of the sample, as a selector and a text.
+fn content(page: &str) -> (&str, &str) {
+    match page {
+        "overview" => ("#open-conflicts", "3"),
+        "map" => ("#cell-eu-west_ap-southeast[data-state=up]", "Round trip"),
+        "links" => ("#link-eu-west[data-state=up]", "Pending"),
+        "latency" => ("#latency-eu-west .chart canvas", ""),
+        "tables" => ("#table-customers .items", "3"),
+        "items" => ("#items", "bruno@example.com"),
+        "conflicts" => (".difference", "Taipei"),
+        "failover" => ("#home-orders", "ap-southeast"),
+        "convergence" => ("#digests", "eu-west"),
+        "members" => ("#member-eu-west", "Confirmed"),
+        "settings" => ("#expected", "ap-southeast"),
+        _ => panic!("no content is expected of {page}"),
+    }
+}
+
+/// Checks that the page has no error, labels its fields and does not scroll sideways.
+pub(crate) fn assert_readable(tab: &Tab) {
+    tab.wait_loaded();
+    assert_eq!(tab.count("#error, #content [role=alert]"), 0);
+    assert_eq!(tab.evaluate(UNLABELLED), json!([]));
+    tab.wait_for("document.documentElement.scrollWidth <= innerWidth");
+}
+
+#[test]
+fn every_page_shows_its_data_and_fits_360_px() {
+    let cluster = Cluster::start();
+    sample::fill(&cluster);
+    let tab = Tab::new(&cluster.regions[0]);
+    tab.resize(360, 740);
+    tab.open("../console");
+    assert_eq!(tab.count("#nav a"), PAGES.len() as u64);
+    for page in PAGES {
+        tab.follow(&format!("#nav a[href={page}]"), "");
+        tab.see(&format!("#nav a[href={page}][aria-current]"), "");
+        let (selector, text) = content(page);
+        tab.see(selector, text);
+        assert_readable(&tab);
+    }
+    for (_, page) in sample::DETAIL_PAGES {
+        tab.open(page);
+        assert_readable(&tab);
+    }
+}
+
+fn tab_to(tab: &Tab, selector: &str) {
+    let is_reached = (0..60).any(|_| {
+        tab.press(TAB);
+        tab.count(&format!("{selector}:focus-visible")) == 1
+    });
+    assert!(is_reached, "the Tab key does not reach {selector}");
+    assert_ne!(tab.evaluate("getComputedStyle(document.activeElement).outlineStyle"), "none");
+}
+
+#[test]
+fn the_keyboard_alone_creates_a_table_and_keeps_its_focus_through_updates() {
+    let cluster = Cluster::start();
+    let [us, eu, _] = &cluster.regions;
+    let tab = Tab::new(us);
+    tab.open("tables");
+    tab_to(&tab, "#skip");
+    tab.press(ENTER);
+    tab.see("main:focus", "");
+    tab_to(&tab, "#new-table");
+    tab.press(ENTER);
+    tab.see("#table-form", "");
+    tab_to(&tab, "[name=name]");
+    tab.press("notes");
+    tab.see(".command", "tables define notes");
+    tab.press(ENTER);
+    tab.see("#notice", "notes");
+    assert_eq!(eu.get("/v1/tables/notes")["type"], "register");
+
+    tab_to(&tab, "#table-notes a.key");
+    eu.define_registers("above");
+    tab.see("#table-above", "");
+    tab.press(ENTER);
+    tab.see("#items", "No items in notes");
+}
+
+#[test]
+fn theme_and_time_zone_can_be_chosen_and_are_remembered() {
+    let cluster = Cluster::start();
+    let tab = Tab::new(&cluster.regions[0]);
+    let colour = || tab.evaluate("getComputedStyle(document.body).color");
+    let wait_hours_ahead = |hours: u8| {
+        tab.wait_for(&format!(
+            "(time => time.textContent.includes(
+                new Date(Date.parse(time.dateTime) + {hours} * 3600e3).toISOString().slice(11, 19)
+            ))(document.querySelector('#region-eu-west time'))"
+        ));
+    };
+    tab.set_time_zone("Asia/Singapore");
+    tab.prefer("light");
+    tab.open("overview");
+    wait_hours_ahead(0);
+    let light = colour();
+    tab.prefer("dark");
+    eventually("the page follows the system's theme", || colour() != light);
+    tab.fill("#theme", "light");
+    tab.fill("#zone", "local");
+    tab.open("overview");
+    eventually("the chosen theme wins", || colour() == light);
+    wait_hours_ahead(8);
+}
+
+#[test]
+fn a_read_only_console_offers_no_action_and_refuses_forms() {
+    let cluster =
+        Cluster::start_with("none", None, &[("TOMBOLO__ADMIN__CONSOLE_READ_ONLY", "true")]);
+    let us = &cluster.regions[0];
+    sample::fill(&cluster);
+    let tab = Tab::new(us);
+    for page in PAGES.into_iter().chain(sample::DETAIL_PAGES.map(|(_, page)| page)) {
+        tab.open(page);
+        tab.wait_loaded();
+        tab.see("#read-only", "");
+        assert_eq!(tab.count("form[method=post] button:not([type=button])"), 0, "{page}");
+    }
+    assert_eq!(tab.take_faults(), Vec::<String>::new());
+
+    let post = "fetch('links/pause', {method: 'POST', body: new URLSearchParams('peer=eu-west')})";
+    assert_eq!(tab.evaluate(&format!("{post}.then((answer) => answer.status)")), 403);
+    assert_ne!(us.link("eu-west")["state"], "paused");
+    eventually("the browser logs the refusal", || tab.take_faults().concat().contains("403"));
+}
+
+#[test]
+fn a_script_error_and_a_request_to_another_origin_are_noticed() {
+    let cluster = Cluster::start();
+    let [us, eu, _] = &cluster.regions;
+    let tab = Tab::new(us);
+    tab.open("tables");
+    tab.evaluate("setTimeout(() => { throw new Error('planted') })");
+    eventually("the error is noticed", || tab.take_faults().concat().contains("planted"));
+    tab.evaluate(&format!("location.assign('{}/console/members')", eu.admin));
+    tab.see("h1", "Members");
+    assert!(tab.finish().contains(&format!("request to {}/console/members", eu.admin)));
+}
