@@ -43,7 +43,7 @@ use crate::error::SubmitError;
 use crate::journal::Journal;
 use crate::materializer::{Close, Materializer};
 use crate::meters::{Meters, WriteTimes};
-use crate::observer::Observed;
+use crate::observer::{Authored, Observed};
 use crate::roster::Roster;
 use crate::standing::Standing;
 use crate::vital::Vital;
@@ -277,6 +277,7 @@ impl Leader {
         #[cfg(feature = "planted-bugs")]
         crate::planted::early(&mut self.gathering, |it| it.tell(Ok(instant()), &self.meters));
         self.meters.changes_local.increment();
+        self.observe_authored(&change);
         let staged = seal(change)
             .map_err(StorageError::from)
             .and_then(|sealed| self.overlay.stage(&sealed, state));
@@ -284,6 +285,20 @@ impl Leader {
             Ok(()) => self.schedule_flush(ctx),
             Err(error) => self.fail(&error),
         }
+    }
+
+    /// Reports a traced change of this region to the observer once it is durable.
+    fn observe_authored(&mut self, change: &Change) {
+        let Some(written_in) = change.span else { return };
+        let Some(observer) = self.observed.observer() else { return };
+        let (change, members) = (change.dot, self.roster.members());
+        let regions = members.members().iter().map(|member| member.region);
+        let peers: Vec<_> = regions.filter(|region| *region != change.replica.region).collect();
+        self.gathering.push(Waiter::Other(Box::new(move |result| {
+            if result.is_ok() {
+                observer.authored(Authored { change, written_in, durable: instant() }, &peers);
+            }
+        })));
     }
 
     /// Calls `tell`, that more may be handed over, once there is room in the overlay and on the disk.

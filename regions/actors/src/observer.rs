@@ -1,12 +1,9 @@
-//! Being told of changes of other regions as they become visible here, where the requests that made
-//! them are traced.
-//!
-//! Only of those: of a change without a trace nothing is made, looked at or told.
+//! Reports the progress of traced changes: written here, acknowledged by a peer, applied here.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::SpanContext;
 
 /// A traced change of another region that is durable and shown here.
@@ -22,12 +19,29 @@ pub struct Applied {
     pub durable: Instant,
 }
 
-/// Whoever is told.
+/// A traced change of this region that is durable and can be shipped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Authored {
+    /// The change.
+    pub change: Dot,
+    /// The span in which it was written.
+    pub written_in: SpanContext,
+    /// When it was durable and shown.
+    pub durable: Instant,
+}
+
+/// Receives the reports on the threads of the leader and the links, so it must return at once.
 pub trait Observer: Send + Sync {
-    /// Called on the leader's thread: it must neither wait nor work.
+    /// A traced change of another region is durable here.
     fn applied(&self, applied: Applied);
 
-    /// The same of every group that is durable and shown, with its payload in the journal.
+    /// A traced change of this region is durable, and `peers` are to receive it.
+    fn authored(&self, _authored: Authored, _peers: &[RegionId]) {}
+
+    /// `peer` has acknowledged all changes in `vector`.
+    fn acknowledged(&self, _peer: RegionId, _vector: &VersionVector) {}
+
+    /// A group is durable and shown, with its payload in the journal.
     fn committed(&self, _payload: &[u8]) {}
 }
 

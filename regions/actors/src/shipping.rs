@@ -25,6 +25,7 @@ use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_M
 use crate::dialling::{dial, hello};
 use crate::links::{Link, Links, Question};
 use crate::naming::Naming;
+use crate::observer::Observed;
 use crate::pace::Pace;
 use crate::roster::Roster;
 use crate::watch;
@@ -42,6 +43,7 @@ pub(crate) struct Shipping {
     pub(crate) roster: Arc<Roster>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) published: watch::Receiver<u64>,
+    pub(crate) observed: Observed,
     pub(crate) heartbeat: Duration,
     pub(crate) silence_max: Duration,
     pub(crate) dial_timeout: Duration,
@@ -105,7 +107,9 @@ impl Shipping {
         };
         let peer_replica = welcome.replica;
         let views = Arc::clone(&self.views);
-        let receiving = Receiving { reader, link, views, peer_replica, acknowledged, to_sender };
+        let observed = self.observed.clone();
+        let receiving =
+            Receiving { reader, link, views, observed, peer_replica, acknowledged, to_sender };
         tokio::select! {
             // Sending is bounded by the peer's acknowledgements, so neither starves the other.
             biased;
@@ -129,6 +133,7 @@ struct Receiving {
     reader: FrameReader,
     link: Arc<Link>,
     views: Arc<ArcSwap<View>>,
+    observed: Observed,
     /// Who the peer says that it is.
     peer_replica: ReplicaId,
     acknowledged: watch::Sender<VersionVector>,
@@ -164,6 +169,9 @@ impl Receiving {
                         facts.clock_skew.told(trip);
                         drop(facts);
                         self.link.answers(rtt_us, vector.clone(), self.views.load().vector());
+                    }
+                    if let Some(observer) = self.observed.observer() {
+                        observer.acknowledged(self.link.peer, &vector);
                     }
                     self.link.acknowledge(&vector);
                     self.acknowledged.send_modify(|acknowledged| acknowledged.join(&vector));

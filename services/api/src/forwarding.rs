@@ -6,10 +6,11 @@ use actix_web::web::Bytes;
 use actix_web::{HttpResponse, body::MessageBody};
 use core::time::Duration;
 use tombolo_actors::{Coordinator, ForwardReply, ForwardRequest, Guarantees};
+use tombolo_replication::SpanContext;
 
 use crate::api::Api;
 use crate::caller::Caller;
-use crate::entity_tags;
+use crate::{entity_tags, traces};
 
 /// The headers of a request that matter to its answer, beside its conditions.
 const PASSED_ON: [&str; 6] = [
@@ -30,22 +31,27 @@ pub(crate) fn coordinator<'a>(
     body: &'a [u8],
 ) -> Coordinator<'a, impl Fn(Duration) -> ForwardRequest + use<'a>> {
     let (method, target): (&'a str, &'a str) = (caller.method.as_str(), caller.target);
+    let span = caller.span;
     let to_forward = move |timeout| ForwardRequest {
         method: method.to_owned(),
         target: target.to_owned(),
-        headers: passed_on(headers),
+        headers: passed_on(headers, span),
         body: body.to_vec(),
         timeout,
     };
     Coordinator::new(api.region(), &mut caller.client, asked, to_forward)
 }
 
-fn passed_on(headers: &HeaderMap) -> Vec<(String, String)> {
+fn passed_on(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, String)> {
     let one =
         |name: &&str| Some(((*name).to_owned(), headers.get(*name)?.to_str().ok()?.to_owned()));
     let list = |name: HeaderName| Some((name.to_string(), entity_tags::joined(headers, &name)?));
     let lists = [IF_MATCH, IF_NONE_MATCH].into_iter().filter_map(list);
-    PASSED_ON.iter().filter_map(one).chain(lists).collect()
+    let mut passed = PASSED_ON.iter().filter_map(one).chain(lists).collect();
+    if let Some(span) = span {
+        traces::inject(span, &mut passed);
+    }
+    passed
 }
 
 /// The peer's answer, on this region's letterhead.

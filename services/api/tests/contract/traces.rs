@@ -5,7 +5,9 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
+};
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
 use tombolo_topology::settings::{Member, OtlpEndpoint};
@@ -49,7 +51,12 @@ impl Collector {
 }
 
 /// Reads what is posted on `stream`, and answers that it was taken.
-fn take(mut stream: &TcpStream) -> Vec<Span> {
+fn take(stream: &TcpStream) -> Vec<Span> {
+    answer(stream, 200, &[])
+}
+
+/// Reads the spans that are posted on `stream`, and answers with `status` and `message`.
+fn answer(mut stream: &TcpStream, status: u16, message: &[u8]) -> Vec<Span> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         let mut byte = [0];
@@ -58,11 +65,15 @@ fn take(mut stream: &TcpStream) -> Vec<Span> {
     }
     let head = String::from_utf8(head).unwrap();
     assert!(head.starts_with("POST /v1/traces HTTP/1.1\r\n"), "{head}");
-    assert!(head.contains("\r\nContent-Type: application/x-protobuf\r\n"), "{head}");
-    let length = head.split("Content-Length: ").nth(1).unwrap().split('\r').next().unwrap();
+    assert!(head.contains("\r\ncontent-type: application/x-protobuf\r\n"), "{head}");
+    let length = head.split("content-length: ").nth(1).unwrap().split('\r').next().unwrap();
     let mut body = vec![0; length.parse().unwrap()];
     stream.read_exact(&mut body).unwrap();
-    stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+    let head = format!(
+        "HTTP/1.1 {status} \r\nContent-Type: application/x-protobuf\r\nContent-Length: {}\r\n\r\n",
+        message.len()
+    );
+    stream.write_all(&[head.as_bytes(), message].concat()).unwrap();
     let mut request = ExportTraceServiceRequest::decode(&*body).unwrap();
     let mut resource = request.resource_spans.pop().unwrap();
     let attributes = resource.resource.unwrap().attributes;
@@ -218,5 +229,43 @@ async fn what_finds_the_queue_full_is_dropped_and_counted() {
     let dropped = "tombolo_traces_dropped_total{reason=\"not_taken\"} 1\n";
     assert!(page.text().contains(dropped), "{}", page.text());
     assert_eq!(actix_rt::task::spawn_blocking(move || take(&stream).len()).await.unwrap(), 6);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_partial_success_a_refusal_and_a_garbled_answer_are_counted() {
+    let collector = Collector::listen();
+    let running = collector.region(100).await;
+    running.define("reg", r#"{"type":"register"}"#).await;
+    let rejecting = |rejected_spans| {
+        let partial = ExportTracePartialSuccess { rejected_spans, error_message: "old".to_owned() };
+        ExportTraceServiceResponse { partial_success: Some(partial) }.encode_to_vec()
+    };
+    let mut stream = collector.accept().await;
+    // The first message has the definition's span. Each later one has three writes of six spans.
+    for (status, message, traces, spans) in [
+        (200, rejecting(0), (1, 0), (1, 0)),
+        (200, rejecting(2), (2, 2), (17, 2)),
+        (200, rejecting(i64::MAX), (2, 5), (17, 20)),
+        (503, Vec::new(), (2, 8), (17, 38)),
+        (200, vec![0xff], (2, 11), (17, 56)),
+    ] {
+        for _ in 0..3 {
+            assert!(running.put("/v1/tables/reg/items/k", "1").await.status < 300);
+        }
+        answer(&stream, status, &message);
+        // The next message shows that the answer has been counted.
+        stream = collector.accept().await;
+        let page = call(running.admin, "GET", "/metrics", "", "").await;
+        for (name, (sent, dropped)) in [("traces", traces), ("trace_spans", spans)] {
+            for line in [
+                format!("tombolo_{name}_sent_total {sent}\n"),
+                format!("tombolo_{name}_dropped_total{{reason=\"not_taken\"}} {dropped}\n"),
+            ] {
+                assert!(page.text().contains(&line), "{line}{}", page.text());
+            }
+        }
+    }
+    take(&stream);
     running.stop().await;
 }

@@ -41,5 +41,6 @@ mod stop;
 mod storm;
 mod strategies;
 mod support;
+mod traces;
 mod values;
 mod verify;

@@ -6,7 +6,7 @@ use super::super::requests::{STATUS_CLASSES, total};
 use super::super::text::Scale;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 16] = [
+pub(super) static METRICS: [Metric; 18] = [
     metric(
         "tombolo_http_connections",
         Gauge,
@@ -165,7 +165,7 @@ pub(super) static METRICS: [Metric; 16] = [
         "traces",
         "Traces that the collector took: of writes, and of other regions' writes as they were applied",
         |now, out| {
-            out.value(&[], now.traces.sent.get());
+            out.value(&[], now.tally.traces.sent.get());
         },
     ),
     metric(
@@ -174,8 +174,25 @@ pub(super) static METRICS: [Metric; 16] = [
         "traces",
         "Traces that were dropped: queue_full where too many waited, not_taken where the collector did not take them",
         |now, out| {
-            out.value(&[("reason", "queue_full")], now.traces.queue_full.get());
-            out.value(&[("reason", "not_taken")], now.traces.not_taken.get());
+            out.value(&[("reason", "queue_full")], now.tally.traces.queue_full.get());
+            out.value(&[("reason", "not_taken")], now.tally.traces.not_taken.get());
+        },
+    ),
+    metric(
+        "tombolo_trace_spans_sent_total",
+        Counter,
+        "spans",
+        "Spans of traces that the collector took",
+        |now, out| out.value(&[], now.tally.spans.sent.get()),
+    ),
+    metric(
+        "tombolo_trace_spans_dropped_total",
+        Counter,
+        "spans",
+        "Spans of traces that were dropped, by reason: queue_full or not_taken",
+        |now, out| {
+            out.value(&[("reason", "queue_full")], now.tally.spans.queue_full.get());
+            out.value(&[("reason", "not_taken")], now.tally.spans.not_taken.get());
         },
     ),
 ];

@@ -69,7 +69,13 @@ impl Region {
 
     /// Starts its process; it ends with the test, however that ends.
     pub(crate) fn spawn(&mut self) {
+        self.spawn_with(&[]);
+    }
+
+    /// Starts its process with these environment variables.
+    pub(crate) fn spawn_with(&mut self, variables: &[(&str, &str)]) {
         let mut command = tombolo();
+        command.envs(variables.iter().copied());
         command.arg("serve").arg("--end-with-parent").arg("--config").arg(&self.settings_file);
         let mut log = OpenOptions::new().create(true).append(true).open(&self.log).unwrap();
         writeln!(log, "{BIRTH}").unwrap();

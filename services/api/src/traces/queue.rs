@@ -1,0 +1,67 @@
+//! The SDK's batch processor, behind a bound that counts the spans it drops.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use std::{io, thread};
+
+use opentelemetry::Context;
+use opentelemetry_sdk::error::OTelSdkResult;
+use opentelemetry_sdk::trace::{
+    BatchConfigBuilder, BatchSpanProcessor, Span, SpanData, SpanProcessor,
+};
+use tokio::sync::oneshot;
+
+use super::config::Config;
+use super::exporter::Exporter;
+use super::tally::{Tally, counts_as_trace};
+
+/// See the module. Clones share one thread, which ends with the last of them.
+#[derive(Clone, Debug)]
+pub(super) struct Queue {
+    batches: Arc<BatchSpanProcessor>,
+    spans_max: usize,
+    tally: Arc<Tally>,
+}
+
+impl Queue {
+    pub(super) fn start(config: &Config, exporter: Exporter, tally: Arc<Tally>) -> Self {
+        let batching = BatchConfigBuilder::default()
+            .with_max_queue_size(config.queue_spans_max)
+            .with_max_export_batch_size(config.batch_spans_max)
+            .with_scheduled_delay(config.delay);
+        let batches = Arc::new(BatchSpanProcessor::new(exporter, batching.build()));
+        Self { batches, spans_max: config.queue_spans_max, tally }
+    }
+
+    /// Sends all queued spans. The SDK blocks meanwhile, so a thread that nobody joins calls it.
+    pub(super) async fn flush(&self) -> io::Result<()> {
+        let (queue, (done, flushed)) = (self.clone(), oneshot::channel());
+        thread::Builder::new().spawn(move || done.send(queue.force_flush()))?;
+        flushed.await.map_err(io::Error::other)?.map_err(io::Error::other)
+    }
+}
+
+impl SpanProcessor for Queue {
+    fn on_start(&self, _: &mut Span, _: &Context) {}
+
+    fn on_end(&self, span: SpanData) {
+        let admit = |queued| (queued < self.spans_max).then_some(queued + 1);
+        let Tally { traces, spans, queued_spans } = &*self.tally;
+        if queued_spans.fetch_update(Ordering::AcqRel, Ordering::Acquire, admit).is_ok() {
+            self.batches.on_end(span);
+        } else {
+            spans.queue_full.increment();
+            traces.queue_full.add(counts_as_trace(&span).into());
+        }
+    }
+
+    fn force_flush(&self) -> OTelSdkResult {
+        self.batches.force_flush()
+    }
+
+    /// Runs when a provider is dropped, and must not wait. The server has flushed before.
+    fn shutdown_with_timeout(&self, _: Duration) -> OTelSdkResult {
+        Ok(())
+    }
+}

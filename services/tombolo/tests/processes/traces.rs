@@ -1,0 +1,184 @@
+//! One write, followed through three processes by the spans that a collector receives.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc::{Receiver, channel};
+use std::thread;
+
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::tonic::common::v1::KeyValue;
+use opentelemetry_proto::tonic::common::v1::any_value::Value;
+use opentelemetry_proto::tonic::trace::v1::Span;
+use prost::Message as _;
+use serde_json::json;
+
+use crate::support::{Cluster, Distance, NAMES, PATIENCE, Region, eventually, item, until};
+
+const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
+const CLIENT_SPAN: u64 = 0xb7ad_6b71_6920_3331;
+const PUT: &str = "PUT /v1/tables/{table}/items/{key}";
+
+/// A span, with the HTTP head and the resource of its message.
+#[derive(Clone, Debug)]
+struct Received {
+    head: String,
+    resource: Vec<KeyValue>,
+    span: Span,
+}
+
+struct Collector {
+    url: String,
+    incoming: Receiver<Vec<Received>>,
+    received: Vec<Received>,
+}
+
+impl Collector {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let (sender, incoming) = channel();
+        thread::spawn(move || {
+            let mut messages = listener.incoming().filter_map(|stream| take(&stream.unwrap()));
+            messages.try_for_each(|spans| sender.send(spans))
+        });
+        Self { url, incoming, received: Vec::new() }
+    }
+
+    /// Waits for the only span of `region` with this name that `is_wanted`.
+    fn find(&mut self, region: &str, name: &str, is_wanted: impl Fn(&Span) -> bool) -> Span {
+        until(PATIENCE, &format!("{region} sends one {name}"), || {
+            self.received.extend(self.incoming.try_iter().flatten());
+            let found = self.received.iter().filter(|Received { resource, span, .. }| {
+                text(resource, "service.instance.id") == region
+                    && span.name == name
+                    && is_wanted(span)
+            });
+            match found.collect::<Vec<_>>()[..] {
+                [only] => Ok(only.span.clone()),
+                _ => Err(format!("{:?}", self.received)),
+            }
+        })
+    }
+
+    /// Follows the write below `parent` through its steps in `author` to both other regions.
+    fn follow(&mut self, author: &str, parent: &[u8]) {
+        let write = self.find(author, PUT, |span| is_below(span, parent)).span_id;
+        for step in ["parse", "mailbox", "decide", "journal", "reply"] {
+            self.find(author, step, |span| is_below(span, &write));
+        }
+        for peer in NAMES.into_iter().filter(|peer| *peer != author) {
+            let ship = self.find(author, "ship", |span| {
+                is_below(span, &write) && text(&span.attributes, "tombolo.peer") == peer
+            });
+            let apply =
+                self.find(peer, "apply", |span| span.links.iter().any(|it| it.span_id == write));
+            assert_eq!(apply.links[0].trace_id, TRACE.to_be_bytes());
+            assert_ne!(apply.trace_id, TRACE.to_be_bytes());
+            let change = |span: &Span| text(&span.attributes, "tombolo.change");
+            assert_eq!(change(&ship), change(&apply));
+        }
+    }
+}
+
+/// Reads and answers one message. Returns nothing if its region is killed meanwhile.
+fn take(mut stream: &TcpStream) -> Option<Vec<Received>> {
+    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    while reader.read_line(&mut head).ok()? > "\r\n".len() {}
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "))?;
+    let mut body = vec![0; length.parse().unwrap()];
+    reader.read_exact(&mut body).ok()?;
+    stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").ok()?;
+    let sent = ExportTraceServiceRequest::decode(&*body).unwrap().resource_spans.remove(0);
+    let resource = sent.resource.unwrap().attributes;
+    let spans = sent.scope_spans.into_iter().flat_map(|scope| scope.spans);
+    Some(
+        spans
+            .map(|span| Received { head: head.clone(), resource: resource.clone(), span })
+            .collect(),
+    )
+}
+
+fn text(attributes: &[KeyValue], key: &str) -> String {
+    let attribute = attributes.iter().find(|attribute| attribute.key == key);
+    match attribute.and_then(|attribute| attribute.value.clone()?.value) {
+        Some(Value::StringValue(text)) => text,
+        other => panic!("{key} is {other:?}"),
+    }
+}
+
+fn is_below(span: &Span, parent: &[u8]) -> bool {
+    span.trace_id == TRACE.to_be_bytes() && span.parent_span_id == parent
+}
+
+fn put_traced(region: &Region) {
+    let parent = format!("00-{TRACE:032x}-{CLIENT_SPAN:016x}-01");
+    let reply = region.client().send("PUT", &item("t", "k"), &[("traceparent", &parent)], b"1");
+    reply.unwrap().expect(201);
+}
+
+fn cluster(collector: &Collector) -> Cluster {
+    Cluster::start_with(Distance::None, &|settings| {
+        settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
+    })
+}
+
+#[test]
+fn a_write_is_traced_to_both_other_regions_once_its_links_resume() {
+    let mut collector = Collector::start();
+    let cluster = cluster(&collector);
+    let a = cluster.at("a");
+    a.define("t", "register");
+    a.steer("b", "pause");
+    a.steer("c", "pause");
+    put_traced(a);
+    collector.find("a", PUT, |_| true);
+    assert!(collector.received.iter().all(|received| received.span.name != "ship"));
+    a.steer("b", "resume");
+    a.steer("c", "resume");
+    collector.follow("a", &CLIENT_SPAN.to_be_bytes());
+}
+
+#[test]
+fn a_forwarded_write_continues_its_trace_at_the_home() {
+    let mut collector = Collector::start();
+    let cluster = cluster(&collector);
+    let a = cluster.at("a");
+    let strategy = json!({"mode": "leader_follower", "home": "b", "acks": "async"});
+    let definition = json!({"type": "register", "strategy": strategy});
+    a.ask("PUT", "/v1/tables/t", Some(&definition)).expect(201);
+    put_traced(a);
+    let asked = collector.find("a", PUT, |span| is_below(span, &CLIENT_SPAN.to_be_bytes()));
+    collector.follow("b", &asked.span_id);
+}
+
+#[test]
+fn standard_variables_set_collector_headers_resource_and_sampler() {
+    let mut collector = Collector::start();
+    let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
+    for name in NAMES {
+        cluster.at_mut(name).spawn_with(&[
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", &collector.url),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=night%20shift"),
+            ("OTEL_SERVICE_NAME", "store"),
+            ("OTEL_RESOURCE_ATTRIBUTES", "stage=test"),
+            ("OTEL_TRACES_SAMPLER", "parentbased_always_off"),
+        ]);
+    }
+    for name in NAMES {
+        cluster.at_mut(name).wait_ready();
+    }
+    cluster.wait_connected();
+    let a = cluster.at("a");
+    eventually("there is a leader", || a.metric("tombolo_agreement_has_leader") > 0.0);
+    a.define("t", "register");
+    a.put("t", "unsampled", 1);
+    put_traced(a);
+    collector.follow("a", &CLIENT_SPAN.to_be_bytes());
+
+    assert_eq!(collector.received.len(), 10, "only the sampled write: {:?}", collector.received);
+    for Received { head, resource, .. } in &collector.received {
+        assert!(head.starts_with("POST /v1/traces "), "{head}");
+        assert!(head.contains("x-tenant: night shift\r\n"), "{head}");
+        assert_eq!([text(resource, "service.name"), text(resource, "stage")], ["store", "test"]);
+    }
+}
