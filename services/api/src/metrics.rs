@@ -5,6 +5,8 @@
 //! metric is labelled by table or key, so that the page stays as short as there are regions.
 
 mod catalog;
+#[cfg(test)]
+mod monitoring_tests;
 mod requests;
 mod text;
 
@@ -57,7 +59,7 @@ struct Moment<'a> {
     requests: &'a Requests,
     /// With the names of their listeners.
     connections: [(&'static str, &'a Connections); 2],
-    traces: &'a Tally,
+    tally: &'a Tally,
 }
 
 impl Kind {
@@ -79,7 +81,7 @@ pub(crate) fn show(api: &Api) -> HttpResponse {
         links: region.links(),
         requests: api.requests(),
         connections: [("api", applications), ("admin", operators)],
-        traces: api.tally(),
+        tally: api.tally(),
     };
     let mut page = String::with_capacity(16 << 10);
     for metric in catalog::all() {

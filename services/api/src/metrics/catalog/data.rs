@@ -5,7 +5,7 @@ use super::super::Metric;
 use super::super::text::Scale;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 16] = [
+pub(super) static METRICS: [Metric; 18] = [
     metric(
         "tombolo_group_changes",
         Histogram,
@@ -41,6 +41,20 @@ pub(super) static METRICS: [Metric; 16] = [
         |now, out| {
             out.value(&[], now.region.journal_kept_bytes());
         },
+    ),
+    metric(
+        "tombolo_journal_limit_bytes",
+        Gauge,
+        "bytes",
+        "The size past which the journal drops segments that peers still need: journal.journal_bytes_max",
+        |now, out| out.value(&[], now.region.settings().journal.journal_bytes_max),
+    ),
+    metric(
+        "tombolo_storage_full",
+        Gauge,
+        "1",
+        "1 while the disk has no room and writes are answered 507 storage_full, else 0",
+        |now, out| out.value(&[], u8::from(now.region.is_storage_full())),
     ),
     metric(
         "tombolo_overlay_bytes",

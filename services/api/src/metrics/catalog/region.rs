@@ -5,7 +5,7 @@ use super::super::Metric;
 use super::super::text::{Series, seconds};
 use super::metric;
 
-pub(super) static METRICS: [Metric; 14] = [
+pub(super) static METRICS: [Metric; 15] = [
     metric(
         "tombolo_build_info",
         Gauge,
@@ -103,6 +103,15 @@ pub(super) static METRICS: [Metric; 14] = [
         |now, out| {
             let ahead_ms = now.region.hybrid_clock_ms().saturating_sub(now.region.now_ms());
             out.value(&[], seconds(ahead_ms, 1_000));
+        },
+    ),
+    metric(
+        "tombolo_backup_configured",
+        Gauge,
+        "1",
+        "1 if backup.directory is set, else 0",
+        |now, out| {
+            out.value(&[], u8::from(now.region.settings().backup.directory.path().is_some()));
         },
     ),
     metric(

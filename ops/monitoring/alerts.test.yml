@@ -1,0 +1,330 @@
+# In each test, region "a" has the fault and region "quiet" comes close to it.
+# The alert must wait for its time, and then fire for "a" alone.
+rule_files:
+  - alerts.yml
+evaluation_interval: 1m
+
+tests:
+  - name: TomboloRegionDown
+    interval: 1m
+    input_series:
+      - { series: 'up{instance="a",job="tombolo"}', values: 0x90 }
+      - { series: 'up{instance="quiet",job="tombolo"}', values: 1 0 1x88 }
+    alert_rule_test:
+      - { alertname: TomboloRegionDown, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloRegionDown
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: tombolo, instance: a }
+            exp_annotations: { summary: "a does not answer scrapes", runbook: docs/alerts/region-down.md }
+
+  - name: TomboloRegionNotReady
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_ready{instance="a"}', values: 0x90 }
+      - { series: 'tombolo_ready{instance="quiet"}', values: 0x3 1x86 }
+    alert_rule_test:
+      - { alertname: TomboloRegionNotReady, eval_time: 4m, exp_alerts: [] }
+      - alertname: TomboloRegionNotReady
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a runs but takes no writes", runbook: docs/alerts/region-not-ready.md }
+
+  - name: TomboloRegionRestarting
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_start_time_seconds{instance="a"}', values: 0+60x3 180x80 }
+      - { series: 'tombolo_start_time_seconds{instance="quiet"}', values: 0 60x80 }
+    alert_rule_test:
+      - { alertname: TomboloRegionRestarting, eval_time: 2m, exp_alerts: [] }
+      - alertname: TomboloRegionRestarting
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a keeps restarting", runbook: docs/alerts/region-restarting.md }
+
+  - name: TomboloNoAgreementLeader
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_agreement_has_leader{instance="a"}', values: 0x90 }
+      - { series: 'tombolo_agreement_term{instance="a"}', values: 2x90 }
+      - { series: 'tombolo_agreement_has_leader{instance="quiet"}', values: 0x90 }
+      - { series: 'tombolo_agreement_term{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloNoAgreementLeader, eval_time: 1m, exp_alerts: [] }
+      - alertname: TomboloNoAgreementLeader
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a knows no leader of the agreement", runbook: docs/alerts/no-agreement-leader.md }
+
+  - name: TomboloVoterSilent
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_agreement_silent_regions{instance="a"}', values: 1x90 }
+      - { series: 'tombolo_agreement_silent_regions{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloVoterSilent, eval_time: 9m, exp_alerts: [] }
+      - alertname: TomboloVoterSilent
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a does not hear a member or witness", runbook: docs/alerts/voter-silent.md }
+
+  - name: TomboloWrongClock
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_wrong_clock_seconds{instance="a",region="a"}', values: -30x90 }
+      - { series: 'tombolo_wrong_clock_seconds{instance="quiet",region="b"}', values: 2 stale }
+    alert_rule_test:
+      - { alertname: TomboloWrongClock, eval_time: 4m, exp_alerts: [] }
+      - alertname: TomboloWrongClock
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, region: a }
+            exp_annotations: { summary: "The clock of a differs from the others", runbook: docs/alerts/wrong-clock.md }
+
+  - name: TomboloLinkDown
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="down"}', values: 1x90 }
+      - { series: 'tombolo_link_state{instance="quiet",peer="b",state="down"}', values: 1 1 0x88 }
+    alert_rule_test:
+      - { alertname: TomboloLinkDown, eval_time: 1m, exp_alerts: [] }
+      - alertname: TomboloLinkDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, peer: b, state: down }
+            exp_annotations: { summary: "The link from a to b is down", runbook: docs/alerts/link-down.md }
+
+  - name: TomboloLinkPaused
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="paused"}', values: 1x90 }
+      - { series: 'tombolo_link_state{instance="quiet",peer="b",state="paused"}', values: 1x20 0x69 }
+    alert_rule_test:
+      - { alertname: TomboloLinkPaused, eval_time: 29m, exp_alerts: [] }
+      - alertname: TomboloLinkPaused
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, peer: b, state: paused }
+            exp_annotations: { summary: "The link from a to b is still paused", runbook: docs/alerts/link-paused.md }
+
+  - name: TomboloReplicationLag
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_link_inbound_lag_seconds{instance="a",peer="b"}', values: 31x90 }
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="down"}', values: 0x90 }
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="paused"}', values: 0x90 }
+      - { series: 'tombolo_link_inbound_lag_seconds{instance="quiet",peer="b"}', values: 600x90 }
+      - { series: 'tombolo_link_state{instance="quiet",peer="b",state="down"}', values: 0x90 }
+      - { series: 'tombolo_link_state{instance="quiet",peer="b",state="paused"}', values: 1x90 }
+      - { series: 'tombolo_link_inbound_lag_seconds{instance="quiet",peer="c"}', values: 30x90 }
+    alert_rule_test:
+      - { alertname: TomboloReplicationLag, eval_time: 4m, exp_alerts: [] }
+      - alertname: TomboloReplicationLag
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, peer: b }
+            exp_annotations: { summary: "a is more than 30 s behind b", runbook: docs/alerts/replication-lag.md }
+
+  - name: TomboloPeerNeedsSnapshot
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="needs_snapshot"}', values: 1x90 }
+      - { series: 'tombolo_link_state{instance="quiet",peer="b",state="needs_snapshot"}', values: 1x10 0x79 }
+    alert_rule_test:
+      - { alertname: TomboloPeerNeedsSnapshot, eval_time: 14m, exp_alerts: [] }
+      - alertname: TomboloPeerNeedsSnapshot
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, peer: b, state: needs_snapshot }
+            exp_annotations: { summary: "b lacks changes that a no longer keeps", runbook: docs/alerts/peer-needs-snapshot.md }
+
+  - name: TomboloBreakerFlapping
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_breaker_openings_total{instance="a",peer="b",path="quorum",cause="slowness"}', values: 0+10x90 }
+      - { series: 'tombolo_breaker_openings_total{instance="quiet",peer="b",path="quorum",cause="slowness"}', values: 0 1x89 }
+      - { series: 'tombolo_breaker_openings_total{instance="quiet",peer="b",path="quorum",cause="paused"}', values: 0+10x90 }
+    alert_rule_test:
+      - { alertname: TomboloBreakerFlapping, eval_time: 5m, exp_alerts: [] }
+      - alertname: TomboloBreakerFlapping
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, peer: b, path: quorum }
+            exp_annotations: { summary: "The quorum breaker from a to b keeps opening", runbook: docs/alerts/breaker-flapping.md }
+
+  - name: TomboloChangesSetAside
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_set_aside_changes{instance="a"}', values: 0 1x89 }
+      - { series: 'tombolo_set_aside_changes{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloChangesSetAside, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloChangesSetAside
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a could not apply changes of another region", runbook: docs/alerts/changes-set-aside.md }
+
+  - name: TomboloStorageFull
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_storage_full{instance="a"}', values: 1x90 }
+      - { series: 'tombolo_storage_full{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloStorageFull, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloStorageFull
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "The disk of a is full", runbook: docs/alerts/storage-full.md }
+
+  - name: TomboloJournalNearLimit
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_journal_kept_bytes{instance="a"}', values: 81x90 }
+      - { series: 'tombolo_journal_limit_bytes{instance="a"}', values: 100x90 }
+      - { series: 'tombolo_journal_kept_bytes{instance="quiet"}', values: 80x90 }
+      - { series: 'tombolo_journal_limit_bytes{instance="quiet"}', values: 100x90 }
+    alert_rule_test:
+      - { alertname: TomboloJournalNearLimit, eval_time: 9m, exp_alerts: [] }
+      - alertname: TomboloJournalNearLimit
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "The journal of a is near its limit", runbook: docs/alerts/journal-near-limit.md }
+
+  - name: TomboloSlowDisk
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_journal_sync_duration_seconds_bucket{instance="a",le="0.1"}', values: 0+90x90 }
+      - { series: 'tombolo_journal_sync_duration_seconds_bucket{instance="a",le="1"}', values: 0+100x90 }
+      - { series: 'tombolo_journal_sync_duration_seconds_bucket{instance="a",le="+Inf"}', values: 0+100x90 }
+      - { series: 'tombolo_journal_sync_duration_seconds_bucket{instance="quiet",le="0.1"}', values: 0+100x90 }
+      - { series: 'tombolo_journal_sync_duration_seconds_bucket{instance="quiet",le="1"}', values: 0+100x90 }
+      - { series: 'tombolo_journal_sync_duration_seconds_bucket{instance="quiet",le="+Inf"}', values: 0+100x90 }
+    alert_rule_test:
+      - { alertname: TomboloSlowDisk, eval_time: 10m, exp_alerts: [] }
+      - alertname: TomboloSlowDisk
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "The disk of a syncs slowly", runbook: docs/alerts/slow-disk.md }
+
+  - name: TomboloBackupFailed
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_backup_last_failure_time_seconds{instance="a"}', values: _ 60x89 }
+      - { series: 'tombolo_backup_last_failure_time_seconds{instance="quiet"}', values: 10x90 }
+      - { series: 'tombolo_backup_last_success_time_seconds{instance="quiet"}', values: 20x90 }
+    alert_rule_test:
+      - { alertname: TomboloBackupFailed, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloBackupFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "The last backup of a failed", runbook: docs/alerts/backup-failed.md }
+
+  - name: TomboloBackupOverdue
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_start_time_seconds{instance="a"}', values: -93500x90 }
+      - { series: 'tombolo_backup_configured{instance="a"}', values: 1x90 }
+      - { series: 'tombolo_start_time_seconds{instance="quiet"}', values: -93500x90 }
+      - { series: 'tombolo_backup_configured{instance="quiet"}', values: 1x90 }
+      - { series: 'tombolo_backup_last_success_time_seconds{instance="quiet"}', values: 0 stale }
+    alert_rule_test:
+      - { alertname: TomboloBackupOverdue, eval_time: 1m, exp_alerts: [] }
+      - alertname: TomboloBackupOverdue
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has had no backup for 26 hours", runbook: docs/alerts/backup-overdue.md }
+
+  - name: TomboloServerErrors
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_http_requests_total{instance="a",route="/v1/tables",status="5xx"}', values: 0+6x90 }
+      - { series: 'tombolo_http_requests_total{instance="a",route="/v1/tables",status="2xx"}', values: 0+94x90 }
+      - { series: 'tombolo_http_requests_total{instance="quiet",route="/v1/tables",status="5xx"}', values: 0+4x90 }
+      - { series: 'tombolo_http_requests_total{instance="quiet",route="/v1/tables",status="2xx"}', values: 0+96x90 }
+      - { series: 'tombolo_http_requests_total{instance="quiet",route="/readyz",status="5xx"}', values: 0+50x90 }
+    alert_rule_test:
+      - { alertname: TomboloServerErrors, eval_time: 5m, exp_alerts: [] }
+      - alertname: TomboloServerErrors
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a fails more than 5% of its requests", runbook: docs/alerts/server-errors.md }
+
+  - name: TomboloOverloaded
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_requests_refused_total{instance="a",full="mailbox"}', values: 0+5x90 }
+      - { series: 'tombolo_requests_refused_total{instance="quiet",full="mailbox"}', values: 0 50x89 }
+    alert_rule_test:
+      - { alertname: TomboloOverloaded, eval_time: 5m, exp_alerts: [] }
+      - alertname: TomboloOverloaded
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, full: mailbox }
+            exp_annotations: { summary: "a refuses requests as overloaded (mailbox)", runbook: docs/alerts/overloaded.md }
+
+  - name: TomboloHomeUnavailable
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_home_unavailable_total{instance="a"}', values: 0+5x90 }
+      - { series: 'tombolo_home_unavailable_total{instance="quiet"}', values: 0 50x89 }
+    alert_rule_test:
+      - { alertname: TomboloHomeUnavailable, eval_time: 3m, exp_alerts: [] }
+      - alertname: TomboloHomeUnavailable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a cannot reach the home of a table", runbook: docs/alerts/home-unavailable.md }
+
+  - name: TomboloQuorumUnmet
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_read_quorums_unmet_total{instance="a"}', values: 0+5x90 }
+      - { series: 'tombolo_write_concerns_unmet_total{instance="a"}', values: 0x90 }
+      - { series: 'tombolo_read_quorums_unmet_total{instance="quiet"}', values: 0x90 }
+      - { series: 'tombolo_write_concerns_unmet_total{instance="quiet"}', values: 0 50x89 }
+    alert_rule_test:
+      - { alertname: TomboloQuorumUnmet, eval_time: 5m, exp_alerts: [] }
+      - alertname: TomboloQuorumUnmet
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "Requests at a reach too few regions", runbook: docs/alerts/quorum-unmet.md }
+
+  - name: TomboloConnectionsNearLimit
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_http_connections{instance="a",listener="api"}', values: 91x90 }
+      - { series: 'tombolo_http_connections_max{instance="a",listener="api"}', values: 100x90 }
+      - { series: 'tombolo_http_connections{instance="quiet",listener="api"}', values: 90x90 }
+      - { series: 'tombolo_http_connections_max{instance="quiet",listener="api"}', values: 100x90 }
+    alert_rule_test:
+      - { alertname: TomboloConnectionsNearLimit, eval_time: 4m, exp_alerts: [] }
+      - alertname: TomboloConnectionsNearLimit
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, listener: api }
+            exp_annotations: { summary: "The api listener of a is nearly full", runbook: docs/alerts/connections-near-limit.md }
+
+  - name: TomboloSpansDropped
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_trace_spans_dropped_total{instance="a",reason="not_taken"}', values: 0+5x90 }
+      - { series: 'tombolo_trace_spans_dropped_total{instance="quiet",reason="not_taken"}', values: 0 50x89 }
+    alert_rule_test:
+      - { alertname: TomboloSpansDropped, eval_time: 15m, exp_alerts: [] }
+      - alertname: TomboloSpansDropped
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, reason: not_taken }
+            exp_annotations: { summary: "a drops spans of traces (not_taken)", runbook: docs/alerts/spans-dropped.md }

@@ -1,0 +1,197 @@
+# Alert rules for Tombolo. Each `runbook` is a page of this repository.
+groups:
+  - name: tombolo-regions
+    rules:
+      - alert: TomboloRegionDown
+        expr: up{job=~"tombolo.*"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes"
+          runbook: docs/alerts/region-down.md
+
+      - alert: TomboloRegionNotReady
+        expr: tombolo_ready == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} runs but takes no writes"
+          runbook: docs/alerts/region-not-ready.md
+
+      - alert: TomboloRegionRestarting
+        expr: changes(tombolo_start_time_seconds[30m]) >= 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting"
+          runbook: docs/alerts/region-restarting.md
+
+      - alert: TomboloNoAgreementLeader
+        expr: tombolo_agreement_has_leader == 0 and tombolo_agreement_term > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of the agreement"
+          runbook: docs/alerts/no-agreement-leader.md
+
+      - alert: TomboloVoterSilent
+        expr: tombolo_agreement_silent_regions > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not hear a member or witness"
+          runbook: docs/alerts/voter-silent.md
+
+      - alert: TomboloWrongClock
+        expr: max without (instance) (abs(tombolo_wrong_clock_seconds))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.region }} differs from the others"
+          runbook: docs/alerts/wrong-clock.md
+
+  - name: tombolo-replication
+    rules:
+      - alert: TomboloLinkDown
+        expr: tombolo_link_state{state="down"} == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} is down"
+          runbook: docs/alerts/link-down.md
+
+      - alert: TomboloLinkPaused
+        expr: tombolo_link_state{state="paused"} == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} is still paused"
+          runbook: docs/alerts/link-paused.md
+
+      - alert: TomboloReplicationLag
+        expr: |
+          tombolo_link_inbound_lag_seconds > 30
+          unless ignoring (state) tombolo_link_state{state=~"down|paused"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is more than 30 s behind {{ $labels.peer }}"
+          runbook: docs/alerts/replication-lag.md
+
+      - alert: TomboloPeerNeedsSnapshot
+        expr: tombolo_link_state{state="needs_snapshot"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.peer }} lacks changes that {{ $labels.instance }} no longer keeps"
+          runbook: docs/alerts/peer-needs-snapshot.md
+
+      - alert: TomboloBreakerFlapping
+        expr: sum without (cause) (increase(tombolo_breaker_openings_total{cause!="paused"}[15m])) > 5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.path }} breaker from {{ $labels.instance }} to {{ $labels.peer }} keeps opening"
+          runbook: docs/alerts/breaker-flapping.md
+
+      - alert: TomboloChangesSetAside
+        expr: tombolo_set_aside_changes > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} could not apply changes of another region"
+          runbook: docs/alerts/changes-set-aside.md
+
+  - name: tombolo-storage
+    rules:
+      - alert: TomboloStorageFull
+        expr: tombolo_storage_full == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full"
+          runbook: docs/alerts/storage-full.md
+
+      - alert: TomboloJournalNearLimit
+        expr: tombolo_journal_kept_bytes / tombolo_journal_limit_bytes > 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The journal of {{ $labels.instance }} is near its limit"
+          runbook: docs/alerts/journal-near-limit.md
+
+      - alert: TomboloSlowDisk
+        expr: histogram_quantile(0.99, rate(tombolo_journal_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} syncs slowly"
+          runbook: docs/alerts/slow-disk.md
+
+      - alert: TomboloBackupFailed
+        expr: |
+          tombolo_backup_last_failure_time_seconds
+          unless tombolo_backup_last_success_time_seconds > tombolo_backup_last_failure_time_seconds
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup of {{ $labels.instance }} failed"
+          runbook: docs/alerts/backup-failed.md
+
+      - alert: TomboloBackupOverdue
+        expr: |
+          time() - (max_over_time(tombolo_backup_last_success_time_seconds[7d]) or tombolo_start_time_seconds) > 26 * 3600
+          and tombolo_backup_configured == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has had no backup for 26 hours"
+          runbook: docs/alerts/backup-overdue.md
+
+  - name: tombolo-requests
+    rules:
+      - alert: TomboloServerErrors
+        expr: |
+          sum without (route, method, status) (rate(tombolo_http_requests_total{route=~"/v1/tables.*",status="5xx"}[5m]))
+          / sum without (route, method, status) (rate(tombolo_http_requests_total{route=~"/v1/tables.*"}[5m])) > 0.05
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} fails more than 5% of its requests"
+          runbook: docs/alerts/server-errors.md
+
+      - alert: TomboloOverloaded
+        expr: rate(tombolo_requests_refused_total[2m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests as overloaded ({{ $labels.full }})"
+          runbook: docs/alerts/overloaded.md
+
+      - alert: TomboloHomeUnavailable
+        expr: rate(tombolo_home_unavailable_total[2m]) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the home of a table"
+          runbook: docs/alerts/home-unavailable.md
+
+      - alert: TomboloQuorumUnmet
+        expr: rate(tombolo_read_quorums_unmet_total[2m]) + rate(tombolo_write_concerns_unmet_total[2m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Requests at {{ $labels.instance }} reach too few regions"
+          runbook: docs/alerts/quorum-unmet.md
+
+      - alert: TomboloConnectionsNearLimit
+        expr: tombolo_http_connections / tombolo_http_connections_max > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.listener }} listener of {{ $labels.instance }} is nearly full"
+          runbook: docs/alerts/connections-near-limit.md
+
+      - alert: TomboloSpansDropped
+        expr: rate(tombolo_trace_spans_dropped_total[5m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} drops spans of traces ({{ $labels.reason }})"
+          runbook: docs/alerts/spans-dropped.md
