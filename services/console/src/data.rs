@@ -1,0 +1,80 @@
+//! The pages about stored data: tables, items, conflicts, failover and convergence.
+//!
+//! A page reads only this region's copy. Fragments that the page loads later ask peers and walk data.
+
+mod choice;
+mod condition;
+mod conflicts;
+mod convergence;
+mod difference;
+mod failover;
+mod items;
+mod json;
+mod key;
+mod model;
+mod paging;
+mod tables;
+#[cfg(test)]
+mod tests;
+
+use askama::Template;
+
+use crate::command::Command;
+use crate::context::{Context, Method};
+use crate::error::Error;
+use crate::view::{Outcome, View};
+
+/// Runs the page or action at `path`, if it is one of these.
+pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Outcome> {
+    use Method::{Get, Post};
+    Some(match (method, path) {
+        (Get, "tables") => tables::list(cx).await,
+        (Get, "tables/new") => tables::create_form(cx).await,
+        (Post, "tables/new") => tables::create(cx).await,
+        (Get, "tables/edit") => tables::alter_form(cx).await,
+        (Post, "tables/edit") => tables::alter(cx).await,
+        (Get, "tables/drop") => tables::drop_form(cx).await,
+        (Post, "tables/drop") => tables::drop_table(cx).await,
+        (Get, "tables/command") => command(tables::command(cx)),
+        (Get, "items") => items::list(cx).await,
+        (Get, "items/item") => items::detail::show(cx).await,
+        (Post, "items/item") => items::write::update(cx).await,
+        (Get, "items/peer") => fragment(items::detail::peer(cx).await),
+        (Get, "items/new") => items::write::create_form(cx).await,
+        (Post, "items/new") => items::write::create(cx).await,
+        (Get, "items/delete") => items::write::delete_form(cx).await,
+        (Post, "items/delete") => items::write::delete(cx).await,
+        (Post, "items/command") => fragment(items::write::command(cx).await.and_then(command)),
+        (Get, "conflicts") => conflicts::list(cx).await,
+        (_, "conflicts/review") => conflicts::review::show(cx).await,
+        (Post, "conflicts/settle") => conflicts::settle::run(cx).await,
+        (Get, "failover") => failover::show(cx).await,
+        (Post, "failover") => failover::run(cx).await,
+        (Get, "failover/stranded") => fragment(failover::stranded(cx).await),
+        (Get, "convergence") => convergence::show(cx).await,
+        (Get, "convergence/digests") => fragment(convergence::digests::compare(cx).await),
+        (Post, "convergence/verify") => fragment(convergence::verify(cx).await),
+        _ => return None,
+    })
+}
+
+#[derive(Template)]
+#[template(path = "data/fault.html")]
+struct Fault {
+    error: Error,
+}
+
+/// Shows a fragment's error in the fragment's place, because htmx drops an error page.
+fn fragment(outcome: Outcome) -> Outcome {
+    outcome.or_else(|error| View::fragment(&Fault { error }))
+}
+
+#[derive(Template)]
+#[template(path = "data/command.html")]
+struct CommandLine {
+    command: Command,
+}
+
+fn command(command: Command) -> Outcome {
+    View::fragment(&CommandLine { command })
+}

@@ -1,0 +1,34 @@
+//! Conditional writes: a form carries the version that it showed, so nothing unseen is overwritten.
+
+use crate::backend::Call;
+use crate::error::{Error, Problem};
+
+/// Makes `call` conditional on a version, which may have its quotes already.
+pub(super) fn if_match(call: Call, version: &str) -> Result<Call, Error> {
+    let version = version.trim_matches('"');
+    if version.is_empty() || !version.bytes().all(|it| it.is_ascii_graphic() && it != b'"') {
+        return Err(Error::Input("The form has no valid version. Reload the page.".to_owned()));
+    }
+    Ok(call.header("if-match", format!("\"{version}\"")))
+}
+
+/// Words a failed condition for the operator, who never saw the condition.
+pub(super) fn explained(error: Error) -> Error {
+    reworded(
+        error,
+        "Changed meanwhile",
+        "It has changed since it was shown. Nothing was written. Check it and try again.",
+    )
+}
+
+/// Replaces the words of a failed condition. Other errors stay as they are.
+pub(super) fn reworded(error: Error, title: &str, detail: &str) -> Error {
+    match error {
+        Error::Refused(problem) if problem.code == "version_mismatch" => Error::Refused(Problem {
+            title: title.to_owned(),
+            detail: detail.to_owned(),
+            ..problem
+        }),
+        error => error,
+    }
+}

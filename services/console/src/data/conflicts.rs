@@ -1,0 +1,90 @@
+//! The Conflicts page: an inbox of lost writes. Each settlement is reviewed before it is made.
+
+mod action;
+pub(super) mod review;
+mod selection;
+pub(super) mod settle;
+
+use askama::Template;
+
+use self::action::Action;
+use self::selection::Selected;
+use super::choice::{Choice, choices};
+use super::key;
+use super::model::{Conflict, Counts, Table};
+use super::paging::{self, Paged, Pager, with_filled};
+use crate::context::Context;
+use crate::format;
+use crate::url::with_query;
+use crate::view::{Outcome, Section, View};
+
+const TABS: [(&str, &str); 4] =
+    [("open", "Open"), ("restored", "Restored"), ("dismissed", "Dismissed"), ("all", "All")];
+
+/// The operator's place in the inbox. A review carries it along and returns there.
+#[derive(Clone, Copy)]
+struct Filter<'a> {
+    table: &'a str,
+    /// The key as it was typed.
+    key: &'a str,
+    state: &'a str,
+    cursor: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "data/conflicts.html")]
+struct Inbox<'a> {
+    cx: &'a Context,
+    filter: Filter<'a>,
+    tables: Vec<Choice>,
+    /// The number of open conflicts, if it is known.
+    open: Option<String>,
+    conflicts: Vec<Conflict>,
+    pager: Pager,
+}
+
+impl<'a> Filter<'a> {
+    fn of(cx: &'a Context) -> Self {
+        let [table, key, cursor] =
+            ["table", "key", "cursor"].map(|name| cx.param(name).unwrap_or_default());
+        Self { table, key, cursor, state: cx.filled("state").unwrap_or("open") }
+    }
+
+    fn link(&self, path: &str) -> String {
+        let Self { table, key, state, cursor } = *self;
+        with_filled(path, &[("table", table), ("key", key), ("state", state), ("cursor", cursor)])
+    }
+
+    /// Each tab's label, its link, and the value of its `aria-current`.
+    fn tabs(&self) -> [(&'static str, String, Option<&'static str>); 4] {
+        TABS.map(|(state, label)| {
+            let link = Self { state, cursor: "", ..*self }.link("conflicts");
+            (label, link, (state == self.state).then_some("page"))
+        })
+    }
+
+    fn review_link(&self, conflict: &Conflict, action: &str) -> String {
+        let token = Selected::token(conflict, "");
+        with_query(&self.link("conflicts/review"), &[("action", action), ("conflict", &token)])
+    }
+}
+
+pub(super) async fn list(cx: &Context) -> Outcome {
+    let filter = Filter::of(cx);
+    let state = if filter.state == "all" { "" } else { filter.state };
+    let target =
+        Filter { key: &key::typed(filter.key), state, cursor: "", ..filter }.link("/v1/conflicts");
+    let first = Filter { cursor: "", ..filter }.link("conflicts");
+    let Paged { rows: conflicts, pager, refresh } = paging::fetch(cx, &target, &first).await?;
+    let tables = choices(Table::all(cx).await?.into_iter().map(|table| table.name), filter.table);
+    let counts = Counts::read(cx).await?.tables.into_iter();
+    let counts = counts.filter(|count| filter.table.is_empty() || count.table == filter.table);
+    let open = counts.map(|count| count.open_conflicts).sum::<Option<u64>>();
+    let open = open.filter(|_| filter.key.is_empty()).map(format::count);
+    let view = View::page(
+        Section::Conflicts,
+        "Conflicts",
+        &Inbox { cx, filter, tables, open, conflicts, pager },
+    )?;
+    Ok(view.live_every(refresh))
+}

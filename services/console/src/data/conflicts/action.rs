@@ -1,0 +1,132 @@
+//! The three ways to settle a conflict, and the effect that each would have.
+
+use crate::context::Context;
+use crate::data::json::Json;
+use crate::data::model::Conflict;
+use crate::error::Error;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Restore,
+    Dismiss,
+    Undo,
+}
+
+/// The preview of a settlement.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Effect {
+    pub(super) words: &'static str,
+    /// The value that the words introduce.
+    pub(super) value: Option<Json>,
+}
+
+impl Action {
+    const ALL: [Self; 3] = [Self::Restore, Self::Dismiss, Self::Undo];
+
+    pub(super) fn requested(cx: &Context) -> Result<Self, Error> {
+        let found = Self::ALL.into_iter().find(|action| cx.param("action") == Some(action.name()));
+        found.ok_or_else(|| Error::Input("The action must be restore, dismiss or undo.".to_owned()))
+    }
+
+    /// The actions that can succeed on `conflict`.
+    pub(super) fn possible(conflict: &Conflict) -> Vec<Self> {
+        Self::ALL.into_iter().filter(|action| action.obstacle(conflict).is_none()).collect()
+    }
+
+    /// The word in the contract and on the command line.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Restore => "restore",
+            Self::Dismiss => "dismiss",
+            Self::Undo => "undo",
+        }
+    }
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Restore => "Restore",
+            Self::Dismiss => "Dismiss",
+            Self::Undo => "Undo",
+        }
+    }
+
+    pub(super) fn past(self) -> &'static str {
+        match self {
+            Self::Restore => "restored",
+            Self::Dismiss => "dismissed",
+            Self::Undo => "reopened",
+        }
+    }
+
+    /// The reason why the region would refuse, if the record shows one.
+    pub(super) fn obstacle(self, conflict: &Conflict) -> Option<&'static str> {
+        match (self, conflict.is_open()) {
+            (Self::Undo, true) => Some("It is open, so there is nothing to undo."),
+            (Self::Restore | Self::Dismiss, false) => Some("It is already settled."),
+            (Self::Restore, _) if conflict.resolver == "first_write_wins" => {
+                Some("The table keeps the first write for ever.")
+            }
+            (Self::Restore, _) if conflict.reason.ends_with("_than_standing") => {
+                Some("The value would lose again.")
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn effect(self, conflict: &Conflict) -> Effect {
+        let (lost, kept) = (conflict.lost.value.as_ref(), conflict.kept.value.as_ref());
+        let is_element = !conflict.path.is_empty();
+        let (words, value) = match (self, lost) {
+            (Self::Restore, Some(_)) if is_element => ("This element will be added:", lost),
+            (Self::Restore, None) if is_element => ("This element will be removed:", kept),
+            (Self::Restore, Some(_)) => ("This value will be written:", lost),
+            (Self::Restore, None) => ("The item will be deleted.", None),
+            (Self::Dismiss, _) => ("The value stays as it is, and the conflict closes.", None),
+            (Self::Undo, _) if conflict.state == "restored" => (
+                "The conflict reopens. The value from before the restore stands again, unless the item was written since.",
+                None,
+            ),
+            (Self::Undo, _) => {
+                ("The conflict reopens, and the resolver considers the lost write again.", None)
+            }
+        };
+        Effect { words, value: value.cloned() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data::tests::conflict;
+
+    fn restoring(conflict: &Conflict) -> String {
+        let Effect { words, value } = Action::Restore.effect(conflict);
+        format!("{words}{}", value.as_ref().map_or("", Json::as_str))
+    }
+
+    fn open() -> Conflict {
+        serde_json::from_str(&conflict("1", "k").to_string()).unwrap()
+    }
+
+    #[test]
+    fn a_preview_tells_null_from_a_deletion_and_an_element_from_the_item() {
+        let mut conflict = open();
+        assert_eq!(restoring(&conflict), "This value will be written:null");
+        conflict.lost.value = None;
+        assert_eq!(restoring(&conflict), "The item will be deleted.");
+        conflict.path = "/7".to_owned();
+        assert_eq!(restoring(&conflict), "This element will be removed:7");
+    }
+
+    #[test]
+    fn only_actions_that_can_succeed_are_offered() {
+        for (conflict, expected) in [
+            (open(), &[Action::Restore, Action::Dismiss][..]),
+            (Conflict { state: "dismissed".into(), ..open() }, &[Action::Undo]),
+            (Conflict { resolver: "first_write_wins".into(), ..open() }, &[Action::Dismiss]),
+            (Conflict { reason: "lower_than_standing".into(), ..open() }, &[Action::Dismiss]),
+        ] {
+            assert_eq!(Action::possible(&conflict), expected);
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The review before a settlement. It shows each effect, and notes the version that it is based on.
+
+use askama::Template;
+
+use super::Filter;
+use super::action::{Action, Effect};
+use super::selection::{Omission, Selected};
+use crate::command::Command;
+use crate::context::Context;
+use crate::data::key;
+use crate::data::model::{Conflict, History};
+use crate::data::paging::Listing;
+use crate::error::Error;
+use crate::format;
+use crate::url::with_query;
+use crate::view::{Outcome, Section, View};
+
+#[derive(Template)]
+#[template(path = "data/conflict_review.html")]
+struct Review<'a> {
+    cx: &'a Context,
+    filter: Filter<'a>,
+    action: Action,
+    title: &'a str,
+    steps: Vec<Step>,
+    omissions: Vec<Omission>,
+}
+
+struct Step {
+    conflict: Conflict,
+    effect: Effect,
+    token: String,
+    command: Command,
+}
+
+pub(in crate::data) async fn show(cx: &Context) -> Outcome {
+    let action = Action::requested(cx)?;
+    let selection = match Selected::all(cx) {
+        Ok(selection) => selection,
+        Err(error) => return Ok(super::list(cx).await?.failed(&error)),
+    };
+    let (mut steps, mut omissions) = (Vec::new(), Vec::new());
+    for selected in selection {
+        match plan(cx, action, &selected, &steps).await {
+            Ok(step) => steps.push(step),
+            Err(error) => omissions.push(Omission { selected, reason: error.to_string() }),
+        }
+    }
+    let title = &format!("{} {}", action.label(), format::counted(steps.len() as u64, "conflict"));
+    View::page(
+        Section::Conflicts,
+        title,
+        &Review { cx, filter: Filter::of(cx), action, title, steps, omissions },
+    )
+}
+
+async fn plan(
+    cx: &Context,
+    action: Action,
+    selected: &Selected,
+    earlier: &[Step],
+) -> Result<Step, Error> {
+    let refused = |reason: &str| Error::Input(reason.to_owned());
+    let History { version, conflicts, .. } =
+        History::read(cx, &selected.table, &selected.key).await?;
+    let is_complete = conflicts.len() < History::ENTRIES;
+    let conflict = match conflicts.into_iter().find(|conflict| conflict.id == selected.id) {
+        None if !is_complete => search(cx, selected).await?,
+        found => found,
+    };
+    let conflict = conflict.ok_or_else(|| refused("The item no longer has this conflict."))?;
+    if let Some(obstacle) = action.obstacle(&conflict) {
+        return Err(refused(obstacle));
+    }
+    let competes = |Step { conflict: other, .. }: &Step| {
+        other.table == conflict.table && other.key == conflict.key && other.path == conflict.path
+    };
+    if action == Action::Restore && earlier.iter().any(competes) {
+        return Err(refused("Another selected write restores this item. Only one can stand."));
+    }
+    Ok(Step {
+        effect: action.effect(&conflict),
+        token: Selected::token(&conflict, &version),
+        command: cx.command(&["conflicts", action.name()]).arg(&conflict.id),
+        conflict,
+    })
+}
+
+/// Finds a conflict of an item that has more of them than its history lists.
+async fn search(cx: &Context, selected: &Selected) -> Result<Option<Conflict>, Error> {
+    let first = with_query(
+        "/v1/conflicts?limit=1000",
+        &[("table", &selected.table), ("key", &selected.key)],
+    );
+    let mut target = first.clone();
+    loop {
+        let Listing::<Conflict> { rows, next } = cx.get(&target).await?;
+        match (rows.into_iter().find(|conflict| conflict.id == selected.id), next) {
+            (None, Some(next)) => target = with_query(&first, &[("cursor", &next)]),
+            (found, _) => return Ok(found),
+        }
+    }
+}

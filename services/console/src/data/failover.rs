@@ -1,0 +1,209 @@
+//! The Failover page: the homes of tables, their moves, and the writes that a move strands.
+
+use std::time::Duration;
+
+use askama::Template;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::choice::{Choice, choices};
+use super::json::{Json, present};
+use super::key;
+use super::model::Table;
+use super::paging::{self, Paged, with_filled};
+use crate::backend::Call;
+use crate::command::Command;
+use crate::context::Context;
+use crate::error::Error;
+use crate::format;
+use crate::url::with_query;
+use crate::view::{Outcome, Section, View};
+
+const MOVE_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// A move of a table's home.
+#[derive(Clone, Copy)]
+struct Move<'a> {
+    to: &'a str,
+    /// `planned`, `unplanned` or `forced`.
+    kind: &'a str,
+}
+
+#[derive(Deserialize)]
+struct Report {
+    home: String,
+    epoch: u32,
+    state: String,
+    deposed: Vec<String>,
+    stranded: Vec<StrandedWrite>,
+    /// The reason why the list may be incomplete.
+    note: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct StrandedWrite {
+    key: String,
+    written_in: String,
+    written_at: String,
+    #[serde(default, deserialize_with = "present")]
+    value: Option<Json>,
+}
+
+#[derive(Deserialize)]
+struct Links {
+    links: Vec<Link>,
+}
+
+#[derive(Deserialize)]
+struct Link {
+    peer: String,
+    state: String,
+}
+
+#[derive(Template)]
+#[template(path = "data/homes.html")]
+struct Homes {
+    page: Paged<Table>,
+    links: Links,
+}
+
+#[derive(Template)]
+#[template(path = "data/failover.html")]
+struct Planner<'a> {
+    table: &'a Table,
+    links: Links,
+    regions: Vec<Choice>,
+    kind: &'a str,
+    is_preview: bool,
+    /// The URL of the stranded writes or the preview.
+    report: String,
+}
+
+#[derive(Template)]
+#[template(path = "data/stranded.html")]
+struct Stranded<'a> {
+    cx: &'a Context,
+    table: &'a str,
+    /// The move, if this is its preview.
+    plan: Option<Move<'a>>,
+    report: Report,
+    total: String,
+    page: Paged<StrandedWrite>,
+}
+
+impl<'a> Move<'a> {
+    fn requested(cx: &'a Context) -> Result<Option<Self>, Error> {
+        match cx.filled("kind").unwrap_or("planned") {
+            kind @ ("planned" | "unplanned" | "forced") => {
+                Ok(cx.filled("to").map(|to| Self { to, kind }))
+            }
+            _ => Err(Error::Input("The kind must be planned, unplanned or forced.".to_owned())),
+        }
+    }
+
+    fn is_planned(&self) -> bool {
+        self.kind == "planned"
+    }
+
+    fn body(&self) -> Value {
+        let kind = if self.is_planned() { "planned" } else { "unplanned" };
+        json!({"region": self.to, "kind": kind, "force": self.kind == "forced"})
+    }
+
+    fn command(&self, cx: &Context, table: &str) -> Command {
+        let command = cx.command(&["failover"]).arg(table).option("--to", self.to);
+        match self.kind {
+            "unplanned" => command.flag("--unplanned"),
+            "forced" => command.flag("--force"),
+            _ => command,
+        }
+    }
+}
+
+impl Links {
+    /// The state of the link to the home of `table`, unless it is up or this region is the home.
+    fn trouble(&self, table: &Table) -> Option<String> {
+        let link = self.links.iter().find(|link| Some(link.peer.as_str()) == table.home())?;
+        (link.state != "up").then(|| format!("link {}", link.state.replace('_', " ")))
+    }
+}
+
+pub(super) async fn show(cx: &Context) -> Outcome {
+    let links = cx.get("/v1/links").await?;
+    if cx.filled("table").is_none() {
+        let mut tables = Table::all(cx).await?;
+        tables.retain(|table| table.home().is_some());
+        let page = paging::slice(tables, cx.filled("cursor"), "failover")?;
+        return View::page(Section::Failover, "Failover", &Homes { page, links }).map(View::live);
+    }
+    let (table, plan) = (&Table::requested(cx).await?, Move::requested(cx)?);
+    let no_home =
+        || Error::Input(format!("Table {} has no home, so it needs no failover.", table.name));
+    let home = table.home().ok_or_else(no_home)?;
+    // The home comes last. It is offered because a stuck takeover is forced by a move to it.
+    let others = table.regions.iter().map(String::as_str).filter(|region| *region != home);
+    let suggested = if cx.region() == home { "" } else { cx.region() };
+    let regions = choices(others.chain([home]), plan.map_or(suggested, |plan| plan.to));
+    let kind = plan.map_or("planned", |plan| plan.kind);
+    let cursor = cx.param("cursor").unwrap_or_default();
+    let report = with_filled(&link("failover/stranded", &table.name, plan), &[("cursor", cursor)]);
+    let title = format!("Failover of {}", table.name);
+    let planner = Planner { table, links, regions, kind, is_preview: plan.is_some(), report };
+    View::page(Section::Failover, title, &planner).map(View::live)
+}
+
+/// The writes that past moves stranded, or the dry run of a move. Both read the journal.
+pub(super) async fn stranded(cx: &Context) -> Outcome {
+    let (table, plan) = (cx.required("table")?, Move::requested(cx)?);
+    let call = match plan {
+        Some(plan) => {
+            let mut body = plan.body();
+            body["dry_run"] = true.into();
+            Call::new("POST", target(table)).json(&body)
+        }
+        None => Call::get(target(table)),
+    };
+    let mut report: Report = cx.send(call).await?.json()?;
+    let writes = std::mem::take(&mut report.stranded);
+    let total = format::counted(writes.len() as u64, "write");
+    let page = paging::slice(writes, cx.filled("cursor"), &link("failover", table, plan))?;
+    View::fragment(&Stranded { cx, table, plan, report, total, page })
+}
+
+pub(super) async fn run(cx: &Context) -> Outcome {
+    match move_home(cx).await {
+        Err(error) => Ok(show(cx).await?.failed(&error)),
+        done => done,
+    }
+}
+
+async fn move_home(cx: &Context) -> Outcome {
+    let Table { name, epoch, .. } = Table::requested(cx).await?;
+    let plan =
+        Move::requested(cx)?.ok_or_else(|| Error::Input("Choose the new home.".to_owned()))?;
+    cx.confirmed(&name)?;
+    if cx.required("epoch")? != epoch.to_string() {
+        return Err(Error::Input(
+            "The home has moved since the preview. Nothing was changed.".to_owned(),
+        ));
+    }
+    let call = Call::new("POST", target(&name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
+    let Report { home, epoch, .. } = cx.send(call).await?.json()?;
+    View::done(
+        link("failover", &name, None),
+        format!("The home of {name} is now {home}, in epoch {epoch}."),
+    )
+}
+
+fn target(table: &str) -> String {
+    Table::target(table) + "/home"
+}
+
+fn link(path: &str, table: &str, plan: Option<Move<'_>>) -> String {
+    match plan {
+        Some(Move { to, kind }) => {
+            with_query(path, &[("table", table), ("to", to), ("kind", kind)])
+        }
+        None => with_query(path, &[("table", table)]),
+    }
+}

@@ -1,0 +1,168 @@
+//! Creating, changing and deleting an item.
+
+use askama::Template;
+
+use super::detail;
+use crate::backend::Call;
+use crate::command::Command;
+use crate::context::Context;
+use crate::data::condition::{explained, if_match, reworded};
+use crate::data::json::Json;
+use crate::data::key;
+use crate::data::model::{Item, Table};
+use crate::error::Error;
+use crate::url::with_query;
+use crate::view::{Outcome, Section, View};
+
+/// A command reads a longer value from a file.
+const INLINE_BYTES: usize = 1_000;
+
+/// A write as its form holds it.
+pub(super) struct Draft<'a> {
+    pub(super) table: &'a Table,
+    pub(super) key: String,
+    /// The new value, or the amount to add to a counter.
+    pub(super) text: String,
+    /// The version that was shown; empty if there was no item.
+    pub(super) version: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "data/item_new.html")]
+struct Creation<'a> {
+    cx: &'a Context,
+    draft: Draft<'a>,
+}
+
+#[derive(Template)]
+#[template(path = "data/item_delete.html")]
+struct Deletion<'a> {
+    cx: &'a Context,
+    draft: Draft<'a>,
+    item: Option<&'a Item>,
+    command: Command,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn of(table: &'a Table, key: &str, item: Option<&'a Item>) -> Self {
+        let value =
+            item.and_then(|item| item.values().pop()).filter(|_| table.data_type != "counter");
+        let text = value.map(Json::pretty).unwrap_or_default();
+        Self { table, key: key.to_owned(), text, version: item.map_or("", |item| &item.version) }
+    }
+
+    /// The form of a new item has a typed key and no `version`. Other forms have the key in their URL.
+    fn submitted(cx: &'a Context, table: &'a Table) -> Self {
+        let [key, text, version] =
+            ["key", "value", "version"].map(|name| cx.param(name).unwrap_or_default());
+        let key = if cx.param("version").is_some() { key.to_owned() } else { key::typed(key) };
+        Self { table, key, text: text.to_owned(), version }
+    }
+
+    pub(super) fn is_counter(&self) -> bool {
+        self.table.data_type == "counter"
+    }
+
+    /// The URL of the page `path` for this item.
+    pub(super) fn link(&self, path: &str) -> String {
+        with_query(path, &[("table", &self.table.name), ("key", &self.key)])
+    }
+
+    pub(super) fn command(&self, cx: &Context) -> Command {
+        let body = match self.body() {
+            Ok(body) if body.len() <= INLINE_BYTES => body,
+            Ok(_) => "@value.json".to_owned(),
+            Err(_) if self.is_counter() => r#"{"increment":AMOUNT}"#.to_owned(),
+            Err(_) => "VALUE".to_owned(),
+        };
+        let verb = if self.is_counter() { "patch" } else { "put" };
+        let key = if self.key.is_empty() { "KEY" } else { &self.key };
+        let command = cx.command(&[verb]).arg(&self.table.name).arg(key).arg(body);
+        match self.version {
+            "" => command.flag("--if-absent"),
+            _ if self.is_counter() => command,
+            version => command.option("--if-match", version),
+        }
+    }
+
+    fn body(&self) -> Result<String, Error> {
+        if !self.is_counter() {
+            return Ok(Json::parse(&self.text)?.as_str().to_owned());
+        }
+        let refused = |_| Error::Input("The amount must be a whole number of 64 bits.".to_owned());
+        let amount: i64 = self.text.trim().parse().map_err(refused)?;
+        Ok(format!(r#"{{"increment":{amount}}}"#))
+    }
+
+    fn call(&self) -> Result<Call, Error> {
+        let method = if self.is_counter() { "PATCH" } else { "PUT" };
+        let call = Call::new(method, Item::target(&self.table.name, &self.key))
+            .body("application/json", self.body()?);
+        match self.version {
+            "" => Ok(call.header("if-none-match", "*")),
+            // An increment overwrites nothing, and a busy counter would fail every condition.
+            _ if self.is_counter() => Ok(call),
+            version => if_match(call, version),
+        }
+    }
+
+    async fn send(&self, cx: &Context) -> Outcome {
+        cx.send(self.call()?).await?;
+        let notice = match self.table.resolver.as_str() {
+            "max" | "min" => format!("The item was written. {}", self.table.rule()),
+            _ => "The item was written.".to_owned(),
+        };
+        View::done(self.link("items/item"), notice)
+    }
+}
+
+pub(in crate::data) async fn command(cx: &Context) -> Result<Command, Error> {
+    Ok(Draft::submitted(cx, &Table::requested(cx).await?).command(cx))
+}
+
+pub(in crate::data) async fn create_form(cx: &Context) -> Outcome {
+    let table = Table::requested(cx).await?;
+    let title = format!("New item in {}", table.name);
+    View::page(Section::Items, title, &Creation { cx, draft: Draft::submitted(cx, &table) })
+}
+
+pub(in crate::data) async fn create(cx: &Context) -> Outcome {
+    match Draft::submitted(cx, &Table::requested(cx).await?).send(cx).await {
+        Err(error) => {
+            let error =
+                reworded(error, "The key is taken", "An item has this key. Nothing was written.");
+            Ok(create_form(cx).await?.failed(&error))
+        }
+        done => done,
+    }
+}
+
+/// Writes an item. A refusal shows the present value above the operator's text.
+pub(in crate::data) async fn update(cx: &Context) -> Outcome {
+    match Draft::submitted(cx, &Table::requested(cx).await?).send(cx).await {
+        Err(error) => Ok(detail::show(cx).await?.failed(&explained(error))),
+        done => done,
+    }
+}
+
+pub(in crate::data) async fn delete_form(cx: &Context) -> Outcome {
+    let (table, key) = (Table::requested(cx).await?, cx.required("key")?);
+    let item = Item::read(cx, cx.region(), &table.name, key).await?;
+    let draft = Draft::of(&table, key, item.as_ref());
+    let command =
+        cx.command(&["delete"]).arg(&table.name).arg(key).option("--if-match", draft.version);
+    View::page(
+        Section::Items,
+        "Delete an item",
+        &Deletion { cx, draft, item: item.as_ref(), command },
+    )
+}
+
+pub(in crate::data) async fn delete(cx: &Context) -> Outcome {
+    let (table, key) = (cx.required("table")?, cx.required("key")?);
+    let call = if_match(Call::new("DELETE", Item::target(table, key)), cx.required("version")?)?;
+    match cx.send(call).await {
+        Ok(_) => View::done(key::link(table, key), "The item was deleted."),
+        Err(error) => Ok(delete_form(cx).await?.failed(&explained(error))),
+    }
+}

@@ -1,0 +1,181 @@
+//! Items, their histories and their conflicts.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use super::Table;
+use crate::backend::Call;
+use crate::context::Context;
+use crate::data::difference::Difference;
+use crate::data::json::{Json, excerpt, present};
+use crate::data::key;
+use crate::error::Error;
+use crate::url::with_query;
+
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Item {
+    pub(crate) key: String,
+    #[serde(default, deserialize_with = "present")]
+    pub(crate) value: Option<Json>,
+    #[serde(default)]
+    siblings: Vec<Sibling>,
+    pub(crate) version: String,
+    pub(crate) written_at: String,
+    pub(crate) written_in: String,
+    #[serde(default)]
+    pub(crate) conflicts: u64,
+    /// Whether a counter has left its range.
+    #[serde(default)]
+    pub(crate) clamped: bool,
+}
+
+#[derive(Debug, Deserialize)]
+struct Sibling {
+    value: Json,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(in crate::data) struct History {
+    pub(crate) version: String,
+    pub(crate) writes: Vec<Write>,
+    /// Each replica's share of a counter.
+    #[serde(default)]
+    pub(crate) totals: BTreeMap<String, String>,
+    pub(crate) conflicts: Vec<Conflict>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Write {
+    path: String,
+    #[serde(default, deserialize_with = "present")]
+    value: Option<Json>,
+    #[serde(default)]
+    deleted: bool,
+    pub(crate) change: String,
+    pub(crate) region: String,
+    pub(crate) written_at: String,
+    pub(crate) stands: bool,
+}
+
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Conflict {
+    pub(crate) id: String,
+    pub(crate) table: String,
+    pub(crate) key: String,
+    /// Empty for the item itself, or a pointer to an element of a set.
+    pub(crate) path: String,
+    pub(crate) kept: Side,
+    pub(crate) lost: Side,
+    pub(crate) resolver: String,
+    pub(crate) reason: String,
+    pub(crate) state: String,
+}
+
+/// One write of a conflict. A deletion has no value.
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Side {
+    #[serde(default, deserialize_with = "present")]
+    pub(crate) value: Option<Json>,
+    pub(crate) region: String,
+    pub(crate) written_at: String,
+}
+
+impl Item {
+    pub(crate) fn target(table: &str, key: &str) -> String {
+        with_query(&(Table::target(table) + "/item"), &[("key", key)])
+    }
+
+    /// Reads the copy that `region` holds.
+    pub(crate) async fn read(
+        cx: &Context,
+        region: &str,
+        table: &str,
+        key: &str,
+    ) -> Result<Option<Self>, Error> {
+        let call = own_copy(&Self::target(table, key));
+        optional(cx, if region == cx.region() { call } else { call.at(region) }).await
+    }
+
+    /// The value, or all siblings.
+    pub(crate) fn values(&self) -> Vec<&Json> {
+        self.value.iter().chain(self.siblings.iter().map(|sibling| &sibling.value)).collect()
+    }
+}
+
+impl History {
+    /// The contract lists at most this many writes, and as many conflicts.
+    pub(crate) const ENTRIES: usize = 1_000;
+
+    /// Reads this region's history of an item. It is empty if nothing is remembered.
+    pub(crate) async fn read(cx: &Context, table: &str, key: &str) -> Result<Self, Error> {
+        let target = with_query(&(Table::target(table) + "/item/history"), &[("key", key)]);
+        Ok(optional(cx, own_copy(&target)).await?.unwrap_or_default())
+    }
+
+    pub(crate) fn may_lack_writes(&self) -> bool {
+        self.writes.len() >= Self::ENTRIES
+    }
+}
+
+impl Write {
+    pub(crate) fn summary(&self) -> String {
+        match (element(&self.path), &self.value) {
+            (Some(element), Some(_)) => format!("added {element}"),
+            (Some(element), None) => format!("removed {element}"),
+            (None, Some(value)) => value.excerpt(),
+            (None, None) if self.deleted => "deleted".to_owned(),
+            (None, None) => "changed the sum".to_owned(),
+        }
+    }
+}
+
+impl Conflict {
+    pub(crate) fn difference(&self, rows: usize) -> Difference {
+        Difference::between(self.kept.value.as_ref(), self.lost.value.as_ref(), rows)
+    }
+
+    pub(crate) fn element(&self) -> Option<String> {
+        element(&self.path)
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.state == "open"
+    }
+
+    pub(crate) fn shown_key(&self) -> String {
+        key::shown(&self.key)
+    }
+
+    pub(crate) fn item_link(&self) -> String {
+        key::link(&self.table, &self.key)
+    }
+
+    /// The reason why the write lost, in words.
+    pub(crate) fn cause(&self) -> &str {
+        match self.reason.as_str() {
+            "concurrent" => "concurrent writes",
+            "lower_than_standing" => "lower than the kept value",
+            "higher_than_standing" => "higher than the kept value",
+            "earlier_generation" => "written without knowing of a deletion",
+            other => other,
+        }
+    }
+}
+
+/// A read that asks no other region, whatever the table's default consistency is.
+fn own_copy(target: &str) -> Call {
+    Call::get(with_query(target, &[("consistency", "eventual")]))
+}
+
+async fn optional<T: DeserializeOwned>(cx: &Context, call: Call) -> Result<Option<T>, Error> {
+    match cx.send(call).await {
+        Err(error) if error.code() == Some("no_such_item") => Ok(None),
+        reply => reply?.json().map(Some),
+    }
+}
+
+fn element(path: &str) -> Option<String> {
+    Some(excerpt(&path.strip_prefix('/')?.replace("~1", "/").replace("~0", "~")))
+}

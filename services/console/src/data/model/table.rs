@@ -1,0 +1,156 @@
+//! Tables and their counts.
+
+use serde::Deserialize;
+
+use crate::backend::Call;
+use crate::context::Context;
+use crate::error::Error;
+use crate::format;
+use crate::url::encode;
+
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Table {
+    pub(crate) name: String,
+    #[serde(rename = "type")]
+    pub(crate) data_type: String,
+    pub(crate) resolver: String,
+    pub(crate) strategy: Strategy,
+    pub(crate) consistency: String,
+    pub(crate) regions: Vec<String>,
+    #[serde(default)]
+    pub(crate) epoch: u32,
+    pub(crate) warning: Option<String>,
+    /// The entity tag. A list of tables has none.
+    #[serde(skip)]
+    pub(crate) etag: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(tag = "mode", rename_all = "snake_case")]
+pub(in crate::data) enum Strategy {
+    MultiLeader,
+    LeaderFollower {
+        home: String,
+        acks: String,
+        followers: Option<u64>,
+        failover_after_ms: Option<u64>,
+    },
+    Quorum {
+        n: u64,
+        w: u64,
+        r: u64,
+        ordered: bool,
+    },
+}
+
+#[derive(Deserialize)]
+struct Tables {
+    tables: Vec<Table>,
+}
+
+#[derive(Deserialize)]
+pub(in crate::data) struct Counts {
+    pub(crate) counted_at: Option<String>,
+    pub(crate) tables: Vec<Count>,
+}
+
+/// A number is missing until the region has counted it.
+#[derive(Clone, Default, Deserialize)]
+pub(in crate::data) struct Count {
+    pub(crate) table: String,
+    pub(crate) items: Option<u64>,
+    pub(crate) open_conflicts: Option<u64>,
+}
+
+impl Table {
+    pub(crate) fn target(name: &str) -> String {
+        format!("/v1/tables/{}", encode(name))
+    }
+
+    pub(crate) async fn all(cx: &Context) -> Result<Vec<Self>, Error> {
+        Ok(cx.get::<Tables>("/v1/tables").await?.tables)
+    }
+
+    /// The table that the request's `table` names.
+    pub(crate) async fn requested(cx: &Context) -> Result<Self, Error> {
+        let reply = cx.send(Call::get(Self::target(cx.required("table")?))).await?;
+        let table = reply.json()?;
+        Ok(Self { etag: reply.etag.unwrap_or_default(), ..table })
+    }
+
+    pub(crate) fn home(&self) -> Option<&str> {
+        match &self.strategy {
+            Strategy::LeaderFollower { home, .. } => Some(home),
+            _ => None,
+        }
+    }
+
+    /// The resolver's rule in words.
+    pub(crate) fn rule(&self) -> &'static str {
+        match self.resolver.as_str() {
+            "last_write_wins" => {
+                "Of concurrent writes the latest stands. A write that a failover stranded loses."
+            }
+            "first_write_wins" => "The first write stands for ever.",
+            "siblings" => "Concurrent values stand side by side until a write replaces them.",
+            "max" => "The largest value since the last deletion stands.",
+            "min" => "The smallest value since the last deletion stands.",
+            "add_wins" => "An element that is added and removed concurrently stays.",
+            "remove_wins" => "An element that is added and removed concurrently is removed.",
+            "enable_wins" => "A flag that is enabled and disabled concurrently is enabled.",
+            "disable_wins" => "A flag that is enabled and disabled concurrently is disabled.",
+            _ => "The changes of all regions are merged, and none is lost.",
+        }
+    }
+}
+
+impl Strategy {
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Self::MultiLeader => "Multi-leader",
+            Self::LeaderFollower { .. } => "Leader-follower",
+            Self::Quorum { .. } => "Quorum",
+        }
+    }
+
+    /// The regions that a request waits for.
+    pub(crate) fn detail(&self) -> String {
+        match self {
+            Self::MultiLeader => String::new(),
+            Self::LeaderFollower { acks, followers: None, .. } => acks.clone(),
+            Self::LeaderFollower { acks, followers: Some(followers), .. } => {
+                format!("{acks}, {}", format::counted(*followers, "follower"))
+            }
+            Self::Quorum { n, w, r, .. } => format!("N={n} W={w} R={r}"),
+        }
+    }
+
+    pub(crate) fn automatic_failover(&self) -> String {
+        match self {
+            Self::LeaderFollower { failover_after_ms: Some(ms), .. } => {
+                format!("after {} ms", format::count(*ms))
+            }
+            _ => "off".to_owned(),
+        }
+    }
+}
+
+impl Counts {
+    pub(crate) async fn read(cx: &Context) -> Result<Self, Error> {
+        cx.get("/v1/counts").await
+    }
+
+    pub(crate) fn of(&self, table: &str) -> Count {
+        self.tables.iter().find(|count| count.table == table).cloned().unwrap_or_default()
+    }
+}
+
+impl Count {
+    pub(crate) fn items_text(&self) -> String {
+        self.items.map_or_else(|| "counting…".to_owned(), format::count)
+    }
+
+    pub(crate) fn conflicts_text(&self) -> String {
+        self.open_conflicts.map_or_else(|| "counting…".to_owned(), format::count)
+    }
+}

@@ -1,0 +1,109 @@
+//! Pages of lists: by the contract's cursors, or by position if the contract answers a list whole.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use crate::backend::Call;
+use crate::context::Context;
+use crate::error::Error;
+use crate::url::with_query;
+
+/// The rows of a page.
+pub(super) const ROWS_MAX: usize = 50;
+/// The calls that one page spends on skipping empty REST pages.
+const CALLS: usize = 3;
+/// A list with a longer answer is refreshed less often.
+const CHEAP_BYTES: usize = 256 << 10;
+
+/// The links to the first and the next page.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Pager {
+    pub(super) first: Option<String>,
+    pub(super) next: Option<String>,
+}
+
+/// One page. It may be empty and still have a next one.
+pub(super) struct Paged<T> {
+    pub(super) rows: Vec<T>,
+    pub(super) pager: Pager,
+    /// The time between live updates.
+    pub(super) refresh: Duration,
+}
+
+/// A REST page of items or conflicts.
+#[derive(Deserialize)]
+pub(super) struct Listing<T> {
+    #[serde(rename = "items", alias = "conflicts")]
+    pub(super) rows: Vec<T>,
+    pub(super) next: Option<String>,
+}
+
+impl Pager {
+    fn new(link: &str, cursor: Option<&str>, next: Option<String>) -> Self {
+        Self {
+            first: cursor.map(|_| link.to_owned()),
+            next: next.map(|next| with_query(link, &[("cursor", &next)])),
+        }
+    }
+}
+
+/// Reads `target` from the request's cursor on. `link` leads to the first page.
+pub(super) async fn fetch<T: DeserializeOwned>(
+    cx: &Context,
+    target: &str,
+    link: &str,
+) -> Result<Paged<T>, Error> {
+    let (start, limit) = (cx.filled("cursor"), ROWS_MAX.to_string());
+    let (mut cursor, mut calls) = (start.unwrap_or_default().to_owned(), 0);
+    loop {
+        let target = with_filled(target, &[("limit", &limit), ("cursor", &cursor)]);
+        let reply = cx.send(Call::get(target)).await?;
+        let Listing { rows, next } = reply.json()?;
+        calls += 1;
+        match next {
+            Some(next) if rows.is_empty() && calls < CALLS => cursor = next,
+            next => {
+                let refresh = refresh(calls == 1 && reply.body.len() <= CHEAP_BYTES);
+                return Ok(Paged { rows, pager: Pager::new(link, start, next), refresh });
+            }
+        }
+    }
+}
+
+/// The page of `all` that begins at the position `cursor`.
+pub(super) fn slice<T>(all: Vec<T>, cursor: Option<&str>, link: &str) -> Result<Paged<T>, Error> {
+    let start = cursor.map_or(Ok(0), str::parse::<usize>);
+    let start =
+        start.map_err(|_| Error::Input("The cursor is not one of this list.".to_owned()))?;
+    let end = start.saturating_add(ROWS_MAX);
+    let pager = Pager::new(link, cursor, (end < all.len()).then(|| end.to_string()));
+    let refresh = refresh(all.len() <= 20 * ROWS_MAX);
+    Ok(Paged { rows: all.into_iter().skip(start).take(ROWS_MAX).collect(), pager, refresh })
+}
+
+fn refresh(is_cheap: bool) -> Duration {
+    Duration::from_secs(if is_cheap { 1 } else { 10 })
+}
+
+/// Appends the pairs whose value is not empty to the query of `target`.
+pub(super) fn with_filled(target: &str, pairs: &[(&str, &str)]) -> String {
+    let filled: Vec<_> = pairs.iter().copied().filter(|(_, value)| !value.is_empty()).collect();
+    with_query(target, &filled)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_hold_every_row_once_and_the_last_has_no_next() {
+        let all: Vec<_> = (0..100).collect();
+        let [first, last] = [None, Some("50")].map(|at| slice(all.clone(), at, "tables").unwrap());
+        assert_eq!(first.pager, Pager { first: None, next: Some("tables?cursor=50".into()) });
+        assert_eq!(last.pager, Pager { first: Some("tables".into()), next: None });
+        assert_eq!([first.rows, last.rows].concat(), all);
+        assert!(slice(all, Some("-1"), "tables").is_err());
+    }
+}

@@ -1,0 +1,170 @@
+//! The fields of a table's form, as a REST body and as a command. The region checks their meaning.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::command::Command;
+use crate::context::Context;
+use crate::data::choice::{Choice, choices};
+use crate::data::model::{Strategy, Table};
+use crate::error::Error;
+
+const DEFINITION: [&str; 3] = ["type", "resolver", "consistency"];
+const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after_ms"];
+const QUORUM: [&str; 3] = ["w", "r", "ordered"];
+
+/// The filled fields. `table` names a table to change, and `name` a new one.
+pub(super) struct Form(BTreeMap<&'static str, String>);
+
+impl Form {
+    pub(super) fn submitted(cx: &Context) -> Self {
+        let names = ["table", "name", "mode"]
+            .into_iter()
+            .chain(DEFINITION)
+            .chain(LEADER_FOLLOWER)
+            .chain(QUORUM);
+        Self(names.filter_map(|name| Some((name, cx.filled(name)?.trim().to_owned()))).collect())
+    }
+
+    /// The form of `table`. Settings whose defaults follow the strategy stay empty.
+    pub(super) fn of(table: &Table) -> Self {
+        let fields = match &table.strategy {
+            Strategy::MultiLeader => Vec::new(),
+            Strategy::LeaderFollower { home, acks, followers, .. } => vec![
+                ("mode", "leader_follower".to_owned()),
+                ("home", home.clone()),
+                ("acks", acks.clone()),
+                ("followers", followers.map(|count| count.to_string()).unwrap_or_default()),
+            ],
+            Strategy::Quorum { w, r, ordered, .. } => vec![
+                ("mode", "quorum".to_owned()),
+                ("w", w.to_string()),
+                ("r", r.to_string()),
+                ("ordered", ordered.to_string()),
+            ],
+        };
+        Self(fields.into_iter().chain([("table", table.name.clone())]).collect())
+    }
+
+    pub(super) fn get(&self, name: &str) -> &str {
+        match (self.0.get(name), name) {
+            (Some(value), _) => value,
+            (None, "mode") => "multi_leader",
+            (None, "type") if !self.0.contains_key("table") => "register",
+            (None, _) => "",
+        }
+    }
+
+    /// The words that the field `name` takes.
+    pub(super) fn words(&self, name: &str) -> Vec<Choice> {
+        let words = match name {
+            "type" => "register counter set flag",
+            "acks" => "async semi_sync sync",
+            "ordered" => "true false",
+            _ => "eventual read_your_writes monotonic_reads session bounded quorum strong",
+        };
+        choices(words.split(' '), self.get(name))
+    }
+
+    /// The resolvers of each type, its default first.
+    pub(super) fn resolvers(&self) -> [(&'static str, Vec<Choice>); 4] {
+        [
+            ("register", "last_write_wins first_write_wins siblings max min"),
+            ("counter", "merge"),
+            ("set", "add_wins remove_wins"),
+            ("flag", "enable_wins disable_wins"),
+        ]
+        .map(|(name, words)| (name, choices(words.split(' '), self.get("resolver"))))
+    }
+
+    pub(super) fn homes(&self, members: &[String]) -> Vec<Choice> {
+        choices(members, self.get("home"))
+    }
+
+    pub(super) fn body(&self) -> Result<Value, Error> {
+        let mut body = json!({"strategy": {"mode": self.get("mode")}});
+        for (name, text) in self.filled(&DEFINITION) {
+            body[name] = text.into();
+        }
+        for (name, text) in self.strategy() {
+            let refused = |_| Error::Input(format!("“{name}” must be a whole number."));
+            body["strategy"][name] = match (name, text) {
+                ("ordered", "true" | "false") => (text == "true").into(),
+                ("home" | "acks" | "ordered", _) => text.into(),
+                ("failover_after_ms", "off") => Value::Null,
+                _ => text.parse::<u64>().map_err(refused)?.into(),
+            };
+        }
+        Ok(body)
+    }
+
+    pub(super) fn command(&self, cx: &Context) -> Command {
+        self.with_options(match self.0.get("table") {
+            Some(name) => cx.command(&["tables", "alter"]).arg(name),
+            None => cx
+                .command(&["tables", "define"])
+                .arg(self.0.get("name").map_or("NAME", String::as_str)),
+        })
+    }
+
+    fn with_options(&self, command: Command) -> Command {
+        let options =
+            self.filled(&DEFINITION).chain([("strategy", self.get("mode"))]).chain(self.strategy());
+        options.fold(command, |command, (name, text)| {
+            command.option(&format!("--{}", name.replace('_', "-")), text)
+        })
+    }
+
+    /// The fields of the chosen mode. A browser also sends the hidden ones of the other modes.
+    fn strategy(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let names: &[&str] = match self.get("mode") {
+            "leader_follower" => &LEADER_FOLLOWER,
+            "quorum" => &QUORUM,
+            _ => &[],
+        };
+        self.filled(names)
+            .filter(|(name, _)| *name != "followers" || self.get("acks") == "semi_sync")
+    }
+
+    fn filled(&self, names: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &str)> {
+        names.iter().map(|&name| (name, self.get(name))).filter(|(_, text)| !text.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn form(fields: &'static str) -> Form {
+        let pairs = fields.split(' ').filter_map(|pair| pair.split_once('='));
+        Form(pairs.map(|(name, text)| (name, text.to_owned())).collect())
+    }
+
+    #[test]
+    fn body_and_command_hold_only_the_fields_of_the_chosen_mode() {
+        let form =
+            form("mode=leader_follower home=a acks=sync followers=2 failover_after_ms=off w=x");
+        let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "sync", "failover_after_ms": null});
+        assert_eq!(form.body().unwrap(), json!({"type": "register", "strategy": strategy}));
+        let command = form.with_options(Command::new("u", &[])).to_string();
+        let options = "--strategy leader_follower --home a --acks sync --failover-after-ms off";
+        assert!(command.starts_with(&format!("tombolo --type register {options} --")), "{command}");
+    }
+
+    #[test]
+    fn an_untouched_form_asks_for_the_present_strategy() {
+        let table = json!({
+            "name": "t", "type": "set", "resolver": "add_wins", "consistency": "quorum",
+            "regions": [], "strategy": {"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": false},
+        });
+        let body = Form::of(&serde_json::from_value(table).unwrap()).body().unwrap();
+        assert_eq!(body, json!({"strategy": {"mode": "quorum", "w": 3, "r": 1, "ordered": false}}));
+    }
+
+    #[test]
+    fn a_bad_number_is_refused_by_its_name() {
+        let error = form("mode=quorum w=1.5").body().unwrap_err();
+        assert_eq!(error.to_string(), "“w” must be a whole number.");
+    }
+}
