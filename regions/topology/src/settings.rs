@@ -11,6 +11,8 @@
 mod address;
 mod backup;
 mod cluster;
+mod coordinates;
+mod effective;
 mod error;
 mod field;
 mod given;
@@ -37,6 +39,8 @@ use tombolo_causality::RegionId;
 pub use address::{PeerAddress, PeerAddressError};
 pub use backup::{Backup, BackupDirectory, BackupDirectoryError};
 pub use cluster::{Cluster, ClusterId, ClusterIdError, Member, SessionSecret, SessionSecretError};
+pub use coordinates::{Coordinates, CoordinatesError};
+pub use effective::EffectiveSetting;
 pub use error::{Origin, SettingsError};
 pub use keeping::{Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
@@ -46,6 +50,7 @@ pub use serving::{Http, Listen};
 pub use shipping::Replication;
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
+use effective::Origins;
 use layers::Layers;
 use reference::Fact;
 use section::{Section, SectionValues};
@@ -85,12 +90,19 @@ pub struct Settings {
     pub log: Log,
     /// Where else it tells of its work.
     pub telemetry: Telemetry,
+    origins: Origins,
 }
 
 impl Settings {
     /// Whether this region votes and holds no data.
     pub fn is_witness(&self) -> bool {
         self.cluster.witnesses.iter().any(|witness| witness.name == self.region.name)
+    }
+
+    /// The region's degrees north and east: as set, or those of the place that it is named after.
+    pub fn coordinates(&self) -> Option<(f64, f64)> {
+        let place = crate::places::find(self.region.name);
+        self.admin.coordinates.degrees().or(place.map(|place| (place.latitude, place.longitude)))
     }
 
     /// Reads the file at `path`, lays `environment` over it (`TOMBOLO__SECTION__KEY`; other
@@ -117,6 +129,7 @@ impl Settings {
         let Region { name, data_dir } = Region::load(layers)?;
         let mut settings = Self::for_region(name, data_dir);
         settings.overlay(layers)?;
+        settings.origins = Origins::of(layers);
         settings.check()?;
         Ok(settings)
     }
@@ -141,6 +154,7 @@ impl Settings {
             replication: Replication::default(),
             log: Log::default(),
             telemetry: Telemetry::default(),
+            origins: Origins::default(),
         }
     }
 

@@ -132,7 +132,7 @@ const ID: Fact = Fact {
     allowed: Allowed::Form("1 to 64 of a-z, 0-9 and -"),
     meaning: "What keeps apart clusters that can reach each other; the same in all regions.",
 };
-const SESSION_SECRET: Fact = Fact {
+pub(super) const SESSION_SECRET: Fact = Fact {
     key: "cluster.session_secret",
     unit: Unit::None,
     allowed: Allowed::Form("text of at most 256 bytes"),

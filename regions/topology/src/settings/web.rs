@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use super::coordinates::Coordinates;
 use super::field::written_as_text;
 use super::reference::Allowed;
 use super::section::{range, section};
@@ -189,6 +190,11 @@ section! {
         /// loopback interface, such as a proxy's. Calls that change anything are refused under any
         /// other name (403).
         "hosts_allowed" hosts_allowed: Vec<HostName> [None] = Vec::new(), HOSTS;
+        /// Whether the console refuses every change. The REST calls of the admin listener stay open.
+        "console_read_only" console_read_only: bool [None] = false, Allowed::Form("true or false");
+        /// The region's position on the console's map. A region named after a known place needs none.
+        "coordinates" coordinates: Coordinates [None] = Coordinates::default(),
+            Allowed::Form("latitude,longitude in degrees, such as 1.35,103.82, or an empty text");
     }
 }
 

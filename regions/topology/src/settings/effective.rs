@@ -1,0 +1,115 @@
+//! The settings that a region runs with, each with its source. Secrets are hidden.
+
+use std::collections::BTreeMap;
+
+use super::cluster::{REGIONS, SESSION_SECRET};
+use super::field::Field;
+use super::layers::Layers;
+use super::{Origin, Settings, Unit, facts};
+
+/// The text that replaces a secret.
+const HIDDEN: &str = "(hidden)";
+
+/// Prefixes of the keys whose values normally differ between regions.
+const PER_REGION: [&str; 8] = [
+    "region.",
+    "listen.",
+    "cluster.joins",
+    // Each region may dial a peer by another address.
+    "cluster.regions",
+    "admin.hosts_allowed",
+    "admin.coordinates",
+    "backup.directory",
+    "telemetry.otlp_endpoint",
+];
+
+/// One setting of a running region.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EffectiveSetting {
+    /// `section.setting`.
+    pub key: &'static str,
+    /// The value as TOML writes it, but texts have no quotes.
+    pub value: String,
+    /// The source of the value.
+    pub origin: Origin,
+    /// Whether the value normally differs between regions.
+    pub is_per_region: bool,
+    /// The setting's description.
+    pub meaning: &'static str,
+}
+
+/// The origins of the settings that were given.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Origins(BTreeMap<&'static str, Origin>);
+
+impl Origins {
+    pub(super) fn of(layers: &Layers) -> Self {
+        Self(facts().filter_map(|fact| Some((fact.key, layers.find(fact.key)?.origin))).collect())
+    }
+}
+
+/// Settings with equal values are equal, wherever the values came from.
+impl PartialEq for Origins {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Origins {}
+
+impl Settings {
+    /// Every setting, in the order of the example file.
+    pub fn effective(&self) -> Vec<EffectiveSetting> {
+        let entries = self.sections().into_iter().flat_map(|section| section.entries);
+        let mut values: BTreeMap<_, _> =
+            entries.filter_map(|entry| Some((entry.fact.key, entry.value?))).collect();
+        values.insert(REGIONS.key, self.cluster.regions.value(Unit::None));
+        let settings = facts().filter_map(|fact| {
+            Some(EffectiveSetting {
+                key: fact.key,
+                value: redacted(fact.key, values.get(fact.key)?),
+                origin: self.origins.0.get(fact.key).cloned().unwrap_or(Origin::Program),
+                is_per_region: PER_REGION.iter().any(|prefix| fact.key.starts_with(prefix)),
+                meaning: fact.meaning,
+            })
+        });
+        settings.collect()
+    }
+}
+
+fn redacted(key: &str, value: &toml::Value) -> String {
+    let Some(text) = value.as_str() else { return value.to_string() };
+    if key == SESSION_SECRET.key && !text.is_empty() {
+        return HIDDEN.to_owned();
+    }
+    match text.split_once('?') {
+        // The query of a URL may hold a token.
+        Some((url, _)) if url.contains("://") => format!("{url}?{HIDDEN}"),
+        _ => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn every_effective_setting_names_its_origin_and_no_secret() {
+        let file = "[region]\nname = 'a'\ndata_dir = '/a'\n[http]\nworkers = 3\n\
+            [cluster]\nsession_secret = 'sesame'\n\
+            [telemetry]\notlp_endpoint = 'http://collector/traces?token=sesame'";
+        let (path, variable) = (Path::new("a.toml"), "TOMBOLO__HTTP__WORKERS");
+        let all = Settings::parse(file, path, [(variable.into(), "4".into())]).unwrap().effective();
+        let of = |key| {
+            let setting = all.iter().find(|setting| setting.key == key).unwrap();
+            (setting.value.as_str(), setting.origin.clone(), setting.is_per_region)
+        };
+        assert_eq!(all.len(), facts().count());
+        assert_eq!(of("region.name"), ("a", Origin::File(path.into()), true));
+        assert_eq!(of("http.workers"), ("4", Origin::Environment(variable.into()), false));
+        assert_eq!(of("cluster.regions"), ("a=127.0.0.1:7403", Origin::Program, true));
+        assert!(!format!("{all:?}").contains("sesame"));
+    }
+}
