@@ -8,6 +8,7 @@ mod forwarder;
 mod passage;
 mod replacing;
 mod replication_handle;
+mod state_change;
 mod status;
 
 use std::collections::BTreeMap;
@@ -31,8 +32,9 @@ use self::passage::Passage;
 pub(crate) use self::replication_handle::{
     Ask, ConnectAnew, PauseChanged, PeerCalled, Question, ReplicationHandle,
 };
+use self::state_change::StateChange;
 pub use self::status::{LinkState, LinkStatus};
-use crate::clock::monotonic_ms;
+use crate::clock::{monotonic_ms, wall_ms};
 use crate::connection::ConnectionError;
 use crate::watch;
 
@@ -119,6 +121,7 @@ pub(crate) struct Facts {
     /// To the connection on which the peer ships to us.
     outbox: Option<(u64, mpsc::Sender<Frame>)>,
     connections: u64,
+    state_change: StateChange,
 }
 
 impl Links {
@@ -246,6 +249,7 @@ impl Facts {
             let_go_on_ms: None,
             outbox: None,
             connections: 0,
+            state_change: StateChange::new(wall_ms()),
         }
     }
 

@@ -16,7 +16,7 @@ use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{Command, TableCommand};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{PausedLinks, StorageError, View};
+use tombolo_storage::{Exhausted, PausedLinks, StorageError, View};
 use tombolo_topology::Settings;
 
 use crate::backing_up::{BackedUp, BackupError, LastBackups};
@@ -29,7 +29,7 @@ use crate::observer::Observer;
 use crate::ordering::Reach;
 use crate::running::Running;
 use crate::tables::TableAnswer;
-use crate::verifying::{Verified, VerifyError};
+use crate::verifying::{Verification, Verified, VerifyError};
 use crate::{boot, clock};
 
 pub use self::agreement::AgreementNow;
@@ -108,6 +108,11 @@ impl Region {
     /// Whether it catches up by state: what its views show then is nothing to be answered with.
     pub fn is_catching_up(&self) -> bool {
         self.0.state.is_on()
+    }
+
+    /// Whether it refuses writes because its disk is full.
+    pub fn is_storage_full(&self) -> bool {
+        self.0.room.exhausted() == Some(Exhausted::Space)
     }
 
     /// Ends when the region cannot go on, because its disk has failed or one of its actors has ended:
@@ -238,6 +243,11 @@ impl Region {
             return Err(VerifyError::CatchingUp);
         }
         self.0.verifier.verify().await
+    }
+
+    /// The latest comparisons that this process began, newest first.
+    pub fn verifications(&self) -> Vec<Verification> {
+        self.0.verifier.history()
     }
 
     /// Whether it compares itself with its peers now.

@@ -2,12 +2,13 @@
 //!
 //! One comparison at a time; peer after peer, span after span, on connections of their own. It
 //! looks at what is shown, so nothing waits for it, and what it joins goes through the leader like
-//! any write. Nothing is kept of it but the answer.
+//! any write. The latest results are kept in memory.
 //!
 //! Whom to compare with and for whom this region then speaks is decided by [`Survey`].
 
 mod answering;
 mod asking;
+mod history;
 mod holdings;
 
 use std::sync::Arc;
@@ -19,7 +20,10 @@ use tombolo_replication::reconciler::{Conclusion, Ended, Findings, Survey};
 pub(crate) use self::answering::Answering;
 pub(crate) use self::asking::Asker;
 use self::asking::Asking;
+use self::history::History;
+pub use self::history::Verification;
 pub(crate) use self::holdings::Holdings;
+use crate::clock::wall_ms;
 
 /// What is offered at once, at most: items, and bytes of their states; one that is larger goes
 /// alone.
@@ -79,6 +83,7 @@ pub(crate) struct Job {
     only: Option<RegionId>,
     reply: oneshot::Sender<Vec<Verified>>,
     turn: OwnedSemaphorePermit,
+    history: History,
 }
 
 /// Has the regions compared.
@@ -86,13 +91,15 @@ pub(crate) struct Job {
 pub(crate) struct Verifier {
     jobs: mpsc::Sender<Job>,
     turn: Arc<Semaphore>,
+    history: History,
 }
 
 impl Verifier {
     /// One, and its other end.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Job>) {
         let (jobs, taken) = mpsc::channel(RUNS_MAX);
-        (Self { jobs, turn: Arc::new(Semaphore::new(RUNS_MAX)) }, taken)
+        let turn = Arc::new(Semaphore::new(RUNS_MAX));
+        (Self { jobs, turn, history: History::default() }, taken)
     }
 
     /// Compares with every peer. Goes on to its end also where whoever asked has gone.
@@ -103,6 +110,11 @@ impl Verifier {
     /// Whether a comparison is under way that this region has begun.
     pub(crate) fn is_busy(&self) -> bool {
         self.turn.available_permits() == 0
+    }
+
+    /// The latest results, newest first.
+    pub(crate) fn history(&self) -> Vec<Verification> {
+        self.history.newest_first()
     }
 
     /// Begins to compare with one peer; what comes of it stands in the log.
@@ -116,7 +128,7 @@ impl Verifier {
     ) -> Result<oneshot::Receiver<Vec<Verified>>, VerifyError> {
         let turn = Arc::clone(&self.turn).try_acquire_owned().map_err(|_| VerifyError::Running)?;
         let (reply, verified) = oneshot::channel();
-        let sent = self.jobs.try_send(Job { only, reply, turn });
+        let sent = self.jobs.try_send(Job { only, reply, turn, history: self.history.clone() });
         sent.map_err(|_| VerifyError::Stopping)?;
         Ok(verified)
     }
@@ -125,11 +137,12 @@ impl Verifier {
 /// Compares whenever it is asked to, for as long as somebody can ask.
 pub(crate) async fn serve(asker: Asker, mut jobs: mpsc::Receiver<Job>) {
     let own = asker.own.region;
-    while let Some(Job { only, reply, turn }) = jobs.recv().await {
+    while let Some(Job { only, reply, turn, history }) = jobs.recv().await {
         let is_meant = |peer: &&Asking| only.is_none_or(|only| only == peer.link.peer);
         let peers = asker.peers();
         let peers: Vec<_> = peers.iter().filter(is_meant).collect();
         let verified = verify(own, &peers).await;
+        history.record(wall_ms(), &verified);
         // Whoever is told may ask for the next.
         drop(turn);
         // Whoever asked may have gone; the log has it.

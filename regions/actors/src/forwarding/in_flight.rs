@@ -116,16 +116,18 @@ impl<'a> InFlight<'a> {
         // A request that timed out was judged then.
         let Some(sent) = self.requests.remove(&request) else { return };
         let took_ms = self.waited_ms(now_ms, sent.at_ms);
-        self.breakers.update(sent.path, |breaker| {
-            if status == INTERNAL_ERROR {
-                breaker.failed(now_ms, Fault::new(Cause::Errors, "it answers with status 500"));
-            } else if sent.path == Path::Quorum && took_ms > self.slow_ms {
-                let reason = format!("its probes are slow: the last took {took_ms} ms");
-                breaker.failed(now_ms, Fault::new(Cause::Slowness, &reason));
-            } else {
-                breaker.succeeded();
-            }
-        });
+        if sent.caller.feeds_breaker() {
+            self.breakers.update(sent.path, |breaker| {
+                if status == INTERNAL_ERROR {
+                    breaker.failed(now_ms, Fault::new(Cause::Errors, "it answers with status 500"));
+                } else if sent.path == Path::Quorum && took_ms > self.slow_ms {
+                    let reason = format!("its probes are slow: the last took {took_ms} ms");
+                    breaker.failed(now_ms, Fault::new(Cause::Slowness, &reason));
+                } else {
+                    breaker.succeeded();
+                }
+            });
+        }
         let is_unknown = status == UNKNOWN && headers.is_empty() && body.is_empty();
         let reply = ForwardReply { status, headers, body };
         sent.caller.answer(if is_unknown { Err(ForwardError::Unanswered) } else { Ok(reply) });
@@ -141,7 +143,7 @@ impl<'a> InFlight<'a> {
             |_: &u64, sent: &mut Sent| now_ms.saturating_sub(sent.at_ms) > sent.timeout_ms;
         for (_, sent) in self.requests.extract_if(.., has_expired) {
             // A client with a short timeout must not open the breaker for all others.
-            if sent.timeout_ms >= self.slow_ms {
+            if sent.timeout_ms >= self.slow_ms && sent.caller.feeds_breaker() {
                 let fault = Fault::new(Cause::Silence, "it leaves requests unanswered");
                 self.breakers.update(sent.path, |breaker| breaker.failed(now_ms, fault));
             }

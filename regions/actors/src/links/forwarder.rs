@@ -11,6 +11,18 @@ use super::{Breakers, Path};
 /// Probes in flight to one peer. They have their own limit, so that waiting writes cannot starve them.
 pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
 
+/// Operators' reads that wait for one peer at a time.
+const INSPECTIONS_MAX: usize = 8;
+
+/// The reason for a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Traffic {
+    /// It serves a client.
+    Service,
+    /// An operator inspects the peer. Such a read may be slow on a healthy peer.
+    Inspection,
+}
+
 /// A client's request, to be answered elsewhere.
 #[derive(Clone, Debug)]
 pub struct ForwardRequest {
@@ -65,10 +77,16 @@ pub(crate) struct Job {
 #[derive(Debug)]
 pub(crate) struct Caller {
     permit: OwnedSemaphorePermit,
+    traffic: Traffic,
     reply: oneshot::Sender<Result<ForwardReply, ForwardError>>,
 }
 
 impl Caller {
+    /// Whether the request's outcome counts for its circuit breaker.
+    pub(crate) fn feeds_breaker(&self) -> bool {
+        self.traffic == Traffic::Service
+    }
+
     pub(crate) fn has_left(&self) -> bool {
         self.reply.is_closed()
     }
@@ -87,6 +105,7 @@ pub(crate) struct Forwarder {
     jobs: mpsc::Sender<Job>,
     forwards: Arc<Semaphore>,
     probes: Arc<Semaphore>,
+    inspections: Arc<Semaphore>,
     breakers: Arc<Breakers>,
 }
 
@@ -99,12 +118,33 @@ impl Forwarder {
         let (jobs, taken) = mpsc::channel(in_flight_max + PROBES_IN_FLIGHT_MAX);
         let forwards = Arc::new(Semaphore::new(in_flight_max));
         let probes = Arc::new(Semaphore::new(PROBES_IN_FLIGHT_MAX));
-        (Self { jobs, forwards, probes, breakers }, taken)
+        let inspections = Arc::new(Semaphore::new(INSPECTIONS_MAX));
+        (Self { jobs, forwards, probes, inspections, breakers }, taken)
     }
 
     /// Has the peer answer, within the request's time. Fails at once if the path's breaker is open or its
     /// limit is reached. The future may be dropped at any time.
     pub(crate) async fn ask(&self, request: ForwardRequest) -> Result<ForwardReply, ForwardError> {
+        self.send(request, Traffic::Service).await
+    }
+
+    /// The same for an operator's read. It waits for its turn, and no breaker judges its outcome.
+    pub(crate) async fn inspect(
+        &self,
+        request: ForwardRequest,
+    ) -> Result<ForwardReply, ForwardError> {
+        let answered = timeout(request.timeout, async {
+            let _turn = self.inspections.acquire().await.map_err(|_| ForwardError::NotSent)?;
+            self.send(request, Traffic::Inspection).await
+        });
+        answered.await.unwrap_or(Err(ForwardError::Unanswered))
+    }
+
+    async fn send(
+        &self,
+        request: ForwardRequest,
+        traffic: Traffic,
+    ) -> Result<ForwardReply, ForwardError> {
         let path = Path::of(&request.method);
         if self.breakers.reason(path).is_some() {
             return Err(ForwardError::NotSent);
@@ -116,7 +156,7 @@ impl Forwarder {
         let permit = Arc::clone(places).try_acquire_owned().map_err(|_| ForwardError::NotSent)?;
         let (reply, answer) = oneshot::channel();
         let wait = request.timeout;
-        let job = Job { request, caller: Caller { permit, reply } };
+        let job = Job { request, caller: Caller { permit, traffic, reply } };
         self.jobs.try_send(job).map_err(|_| ForwardError::NotSent)?;
         match timeout(wait, answer).await {
             Ok(Ok(answered)) => answered,

@@ -7,7 +7,7 @@ use tombolo_replication::circuit_breaker::State;
 use tombolo_replication::clock_skew::WrongClock;
 
 use super::{BreakerStatus, Link};
-use crate::clock::monotonic_ms;
+use crate::clock::{monotonic_ms, wall_ms};
 
 /// In which state a link is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +44,8 @@ pub struct LinkStatus {
     pub peer: RegionId,
     /// Its state.
     pub state: LinkState,
+    /// The time at which that state began, in ms since 1970.
+    pub since_ms: u64,
     /// Why it is not up, where it is not.
     pub reason: Option<String>,
     /// The state of the replication breaker.
@@ -111,12 +113,16 @@ impl Link {
         let own = visible.iter().filter(|(replica, _)| replica.region == self.own);
         let own = own.map(|(own, seq)| (own, seq, facts.known.direct().get(&own)));
         let pending: Vec<_> = own.filter(|(_, seq, acknowledged)| acknowledged < seq).collect();
+        let (breakers, wall_ms) = (self.breakers.status(facts.breaker), wall_ms());
+        let heard_at_ms = last_heard_ms.map(|ago| wall_ms.saturating_sub(ago));
+        let breaker_since_ms = breakers[0].history.since_ms();
         let mut status = LinkStatus {
             peer: self.peer,
             state,
+            since_ms: facts.state_change.observe(state, wall_ms, heard_at_ms, breaker_since_ms),
             reason,
             breaker: facts.breaker,
-            breakers: self.breakers.status(facts.breaker),
+            breakers,
             inbound_lag_ms,
             last_heard_ms,
             outbound_pending_changes: pending.iter().map(|(_, seq, known)| seq - known).sum(),

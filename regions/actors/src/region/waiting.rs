@@ -113,6 +113,17 @@ impl Region {
         answered
     }
 
+    /// Has `peer` answer an operator's read. It does not count as a forwarded request, and its
+    /// outcome opens no circuit breaker.
+    pub async fn inspect(
+        &self,
+        peer: RegionId,
+        request: ForwardRequest,
+    ) -> Result<ForwardReply, ForwardError> {
+        let link = self.0.links.get(&peer).ok_or(ForwardError::NotSent)?;
+        link.forwarder().ok_or(ForwardError::NotSent)?.inspect(request).await
+    }
+
     /// Has `answerer` answer the requests that peers pass on, for as long as somebody holds it.
     pub fn answer_forwarded_by(&self, answerer: &Arc<dyn Answerer>) {
         self.0.answers.by(answerer);

@@ -116,3 +116,33 @@ async fn an_idle_connection_is_checked_again_with_its_next_request() {
     send(&mut in_flight, "PUT", 60_000, 0);
     assert!(in_flight.send_check(500).is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn inspections_are_bounded_and_open_no_breaker() {
+    for status in [Some(500), None] {
+        let breakers = Arc::new(breakers());
+        let (forwarder, mut jobs) = Forwarder::new(64, Arc::clone(&breakers));
+        let mut in_flight = InFlight::new(&breakers, SLOW_MS, 64);
+        let read = ForwardRequest {
+            method: "GET".to_owned(),
+            target: "/v1/digests".to_owned(),
+            headers: Vec::new(),
+            body: Vec::new(),
+            timeout: Duration::from_millis(SLOW_MS),
+        };
+        let mut asked: Vec<_> =
+            (0..20).map(|_| Box::pin(forwarder.inspect(read.clone()))).collect();
+        for asked in &mut asked {
+            assert!(asked.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        }
+        assert_eq!(jobs.len(), 8);
+        for _ in 0..FAILURES_MAX {
+            let request = in_flight.send(0, jobs.try_recv().unwrap()).unwrap().request;
+            match status {
+                Some(status) => in_flight.receive(1, 1, answer(request, status)),
+                None => in_flight.tick(2 * SLOW_MS, 0),
+            }
+        }
+        assert_eq!(causes(&breakers), [None, None]);
+    }
+}
