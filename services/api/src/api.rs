@@ -6,7 +6,6 @@
 mod forwarded;
 
 use std::borrow::Cow;
-use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -26,7 +25,9 @@ use crate::body::BodyLimits;
 use crate::caller::{Caller, Sessions};
 use crate::conflicts::Conflicts;
 use crate::connections::Connections;
+use crate::console::Mount;
 use crate::cors::Cors;
+use crate::counts::Counts;
 use crate::digests::Digests;
 use crate::guarantees::Promises;
 use crate::metrics::Requests;
@@ -37,12 +38,13 @@ use crate::reply::{Letterhead, accepts_patches_of_json};
 use crate::route::{self, Door, PATH_BYTES_MAX, Route, RouteClass, Verb};
 use crate::scan::Scans;
 use crate::sending::Sending;
-use crate::traces::{Tally, Tracer};
+use crate::series::Series;
+use crate::traces::{RequestSpan, Tally, Tracer};
 use crate::{
     backups, history, items, links, members, metrics, openapi, pages, region, tables, unread,
     verify,
 };
-use crate::{guarantees, homes, own_hosts};
+use crate::{guarantees, homes, own_hosts, settings};
 
 /// The REST API of one region. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -56,6 +58,9 @@ struct Shared {
     digests: Digests,
     scans: Scans,
     conflicts: Conflicts,
+    console: Mount,
+    counts: Counts,
+    series: Series,
     sending: Sending,
     sessions: Sessions,
     requests: Requests,
@@ -85,26 +90,29 @@ impl<'a> Asked<'a> {
 }
 
 impl Api {
-    /// The API of `region`, bounded as the region's settings say. Fails where the thread that
-    /// sends traces cannot be started.
-    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> io::Result<Self> {
+    /// The API of `region`, bounded as the region's settings say.
+    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
         let settings = region.settings();
         let http = &settings.http;
         let body_limits =
             BodyLimits { bytes_max: http.value_bytes_max, timeout: http.body_timeout };
-        let tracer = Tracer::start(&settings.telemetry, region.name())?;
-        tracer.observe(&region);
+        let tracer = Tracer::start(&region);
         let cors = Cors::new(http.cors_allow_origins.clone());
         let sending = Sending::new(http.unsent_bytes_max);
         let letterhead = Letterhead::of(region.name());
         let sessions = Sessions::of(&settings.cluster);
-        Ok(Self(Arc::new(Shared {
+        let [_, of_admin] = &connections;
+        let console = Mount::new(settings, of_admin.limit);
+        Self(Arc::new(Shared {
             region,
             body_limits,
             letterhead,
             digests: Digests::new(),
             scans: Scans::new(),
             conflicts: Conflicts::new(),
+            console,
+            counts: Counts::new(),
+            series: Series::default(),
             sending,
             sessions,
             requests: Requests::new(),
@@ -112,7 +120,7 @@ impl Api {
             documents: Documents::default(),
             cors,
             tracer,
-        })))
+        }))
     }
 
     /// Answers a request that has come in by `door`. By that of operators, what changes anything is refused
@@ -126,10 +134,7 @@ impl Api {
         let began = Instant::now();
         let route = Route::parse(request.uri().path(), door);
         let (class, verb) = (route.map(Route::class), Verb::of(request.method()));
-        let span = match (class, verb) {
-            (Some(_), Some(verb)) if !verb.is_safe() => self.0.tracer.begin(request.headers()),
-            _ => None,
-        };
+        let span = self.0.tracer.begin(class, verb, request.headers(), began);
         let asked = Asked {
             door,
             method: request.method(),
@@ -137,7 +142,7 @@ impl Api {
             headers: request.headers(),
             hop: Hop::First,
             route,
-            span: span.map(|span| span.context),
+            span: span.as_ref().map(RequestSpan::context),
         };
         let cors = (door == Door::Api).then_some(&self.0.cors);
         let preflight = cors
@@ -156,8 +161,8 @@ impl Api {
         if let Some(times) = times {
             self.0.requests.wrote(began, times, now);
         }
-        if let (Some(span), Some(class), Some(verb)) = (span, class, verb) {
-            self.0.tracer.record(span, (class, verb, reply.status()), (began, times, now));
+        if let Some(span) = span {
+            span.end(reply.status(), times, now);
         }
         let duration = now.saturating_duration_since(began);
         self.0.requests.answered(class, verb, reply.status(), duration);
@@ -281,6 +286,14 @@ impl Api {
             Route::Ready => region::ready(self),
             Route::OpenApi => Ok(self.0.documents.show(self, door)),
             Route::Page(page) => Ok(pages::show(self, page)),
+            Route::Console | Route::ConsoleScript | Route::ConsolePage => {
+                let target = (asked.method, asked.uri);
+                Box::pin(self.0.console.answer(self, target, headers, payload)).await
+            }
+            Route::Settings => Ok(settings::list(self)),
+            Route::Counts => Ok(Box::pin(self.0.counts.show(self)).await),
+            Route::Series => Ok(self.0.series.show(self)),
+            Route::Verifications => Ok(verify::history(self)),
             Route::Metrics => Ok(metrics::show(self)),
             Route::Digests => {
                 Box::pin(self.0.digests.show(self, query, &mut caller.client.session)).await
@@ -293,6 +306,15 @@ impl Api {
             Route::Member { region } => Box::pin(members::remove(self, region, query)).await,
             Route::Link { peer, action } => Box::pin(links::act(self, peer, action)).await,
         }
+    }
+
+    /// Samples the series and counts on demand, until the future is dropped.
+    pub(crate) async fn gather_statistics(self) {
+        tokio::join!(self.0.series.run(&self), self.0.counts.run(self.region()));
+    }
+
+    pub(crate) fn console(&self) -> &Mount {
+        &self.0.console
     }
 
     /// What a request can be promised here.

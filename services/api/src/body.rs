@@ -78,7 +78,7 @@ pub(crate) async fn read_json(
 }
 
 /// Leaves no payload where it was read to its end.
-async fn read(
+pub(crate) async fn read(
     headers: &HeaderMap,
     payload: &mut Payload,
     limits: BodyLimits,

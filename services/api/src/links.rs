@@ -14,6 +14,7 @@ use self::breakers::Breaker;
 use crate::api::Api;
 use crate::percent::{Plus, decode};
 use crate::problem::Problem;
+use crate::rfc3339;
 use crate::route::LinkAction;
 
 /// All links, by peer.
@@ -30,6 +31,9 @@ struct Link {
     peer: String,
     /// `up`, `lagging`, `paused`, `down` or `needs_snapshot`.
     state: String,
+    /// The time at which that state began. An outage begins when the peer was last heard.
+    #[schema(format = DateTime)]
+    since: String,
     /// Why it is not up, where it is not.
     #[schema(required)]
     reason: Option<String>,
@@ -72,6 +76,7 @@ impl Link {
         Self {
             peer: status.peer.as_str().to_owned(),
             state: status.state.to_string(),
+            since: rfc3339::text(status.since_ms),
             reason: status.reason,
             breaker: status.breaker.to_string(),
             breakers: status.breakers.iter().map(Breaker::from).collect(),

@@ -5,6 +5,7 @@
 //! no route, method or code that the document lacks, and none in it that is not there.
 
 mod conflicts;
+mod console;
 mod items;
 mod operations;
 mod operators;

@@ -12,8 +12,6 @@ use crate::api::Api;
 pub(crate) enum Page {
     Docs,
     DocsScript,
-    Console,
-    ConsoleScript,
 }
 
 const HTML: &str = "text/html; charset=utf-8";
@@ -25,7 +23,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-i
                       frame-ancestors 'none'";
 
 impl Page {
-    const ALL: [Self; 4] = [Self::Docs, Self::DocsScript, Self::Console, Self::ConsoleScript];
+    const ALL: [Self; 2] = [Self::Docs, Self::DocsScript];
 
     /// Its path. Pages name their script and what they ask beside themselves, so that they work
     /// below a prefix of a proxy's.
@@ -33,8 +31,6 @@ impl Page {
         match self {
             Self::Docs => "/docs",
             Self::DocsScript => "/docs.js",
-            Self::Console => "/console",
-            Self::ConsoleScript => "/console.js",
         }
     }
 
@@ -47,8 +43,6 @@ impl Page {
         match self {
             Self::Docs => (HTML, include_str!("pages/docs.html")),
             Self::DocsScript => (SCRIPT, include_str!("pages/docs.js")),
-            Self::Console => (HTML, tombolo_console::PAGE),
-            Self::ConsoleScript => (SCRIPT, tombolo_console::SCRIPT),
         }
     }
 }

@@ -39,6 +39,18 @@ pub(crate) struct RegionBody<'a> {
     clock: String,
     #[schema(format = DateTime)]
     started_at: String,
+    /// The release that it runs.
+    version: &'static str,
+    /// Degrees north: from `admin.coordinates`, or of the place that the region is named after.
+    #[schema(required)]
+    latitude: Option<f64>,
+    /// Degrees east.
+    #[schema(required)]
+    longitude: Option<f64>,
+    /// Whether it refuses writes because its disk is full.
+    storage_full: bool,
+    /// Whether it copies a peer's state, and serves no items until that is done.
+    catching_up: bool,
 }
 
 /// That it is well.
@@ -76,6 +88,7 @@ pub(crate) fn show(api: &Api) -> HttpResponse {
     let region = api.region();
     let (name, view) = (region.name(), region.view());
     let members = region.members();
+    let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
         region: name.as_str(),
         is_member: region.is_member(),
@@ -87,6 +100,11 @@ pub(crate) fn show(api: &Api) -> HttpResponse {
         exceptions: exceptions(&view),
         clock: rfc3339::text(region.hybrid_clock_ms()),
         started_at: rfc3339::text(region.started_at_ms()),
+        version: env!("CARGO_PKG_VERSION"),
+        latitude,
+        longitude,
+        storage_full: region.is_storage_full(),
+        catching_up: region.is_catching_up(),
     };
     api.letterhead().show(StatusCode::OK, &body)
 }

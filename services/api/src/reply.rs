@@ -75,7 +75,8 @@ impl Letterhead {
         self.without_body(StatusCode::NOT_MODIFIED)
     }
 
-    fn without_body(&self, status: StatusCode) -> HttpResponse {
+    /// An answer with headers only.
+    pub(crate) fn without_body(&self, status: StatusCode) -> HttpResponse {
         let mut reply = HttpResponse::new(status);
         self.print_on(&mut reply);
         reply

@@ -62,6 +62,20 @@ pub(crate) enum Route<'a> {
     Member { region: &'a str },
     /// `/v1/promotion`
     Promotion,
+    /// `/v1/settings`
+    Settings,
+    /// `/v1/counts`
+    Counts,
+    /// `/v1/series`
+    Series,
+    /// `/v1/verifications`
+    Verifications,
+    /// `/console`
+    Console,
+    /// `/console.js`
+    ConsoleScript,
+    /// Every path below `/console/`
+    ConsolePage,
 }
 
 /// Where an item's key is written.
@@ -154,8 +168,11 @@ impl<'a> Route<'a> {
             "/readyz" => Self::Ready,
             "/metrics" => Self::Metrics,
             "/openapi.json" => Self::OpenApi,
+            "/console" => Self::Console,
+            "/console.js" => Self::ConsoleScript,
             _ => match path.strip_prefix("/v1/") {
                 Some(path) => Self::parse_v1(path)?,
+                None if path.starts_with("/console/") => Self::ConsolePage,
                 None => Self::Page(Page::parse(path)?),
             },
         };
@@ -193,6 +210,10 @@ impl<'a> Route<'a> {
                 Self::Link { peer, action: LinkAction::parse(action)? }
             }
             ("promotion", None, None, None) => Self::Promotion,
+            ("settings", None, None, None) => Self::Settings,
+            ("counts", None, None, None) => Self::Counts,
+            ("series", None, None, None) => Self::Series,
+            ("verifications", None, None, None) => Self::Verifications,
             ("members", None, None, None) => Self::Members,
             ("members", Some(region), None, None) => Self::Member { region },
             _ => return None,
@@ -220,6 +241,13 @@ impl<'a> Route<'a> {
             | Self::Metrics
             | Self::OpenApi
             | Self::Page(_)
+            | Self::Console
+            | Self::ConsoleScript
+            | Self::ConsolePage
+            | Self::Settings
+            | Self::Counts
+            | Self::Series
+            | Self::Verifications
             | Self::Links
             | Self::Link { .. }
             | Self::Members
@@ -237,7 +265,9 @@ impl<'a> Route<'a> {
             | Self::Verify
             | Self::Backups
             | Self::Promotion => verb == Verb::Post,
-            Self::Members | Self::Home { .. } => matches!(verb, Verb::Get | Verb::Post),
+            Self::Members | Self::Home { .. } | Self::ConsolePage => {
+                matches!(verb, Verb::Get | Verb::Post)
+            }
             Self::Member { .. } => verb == Verb::Delete,
             _ => verb == Verb::Get,
         }
@@ -252,7 +282,7 @@ impl<'a> Route<'a> {
             | Self::Verify
             | Self::Backups
             | Self::Promotion => "POST",
-            Self::Members | Self::Home { .. } => "GET, HEAD, POST",
+            Self::Members | Self::Home { .. } | Self::ConsolePage => "GET, HEAD, POST",
             Self::Member { .. } => "DELETE",
             _ => "GET, HEAD",
         }

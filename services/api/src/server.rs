@@ -62,6 +62,7 @@ pub struct Serving {
     /// Requests of other regions are answered for as long as it lives.
     _answerer: Arc<dyn Answerer>,
     api: Api,
+    statistics: JoinHandle<()>,
 }
 
 /// Both servers before there is a region: who asks is told that it starts.
@@ -105,11 +106,12 @@ impl Waiting {
     /// Has `region` asked from now on.
     pub fn serve(self, region: Region) -> io::Result<Serving> {
         let Self { handles, tasks, reception, connections } = self;
-        let api = Api::new(region, connections)?;
+        let api = Api::new(region, connections);
         let answerer: Arc<dyn Answerer> = Arc::new(api.clone());
         api.region().answer_forwarded_by(&answerer);
         reception.open(api.clone());
-        Ok(Serving { handles, tasks, _answerer: answerer, api })
+        let statistics = tokio::spawn(api.clone().gather_statistics());
+        Ok(Serving { handles, tasks, _answerer: answerer, api, statistics })
     }
 }
 
@@ -171,6 +173,8 @@ fn set_options(stream: &TcpStream, stall_timeout: Duration) {
 impl Serving {
     /// Stops accepting, lets the answers under way be given and their traces be sent, and ends.
     pub async fn stop(self) -> io::Result<()> {
+        self.statistics.abort();
+        self.api.console().stop();
         for handle in &self.handles {
             handle.stop(true).await;
         }

@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_actors::Verified;
+use tombolo_actors::{Verification, Verified};
 use utoipa::ToSchema;
 
 use crate::api::Api;
 use crate::problem::Problem;
 use crate::region::vector_object;
+use crate::rfc3339;
 
 /// What came of it, by region.
 #[derive(Serialize, ToSchema)]
@@ -50,6 +51,32 @@ struct Peer {
     reason: Option<String>,
 }
 
+/// The latest comparisons, including resyncs and those after a catch-up.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Verifications)]
+pub(crate) struct History {
+    /// Whether a comparison is under way.
+    running: bool,
+    /// One for each peer of each comparison, newest first.
+    verifications: Vec<PastVerification>,
+}
+
+/// A finished comparison with one region.
+#[derive(Serialize, ToSchema)]
+struct PastVerification {
+    /// The time at which it ended.
+    #[schema(format = DateTime)]
+    at: String,
+    #[serde(flatten)]
+    result: Peer,
+}
+
+impl From<Verification> for PastVerification {
+    fn from(Verification { at_ms, verified }: Verification) -> Self {
+        Self { at: rfc3339::text(at_ms), result: verified.into() }
+    }
+}
+
 impl From<Verified> for Peer {
     fn from(verified: Verified) -> Self {
         let identical = verified.is_identical();
@@ -76,4 +103,12 @@ impl From<Verified> for Peer {
 pub(crate) async fn run(api: &Api) -> Result<HttpResponse, Problem> {
     let regions = api.region().verify().await?.into_iter().map(Peer::from).collect();
     Ok(api.letterhead().show(StatusCode::OK, &Body { regions }))
+}
+
+/// Answers `GET /v1/verifications`.
+pub(crate) fn history(api: &Api) -> HttpResponse {
+    // This is read first, so that a comparison which no longer runs is in the list.
+    let running = api.region().is_verifying();
+    let verifications = api.region().verifications().into_iter().map(Into::into).collect();
+    api.letterhead().show(StatusCode::OK, &History { running, verifications })
 }

@@ -1,4 +1,6 @@
-//! Requests that other regions pass on: answered as a client's are, and passed on no further.
+//! Requests that arrive without a socket: from other regions, and from the console.
+//!
+//! They are answered as a client's are, and not counted. A peer's request is passed on no further.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -15,16 +17,24 @@ use tombolo_replication::read_router::Hop;
 use super::{Api, Asked};
 use crate::forwarding::to_be_passed_back;
 use crate::problem::Problem;
-use crate::route::{Door, Route};
+use crate::route::{Door, Route, Verb};
+use crate::traces::RequestSpan;
 
 impl Answerer for Api {
     fn answer(self: Arc<Self>, _from: RegionId, request: ForwardRequest) -> ForwardAnswer {
-        Box::pin(async move { self.answer_forwarded(request).await })
+        Box::pin(async move { self.answer_message(request, Door::Api, Hop::Forwarded).await })
     }
 }
 
 impl Api {
-    async fn answer_forwarded(&self, request: ForwardRequest) -> ForwardReply {
+    /// Answers a call of the console as the admin listener would.
+    pub(crate) async fn answer_console(&self, mut request: ForwardRequest) -> ForwardReply {
+        // The browser's `Host` and `Origin` were checked when its form arrived.
+        request.headers.push(("host".to_owned(), "localhost".to_owned()));
+        self.answer_message(request, Door::Admin, Hop::First).await
+    }
+
+    async fn answer_message(&self, request: ForwardRequest, door: Door, hop: Hop) -> ForwardReply {
         let began = Instant::now();
         let ForwardRequest { method, target, headers: sent, body, .. } = request;
         let method = Method::from_bytes(method.as_bytes());
@@ -34,6 +44,9 @@ impl Api {
             )
             .await;
         };
+        let is_open = |route: &Route<'_>| {
+            door == Door::Admin || route.class().is_open_to_peers(Verb::of(&method))
+        };
         let mut headers = HeaderMap::with_capacity(sent.len());
         for (name, value) in sent {
             if let (Ok(name), Ok(value)) =
@@ -42,18 +55,17 @@ impl Api {
                 headers.insert(name, value);
             }
         }
+        let route = Route::parse(uri.path(), Door::Admin).filter(is_open);
+        let span = self.0.tracer.begin(route.map(Route::class), Verb::of(&method), &headers, began);
         let asked = Asked {
-            door: Door::Api,
+            door,
             method: &method,
             uri: &uri,
             headers: &headers,
-            hop: Hop::Forwarded,
-            route: Route::parse(uri.path(), Door::Api),
-            // Its span is told of by the region that was asked; what is written here belongs to the
-            // trace all the same.
-            span: self.0.tracer.passed_on(&headers),
+            hop,
+            route,
+            span: span.as_ref().map(RequestSpan::context),
         };
-        // Asked by operators alone, and they ask their own region.
         let own_host = IpAddr::V4(Ipv4Addr::LOCALHOST);
         let mut payload = Payload::from(Bytes::from(body));
         let (reply, times) = self.reply(&asked, own_host, &mut payload).await;
@@ -61,6 +73,9 @@ impl Api {
             // A request is counted by the region that was asked, the steps of a write where it is
             // done.
             self.requests().wrote(began, times, Instant::now());
+        }
+        if let Some(span) = span {
+            span.end(reply.status(), times, Instant::now());
         }
         to_be_passed_back(reply).await
     }

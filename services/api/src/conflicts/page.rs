@@ -86,9 +86,18 @@ fn with_key<'a>(
     })
 }
 
-/// The conflict of that name.
-pub(super) fn find(view: &View, id: ConflictId) -> Result<Option<Found>, StorageError> {
-    for item in view.contested(None, None)? {
+/// The conflict of that name, among the items of `table` and `key` if they are given.
+pub(super) fn find(
+    view: &View,
+    id: ConflictId,
+    table: Option<&Arc<TableDefinition>>,
+    key: Option<&Key>,
+) -> Result<Option<Found>, StorageError> {
+    let items: Items<'_> = match key {
+        Some(key) => Box::new(with_key(view, table, (key, None))),
+        None => Box::new(view.contested(table, None)?),
+    };
+    for item in items {
         let item = item?;
         if let Some(record) = records(&item).into_iter().find(|record| record.id == id) {
             return Ok(Some(Found { table: item.table, key: item.item.key, record }));

@@ -1,6 +1,7 @@
 //! Settling a conflict, and taking that back: a command on the item whose conflict it is.
 //!
-//! The conflict is looked for among all that there are, one search at a time. A request with a name
+//! The conflict is looked for in the item that `table` and `key` name. Failing that, it is
+//! looked for among all that there are, one search at a time. A request with a name
 //! that was done before is answered without one: what it settled may be told of no longer.
 
 use actix_web::HttpResponse;
@@ -11,7 +12,7 @@ use tombolo_actors::{Served, Written};
 use tombolo_datatypes::{Operation, Settlement, Verdict};
 use tombolo_protocol::encode_version;
 use tombolo_replication::leader::{Command, Condition};
-use tombolo_replication::{ConflictId, ItemKey};
+use tombolo_replication::{ConflictId, ItemKey, Key};
 
 use super::page::{self, Found};
 use super::{Conflicts, Record};
@@ -51,7 +52,7 @@ impl Conflicts {
         let done = if let Some(done) = recalled {
             done
         } else {
-            let found = self.find(api, id).await?;
+            let found = self.find(api, id, query).await?;
             let operation = Operation::Settle(Settlement {
                 element: found.record.element,
                 dot: found.record.lost.written.dot,
@@ -70,13 +71,22 @@ impl Conflicts {
         Ok(if is_conditional { conditions::scoped(reply) } else { reply })
     }
 
-    async fn find(&self, api: &Api, id: ConflictId) -> Result<Found, Problem> {
+    async fn find(&self, api: &Api, id: ConflictId, query: Query<'_>) -> Result<Found, Problem> {
+        // Earlier releases ignored `table` and `key` here, so a wrong hint is no error.
+        let key = query.key().ok().flatten().and_then(|key| Key::new(&key).ok());
+        if let (Ok(Some(table)), Some(key)) = (query.given("table"), key) {
+            let view = api.region().view();
+            if let Some(found) = page::find(&view, id, view.catalog().by_name(&table), Some(&key))?
+            {
+                return Ok(found);
+            }
+        }
         let turn = self.searches.take().await?;
         let view = api.region().view();
         let search = web::block(move || {
             // The turn ends with the search, also where the asker has gone.
             let _turn = turn;
-            page::find(&view, id)
+            page::find(&view, id, None, None)
         });
         search.await.map_err(|_| Problem::Stopping)??.ok_or(Problem::NoSuchConflict)
     }

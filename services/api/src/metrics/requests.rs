@@ -92,6 +92,13 @@ impl Requests {
         self.reply.mine().observe_span(times.durable, now);
     }
 
+    /// The durations of all requests so far, by route and method.
+    pub(crate) fn durations(
+        &self,
+    ) -> impl Iterator<Item = ((&'static str, &'static str), Reading)> {
+        self.read().map(|place| ((place.route, place.method), place.durations))
+    }
+
     /// Every route and method that was ever asked for.
     pub(super) fn read(&self) -> impl Iterator<Item = PlaceReading> {
         let routes = RouteClass::ALL.map(RouteClass::template).into_iter().chain([NO_ROUTE]);

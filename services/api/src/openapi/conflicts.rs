@@ -2,14 +2,14 @@
 
 use super::operations::{Operation, Reply, json, read};
 use super::parameters::{
-    ACKS, CONFLICT, CONFLICTS, ETAG, ONLY, ORDERED, Param, READ, SCOPE, WRITE,
+    ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, ETAG, ONLY, ORDERED, Param, READ, SCOPE, WRITE,
 };
 use super::problems::{
     BEHIND, CONCERN, KEY_OF_ITEM, ONLY_SO, PROMISES, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
 use crate::route::{RouteClass, Verb};
 
-static OF_CONFLICT: &[&[&Param]] = &[&[&CONFLICT], &WRITE, &ORDERED, &ONLY];
+static OF_CONFLICT: &[&[&Param]] = &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &ONLY];
 static SETTLED: &[Reply] = &[Reply {
     headers: &[&ACKS, &ETAG, &SCOPE],
     ..json(200, "The record as it now is.", "Conflict")

@@ -3,7 +3,7 @@
 //! They stand by what they are about, in files beside this one.
 
 use super::parameters::Param;
-use super::{conflicts, items, operators, tables};
+use super::{conflicts, console, items, operators, tables};
 use crate::route::{RouteClass, Verb};
 
 /// One method of one route.
@@ -61,6 +61,6 @@ pub(super) const fn read(
 pub(super) fn of(class: RouteClass) -> impl Iterator<Item = &'static Operation> {
     let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCAN);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);
-    let all = applications.chain(&operators::OPERATIONS);
+    let all = applications.chain(&operators::OPERATIONS).chain(&console::OPERATIONS);
     all.filter(move |operation| operation.class == class)
 }

@@ -196,7 +196,7 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         RouteClass::Console,
         "get_console",
         "pages",
-        "The region, its links, conflicts and tables at a glance",
+        "The console's overview of the cluster",
         &[page("The page.", "text/html")],
         &[],
     ),

@@ -65,6 +65,16 @@ pub(super) static LOST: Param = in_query(
 );
 pub(super) static CONFLICT: Param =
     in_path("id", "The conflict, by the id that it has in every region.", conflict_id);
+pub(super) static CONFLICT_HINTS: [&Param; 2] = [
+    &in_query(
+        "table",
+        "The conflict's table. With `key` it spares a search of all conflicts.",
+        text,
+    ),
+    &in_query("key", "The key of the conflict's item. A wrong hint only costs the search.", text),
+];
+pub(super) static PAGE: Param = in_path("page", "The page's name.", text);
+pub(super) static LOCATION: Param = always("Location", "The next page, as a relative URL.");
 pub(super) static TABLE_IN_QUERY: Param = in_query(
     "table",
     "Only this table; all of them without it, or where it is empty.",

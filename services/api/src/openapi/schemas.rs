@@ -13,7 +13,10 @@ use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::parameters;
-use crate::{backups, digests, homes, language, links, members, problem, region, tables, verify};
+use crate::{
+    backups, counts, digests, homes, language, links, members, problem, region, series, settings,
+    tables, verify,
+};
 
 /// Any JSON, at most 64 deep; numbers come back with the digits they were sent with.
 #[derive(Serialize, ToSchema)]
@@ -132,6 +135,10 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<tables::List<'_>>(&mut all);
     add::<digests::Body>(&mut all);
     add::<verify::Body>(&mut all);
+    add::<verify::History>(&mut all);
+    add::<settings::List>(&mut all);
+    add::<counts::Body>(&mut all);
+    add::<series::Body>(&mut all);
     add::<homes::Asked>(&mut all);
     add::<homes::Body>(&mut all);
     add::<backups::Asked>(&mut all);

@@ -1,6 +1,6 @@
 //! Routes without their variable parts: what requests are counted by, and documented under.
 
-use super::{ConflictAction, Door, KeyPlace, LinkAction, Route};
+use super::{ConflictAction, Door, KeyPlace, LinkAction, Route, Verb};
 use crate::pages::Page;
 
 /// A route, whatever table, key or peer it names.
@@ -31,17 +31,22 @@ pub(crate) enum RouteClass {
     Members,
     Member,
     Promotion,
+    Settings,
+    Counts,
+    Series,
+    Verifications,
     Metrics,
     OpenApi,
     Docs,
     DocsScript,
     Console,
     ConsoleScript,
+    ConsolePage,
 }
 
 impl RouteClass {
     /// All of them, in the order of the documentation and of their numbers.
-    pub(crate) const ALL: [Self; 31] = [
+    pub(crate) const ALL: [Self; 36] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -67,12 +72,17 @@ impl RouteClass {
         Self::Members,
         Self::Member,
         Self::Promotion,
+        Self::Settings,
+        Self::Counts,
+        Self::Series,
+        Self::Verifications,
         Self::Metrics,
         Self::OpenApi,
         Self::Docs,
         Self::DocsScript,
         Self::Console,
         Self::ConsoleScript,
+        Self::ConsolePage,
     ];
 
     /// Its path, the variable parts in braces.
@@ -103,12 +113,17 @@ impl RouteClass {
             Self::Members => "/v1/members",
             Self::Promotion => "/v1/promotion",
             Self::Member => "/v1/members/{region}",
+            Self::Settings => "/v1/settings",
+            Self::Counts => "/v1/counts",
+            Self::Series => "/v1/series",
+            Self::Verifications => "/v1/verifications",
             Self::Metrics => "/metrics",
             Self::OpenApi => "/openapi.json",
             Self::Docs => Page::Docs.path(),
             Self::DocsScript => Page::DocsScript.path(),
-            Self::Console => Page::Console.path(),
-            Self::ConsoleScript => Page::ConsoleScript.path(),
+            Self::Console => "/console",
+            Self::ConsoleScript => "/console.js",
+            Self::ConsolePage => "/console/{page}",
         }
     }
 
@@ -122,6 +137,23 @@ impl RouteClass {
     /// carry some of their own.
     pub(crate) fn knows_its_parameters(self) -> bool {
         self.template().starts_with("/v1/")
+    }
+
+    /// Whether a peer may forward a request for it. Peers may read some admin routes, for their
+    /// consoles, and may write to none.
+    pub(crate) fn is_open_to_peers(self, verb: Option<Verb>) -> bool {
+        let is_report = matches!(
+            self,
+            Self::Links
+                | Self::Members
+                | Self::Home
+                | Self::Digests
+                | Self::Settings
+                | Self::Counts
+                | Self::Series
+                | Self::Verifications
+        );
+        !self.is_for_operators() || is_report && verb == Some(Verb::Get)
     }
 
     /// Whether only the admin listener has it.
@@ -138,7 +170,12 @@ impl RouteClass {
             | Self::Members
             | Self::Promotion
             | Self::Member
+            | Self::Settings
+            | Self::Counts
+            | Self::Series
+            | Self::Verifications
             | Self::Metrics
+            | Self::ConsolePage
             | Self::Console
             | Self::ConsoleScript => true,
             Self::Tables
@@ -203,8 +240,13 @@ impl Route<'_> {
             Self::OpenApi => RouteClass::OpenApi,
             Self::Page(Page::Docs) => RouteClass::Docs,
             Self::Page(Page::DocsScript) => RouteClass::DocsScript,
-            Self::Page(Page::Console) => RouteClass::Console,
-            Self::Page(Page::ConsoleScript) => RouteClass::ConsoleScript,
+            Self::Console => RouteClass::Console,
+            Self::ConsoleScript => RouteClass::ConsoleScript,
+            Self::ConsolePage => RouteClass::ConsolePage,
+            Self::Settings => RouteClass::Settings,
+            Self::Counts => RouteClass::Counts,
+            Self::Series => RouteClass::Series,
+            Self::Verifications => RouteClass::Verifications,
         }
     }
 }
@@ -212,6 +254,17 @@ impl Route<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn peers_may_write_to_no_admin_route() {
+        for class in RouteClass::ALL {
+            for verb in Verb::ALL.into_iter().filter(|verb| !verb.is_safe()) {
+                assert_eq!(class.is_open_to_peers(Some(verb)), !class.is_for_operators());
+            }
+        }
+        assert!(RouteClass::Members.is_open_to_peers(Some(Verb::Get)));
+        assert!(!RouteClass::ConsolePage.is_open_to_peers(Some(Verb::Get)));
+    }
 
     #[test]
     fn a_template_names_the_route_it_is_the_template_of() {

@@ -267,3 +267,15 @@ async fn a_history_tells_the_writes_behind_a_value_and_its_conflicts() {
     assert_eq!(nothing.refusal(), refused(404, "no_such_item"));
     running.stop().await;
 }
+
+#[actix_rt::test]
+async fn a_conflict_is_settled_whether_its_hints_are_right_or_wrong() {
+    let running = with_lost(4).await;
+    let hints = ["table=best&key=k", "table=best&key=other", "table=None&key=k", "key=%ff"];
+    for (record, hint) in list(&running, "").await.0.iter().zip(hints) {
+        let path = format!("/v1/conflicts/{}/dismiss?{hint}", record["id"].as_str().unwrap());
+        assert_eq!(running.call("POST", &path, "", "").await.json()["id"], record["id"], "{hint}");
+    }
+    assert_eq!(list(&running, "?state=dismissed").await.0.len(), 4);
+    running.stop().await;
+}

@@ -55,6 +55,7 @@ async fn a_link_is_shown_paused_and_resumed() {
     let mut expected = [
         "peer",
         "state",
+        "since",
         "reason",
         "breaker",
         "breakers",

@@ -1,0 +1,127 @@
+//! Mounts the console on the admin listener.
+//!
+//! The console renders the pages. This module bounds forms and event streams. `Host` and `Origin`
+//! of a form are checked before it gets here, as for every other admin write.
+
+mod backend;
+
+use core::convert::Infallible;
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::body::{BodyStream, BoxBody};
+use actix_web::dev::Payload;
+use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use actix_web::http::{Method, StatusCode, Uri};
+use actix_web::web::Bytes;
+use futures_util::stream::{LocalBoxStream, StreamExt as _};
+use tokio::sync::{Semaphore, watch};
+use tombolo_actors::SubmitError;
+use tombolo_console::{Access, Body, Console, Request};
+use tombolo_topology::Settings;
+
+use crate::api::Api;
+use crate::body::{self, BodyLimits};
+use crate::problem::Problem;
+
+/// The media type of a form.
+pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
+
+/// The room that a form has beside one percent-encoded value.
+const FIELDS_BYTES_MAX: usize = 1 << 20;
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Mount {
+    console: Console,
+    streams: Arc<Semaphore>,
+    is_stopping: watch::Sender<bool>,
+}
+
+impl Mount {
+    /// Streams get at most half of `connections_max`, so that open tabs cannot block health checks.
+    pub(crate) fn new(settings: &Settings, connections_max: usize) -> Self {
+        let access =
+            if settings.admin.console_read_only { Access::ReadOnly } else { Access::ReadWrite };
+        Self {
+            console: Console::new(settings.region.name.to_string(), access),
+            streams: Arc::new(Semaphore::new(connections_max / 2)),
+            is_stopping: watch::Sender::new(false),
+        }
+    }
+
+    /// Ends all event streams, so that shutdown does not wait for them.
+    pub(crate) fn stop(&self) {
+        self.is_stopping.send_replace(true);
+    }
+
+    /// Answers `/console`, `/console.js` and every path below `/console/`.
+    pub(crate) async fn answer(
+        &self,
+        api: &Api,
+        (method, uri): (&Method, &Uri),
+        headers: &HeaderMap,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
+        let form = match *method {
+            Method::POST => Some(read_form(headers, payload, api.body_limits()).await?),
+            _ => None,
+        };
+        let request = Request {
+            path: uri.path().to_owned(),
+            query: uri.query().unwrap_or_default().to_owned(),
+            host: text(headers, &header::HOST).unwrap_or_default().to_owned(),
+            form,
+        };
+        let response = self.console.respond(Arc::new(api.clone()), request).await;
+        let body = match response.body {
+            Body::Full(bytes) => BoxBody::new(bytes),
+            Body::Events(_) if method == Method::HEAD => BoxBody::new(()),
+            Body::Events(events) => self.stream(events)?,
+        };
+        let status =
+            StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let mut reply = api.letterhead().without_body(status).set_body(body);
+        for (name, value) in response.headers {
+            if let (Ok(name), Ok(value)) =
+                (HeaderName::try_from(name), HeaderValue::try_from(value))
+            {
+                reply.headers_mut().insert(name, value);
+            } else {
+                tracing::error!(name, "the console made an invalid header");
+            }
+        }
+        Ok(reply)
+    }
+
+    fn stream(&self, events: LocalBoxStream<'static, String>) -> Result<BoxBody, Problem> {
+        let permit = Arc::clone(&self.streams).try_acquire_owned();
+        let permit = permit.map_err(|_| SubmitError::Overloaded)?;
+        let mut is_stopping = self.is_stopping.subscribe();
+        let events = events.take_until(async move {
+            let _permit = permit;
+            // A dropped sender means that the server has stopped.
+            is_stopping.wait_for(|is_stopping| *is_stopping).await.ok();
+        });
+        let chunks = events.map(|event| Ok::<_, Infallible>(Bytes::from(event)));
+        Ok(BoxBody::new(BodyStream::new(chunks)))
+    }
+}
+
+async fn read_form(
+    headers: &HeaderMap,
+    payload: &mut Payload,
+    limits: BodyLimits,
+) -> Result<Vec<u8>, Problem> {
+    let media = text(headers, &header::CONTENT_TYPE).and_then(|media| media.split(';').next());
+    if media.is_some_and(|media| !media.trim().eq_ignore_ascii_case(FORM)) {
+        return Err(Problem::MediaType { expected: FORM });
+    }
+    // Percent-encoding turns one byte into three at most.
+    let bytes_max = 3 * limits.bytes_max + FIELDS_BYTES_MAX;
+    Ok(body::read(headers, payload, BodyLimits { bytes_max, ..limits }).await?.into())
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}

@@ -1,0 +1,126 @@
+//! Counts one quantity in all tables, on demand and with a bounded duty cycle.
+//!
+//! Each slice reads the newest view, so a long count pins no snapshot.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use tokio::sync::{Notify, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tombolo_actors::Region;
+use tombolo_replication::{TableDefinition, TableId};
+use tombolo_storage::View;
+
+use super::slice::{CountSlice, Slice};
+use crate::problem::Problem;
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Counter {
+    count_slice: CountSlice,
+    duty_divisor: u32,
+    demand: Notify,
+    latest: watch::Sender<Option<Arc<Count>>>,
+}
+
+/// The result of one pass over all tables.
+#[derive(Debug)]
+pub(super) struct Count {
+    /// The time at which the pass began, in ms since 1970.
+    pub(super) at_ms: u64,
+    /// The view at that time. Unlike the vector, it also changes with a repair.
+    view: Weak<View>,
+    tables: BTreeMap<TableId, u64>,
+}
+
+impl Count {
+    /// The count of `table`, unless it is newer than the pass or could not be read.
+    pub(super) fn of(&self, table: &TableId) -> Option<u64> {
+        self.tables.get(table).copied()
+    }
+
+    fn is_of(&self, view: &Arc<View>) -> bool {
+        self.view.as_ptr() == Arc::as_ptr(view)
+    }
+}
+
+impl Counter {
+    /// A counter that works for at most one part in `duty_divisor` of the time.
+    pub(super) fn new(count_slice: CountSlice, duty_divisor: u32) -> Self {
+        Self { count_slice, duty_divisor, demand: Notify::new(), latest: watch::Sender::new(None) }
+    }
+
+    pub(super) fn latest(&self) -> Option<Arc<Count>> {
+        self.latest.borrow().clone()
+    }
+
+    /// Asks for a count of `view` and waits for it. It may never come if the view is replaced.
+    pub(super) async fn refresh(&self, view: &Arc<View>) {
+        self.demand.notify_one();
+        let is_fresh =
+            |count: &Option<Arc<Count>>| count.as_ref().is_some_and(|count| count.is_of(view));
+        // The sender lives as long as the counter.
+        self.latest.subscribe().wait_for(is_fresh).await.ok();
+    }
+
+    /// Makes one pass for each demand that finds the count stale.
+    pub(super) async fn run(&self, region: &Region) {
+        loop {
+            self.demand.notified().await;
+            if self.latest().is_some_and(|count| count.is_of(&region.view())) {
+                continue;
+            }
+            let (began, mut busy) = (Instant::now(), Duration::ZERO);
+            let count = self.count_tables(region, &mut busy).await;
+            self.latest.send_replace(Some(Arc::new(count)));
+            sleep((busy * self.duty_divisor).saturating_sub(began.elapsed())).await;
+        }
+    }
+
+    async fn count_tables(&self, region: &Region, busy: &mut Duration) -> Count {
+        let (view, catalog) = {
+            let view = region.view();
+            (Arc::downgrade(&view), Arc::clone(view.catalog()))
+        };
+        let mut count = Count { at_ms: region.now_ms(), view, tables: BTreeMap::new() };
+        for table in catalog.iter() {
+            match self.count_table(region, table, busy).await {
+                Ok(total) => {
+                    count.tables.insert(table.id, total);
+                }
+                Err(error) => {
+                    tracing::warn!(%error, table = table.name.as_str(), "cannot count a table");
+                }
+            }
+        }
+        count
+    }
+
+    async fn count_table(
+        &self,
+        region: &Region,
+        table: &Arc<TableDefinition>,
+        busy: &mut Duration,
+    ) -> Result<u64, Problem> {
+        let (mut total, mut after) = (0, None);
+        loop {
+            let (count_slice, view, table) = (self.count_slice, region.view(), Arc::clone(table));
+            let counted = spawn_blocking(move || {
+                let began = Instant::now();
+                (count_slice(&view, &table, after), began.elapsed())
+            });
+            let (slice, took) = counted.await.map_err(|_| Problem::Stopping)?;
+            *busy += took;
+            let Slice { count, resume_after } = slice?;
+            total += count;
+            if resume_after.is_none() {
+                return Ok(total);
+            }
+            after = resume_after;
+            // Even within a pass, requests keep half of the core.
+            sleep(took).await;
+        }
+    }
+}

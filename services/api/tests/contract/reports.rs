@@ -1,0 +1,129 @@
+//! The reports behind the console: settings, counts, series and verifications.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tombolo_datatypes::{JsonText, Operation};
+use tombolo_replication::leader::Command;
+use tombolo_replication::{ItemKey, Key};
+
+use crate::openapi::check;
+use crate::support::{Running, call, refused};
+
+/// Asks until the report is `ready`, and checks it against the `OpenAPI` document.
+async fn report(running: &Running, path: &str, ready: impl Fn(&Value) -> bool) -> Value {
+    let document = call(running.admin, "GET", "/openapi.json", "", "").await.json();
+    let asked = async {
+        loop {
+            let reply = call(running.admin, "GET", path, "", "").await;
+            check(&document, ("GET", path), &reply);
+            if ready(&reply.json()) {
+                return reply.json();
+            }
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(Duration::from_mins(1), asked).await.unwrap()
+}
+
+#[actix_rt::test]
+async fn reports_are_for_operators_and_hide_secrets() {
+    let running = Running::start_with(|settings| {
+        settings.cluster.session_secret = "sesame".parse().unwrap();
+    })
+    .await;
+    let all = report(&running, "/v1/settings", |_| true).await;
+    let mut settings = all["settings"].as_array().unwrap().iter();
+    let secret = settings.find(|setting| setting["key"] == "cluster.session_secret").unwrap();
+    assert_eq!(secret["value"], "(hidden)");
+    assert!(!all.to_string().contains("sesame"));
+    for path in ["/v1/settings", "/v1/counts", "/v1/series", "/v1/verifications"] {
+        assert_eq!(running.get(path).await.refusal(), refused(404, "no_such_route"));
+    }
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_region_has_the_coordinates_of_its_place_unless_others_are_set() {
+    for (set, expected) in [("", [39.04, -77.49]), ("1.5,-2.5", [1.5, -2.5])] {
+        let running =
+            Running::start_with(|settings| settings.admin.coordinates = set.parse().unwrap()).await;
+        let region = running.get("/v1/region").await.json();
+        assert_eq!(json!([region["latitude"], region["longitude"]]), json!(expected));
+        running.stop().await;
+    }
+}
+
+#[actix_rt::test]
+async fn counts_span_slices_and_follow_deletions_and_settlements() {
+    let running = Running::start().await;
+    running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
+    let table = running.region().view().catalog().by_name("best").unwrap().id;
+    for first in (0..1_100).step_by(100) {
+        for value in [b"2", b"1"] {
+            let put = |nth| {
+                let item = ItemKey { table, key: Key::new(&format!("k{nth}")).unwrap() };
+                let operation = Operation::Put(JsonText::parse(value).unwrap());
+                running.region().submit(Command::new(item, operation))
+            };
+            let writes: JoinSet<_> = (first..first + 100).map(put).collect();
+            assert!(writes.join_all().await.iter().all(Result::is_ok));
+        }
+    }
+    running.put("/v1/tables/best/items/extra", "1").await;
+    let counts = async || {
+        report(&running, "/v1/counts", |counts| counts["counting"] == false).await["tables"].take()
+    };
+    assert_eq!(counts().await, json!([{"table": "best", "items": 1_101, "open_conflicts": 1_100}]));
+
+    assert_eq!(running.delete("/v1/tables/best/items/extra").await.status, 204);
+    let conflicts = running.get("/v1/conflicts?key=k7").await.json();
+    let id = conflicts["conflicts"][0]["id"].as_str().unwrap();
+    running.call("POST", &format!("/v1/conflicts/{id}/dismiss"), "", "").await.json();
+    assert_eq!(counts().await, json!([{"table": "best", "items": 1_100, "open_conflicts": 1_099}]));
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
+    let running = Running::start_apart(|_| {}).await;
+    let since = async || report(&running, "/v1/links", |_| true).await["links"][0]["since"].take();
+    let down_since = since().await;
+    running.get("/livez").await;
+    let of_livez = |series: &Value| {
+        series["routes"].as_array().unwrap().iter().find(|of| of["route"] == "/livez").cloned()
+    };
+    let series = report(&running, "/v1/series", |series| of_livez(series).is_some()).await;
+    let (route, link) = (of_livez(&series).unwrap(), &series["links"][0]);
+    let requests = route["requests"].as_array().unwrap();
+    assert_eq!(requests.len(), series["times"].as_array().unwrap().len());
+    let at = requests.iter().position(|count| count == 1).unwrap();
+    assert!(route["p99_ms"][at].is_number(), "{route}");
+    assert_eq!(link["peer"], "eu-west");
+    assert!(link["lag_p50_ms"][at].is_number() && link["rtt_p50_ms"][at].is_null(), "{link}");
+    assert_eq!(since().await, down_since);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn the_latest_verifications_are_kept_and_resyncs_are_among_them() {
+    let running = Running::start_apart(|_| {}).await;
+    let post = async |path| call(running.admin, "POST", path, "", "").await.json();
+    let history = async || {
+        let history = report(&running, "/v1/verifications", |all| all["running"] == false).await;
+        history["verifications"].as_array().unwrap().clone()
+    };
+    post("/v1/links/eu-west/pause").await;
+    post("/v1/links/eu-west/resync").await;
+    assert_eq!(history().await.len(), 1);
+    for _ in 0..128 {
+        running.region().verify().await.unwrap();
+    }
+    let mut latest = post("/v1/verify").await["regions"][0].take();
+    let history = history().await;
+    latest["at"] = history[0]["at"].clone();
+    assert_eq!((history.len(), &history[0]), (128, &latest));
+    running.stop().await;
+}
