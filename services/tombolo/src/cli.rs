@@ -78,6 +78,12 @@ pub(crate) enum Command {
     /// Ends with 4 where something was different, and with 1 where a region could not be compared
     /// with.
     Verify,
+    /// Show the results of the region's latest comparisons, newest first.
+    Verifications,
+    /// Show the number of items and open conflicts of each table.
+    Counts,
+    /// Show the settings that a region runs with, and their sources.
+    Settings,
     /// Write a backup of a region while it runs.
     Backup(Backup),
     /// Make a data directory go on from a backup, before a region is started on it.

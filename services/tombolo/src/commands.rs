@@ -11,6 +11,7 @@ mod load;
 mod members;
 mod pages;
 mod regions;
+mod reports;
 mod scan;
 mod shown;
 mod tables;
@@ -66,6 +67,9 @@ fn done(asking: &Asking, command: &Command) -> Result<(), Failure> {
         Command::Regions(arguments) => regions::run(&mut desk, arguments),
         Command::Conflicts(arguments) => conflicts::run(&mut desk, arguments),
         Command::Verify => verify::run(&mut desk),
+        Command::Verifications => verify::history(&mut desk),
+        Command::Counts => reports::counts(&mut desk),
+        Command::Settings => reports::settings(&mut desk),
         Command::Backup(arguments) => backups::back_up(&mut desk, arguments),
         Command::Restore(arguments) => backups::restore(&mut desk, arguments),
         Command::RecoverFork(arguments) => forks::recover(&mut desk, arguments),

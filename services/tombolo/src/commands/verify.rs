@@ -1,8 +1,9 @@
 //! `tombolo verify`: compares a region with all others, and repairs what differs.
+//! `tombolo verifications` shows the latest results.
 
 use serde::Deserialize;
 
-use super::Desk;
+use super::{Desk, reports};
 use crate::cli::Format;
 use crate::client::{Call, Resource};
 use crate::failure::Failure;
@@ -11,6 +12,18 @@ use crate::output::{Grid, plain};
 #[derive(Debug, Deserialize)]
 struct Verification {
     regions: Vec<Peer>,
+}
+
+#[derive(Debug, Deserialize)]
+struct History {
+    verifications: Vec<PastVerification>,
+}
+
+#[derive(Debug, Deserialize)]
+struct PastVerification {
+    at: String,
+    #[serde(flatten)]
+    result: Peer,
 }
 
 /// What came of comparing with one region.
@@ -76,6 +89,25 @@ pub(super) fn run(desk: &mut Desk<'_>) -> Result<(), Failure> {
         }
     }
     verdict(&regions)
+}
+
+pub(super) fn history(desk: &mut Desk<'_>) -> Result<(), Failure> {
+    reports::print(desk, "/v1/verifications", |History { verifications }| {
+        let mut grid = Grid::new([
+            "AT",
+            "REGION",
+            "IDENTICAL",
+            "COMPARED",
+            "REPAIRED",
+            "UNREPAIRED",
+            "REASON",
+        ]);
+        for PastVerification { at, result } in verifications {
+            let [region, identical, compared, repaired, unrepaired, _, reason] = result.row();
+            grid.row([plain(&at), region, identical, compared, repaired, unrepaired, reason]);
+        }
+        grid
+    })
 }
 
 /// Done only where all regions were compared and held the same.

@@ -80,6 +80,21 @@ fn regions_that_hold_the_same_are_identical_as_of_their_vector() {
     assert!(asked.lines()[1].starts_with("b       yes        5         0"), "{asked:?}");
 }
 
+#[test]
+fn commands_report_verifications_counts_and_settings() {
+    let cluster = cluster_with_items();
+    let has_row = |command, cells: &[&str]| {
+        Asked::of(cluster.at("a"), &[command]).expect(0).lines().iter().any(|line| {
+            let row: Vec<_> = line.split_whitespace().collect();
+            row.windows(cells.len()).any(|window| window == cells)
+        })
+    };
+    verify(cluster.at("a"));
+    assert!(has_row("verifications", &["b", "yes", "5", "0"]));
+    assert!(has_row("settings", &["region.name", "file", "a"]));
+    eventually("the items are counted", || has_row("counts", &["notes", "4", "0"]));
+}
+
 /// Does something to what `b` holds while it is stopped.
 fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
     cluster.at_mut("b").stop();
