@@ -19,7 +19,7 @@ use tombolo_replication::Key;
 use tombolo_storage::View;
 
 use self::page::{Asked, Found};
-pub(crate) use self::record::{Record, raw};
+pub(crate) use self::record::{Record, Side, raw};
 use crate::api::Api;
 use crate::caller::Caller;
 use crate::forwarding::{coordinator, passed_back};

@@ -8,13 +8,15 @@ use actix_web::http::header::HeaderMap;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_actors::Served;
-use tombolo_datatypes::{CounterState, ItemState, Tally, TypeState};
+use tombolo_datatypes::{CounterState, ItemState, Outcome, Tally, TypeState};
 use tombolo_protocol::encode_version;
-use tombolo_replication::{HistoryWrite, ItemKey, Wrote, conflicts, history};
+use tombolo_replication::{
+    ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, Wrote, conflicts, history,
+};
 
 use crate::api::Api;
 use crate::caller::Caller;
-use crate::conflicts::{Record, raw};
+use crate::conflicts::{Record, Side, raw};
 use crate::forwarding::{coordinator, passed_back};
 use crate::items::key_of;
 use crate::problem::Problem;
@@ -36,6 +38,15 @@ struct Body<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     totals: Option<BTreeMap<String, String>>,
     conflicts: Vec<Record<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    replaced: Vec<Replaced<'a>>,
+}
+
+#[derive(Serialize)]
+struct Replaced<'a> {
+    conflict: String,
+    #[serde(flatten)]
+    write: Side<'a>,
 }
 
 #[derive(Serialize)]
@@ -80,12 +91,17 @@ pub(crate) async fn show(
     records.truncate(WRITES_MAX);
     let (name, key) = (table.name.as_str(), item.key.as_str());
     let version = encode_version(state.context())?;
+    let replaced = replaced(&state, &records);
+    let replaced = replaced
+        .iter()
+        .map(|(id, write)| Replaced { conflict: id.to_string(), write: Side::of(write) });
     let body = Body {
         key,
         version: &version,
         writes: writes.iter().map(Write::of).collect(),
         totals: totals(&state),
         conflicts: records.iter().map(|record| Record::of(name, key, record)).collect(),
+        replaced: replaced.collect(),
     };
     Ok(tagged(api.letterhead().show(StatusCode::OK, &body), &version))
 }
@@ -107,6 +123,21 @@ impl<'a> Write<'a> {
             stands: write.stands,
         }
     }
+}
+
+/// The writes of a register that undoing a restored conflict would bring back.
+fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, RecordedWrite)> {
+    let TypeState::Register(register) = state.value() else { return Vec::new() };
+    let mut restorations = state.restorations();
+    restorations.retain(|restored| state.outcome(None, &restored.by.dot) == Some(Outcome::Open));
+    let covered = register.live.all().filter_map(|entry| {
+        let settled = entry.settled.as_ref().filter(|mark| mark.outcome == Outcome::Covered)?;
+        let restoration = restorations.iter().find(|restored| restored.by == settled.by)?;
+        let record = records.iter().find(|record| record.lost.written == restoration.lost)?;
+        let write = RecordedWrite { value: entry.value.value.clone(), written: entry.written() };
+        Some((record.id, write))
+    });
+    covered.take(WRITES_MAX).collect()
 }
 
 /// As texts: totals are wider than what every JSON client reads.

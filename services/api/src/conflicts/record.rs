@@ -59,7 +59,7 @@ impl<'a> Record<'a> {
 }
 
 impl<'a> Side<'a> {
-    fn of(RecordedWrite { value, written }: &'a RecordedWrite) -> Self {
+    pub(crate) fn of(RecordedWrite { value, written }: &'a RecordedWrite) -> Self {
         Self {
             value: value.as_ref().and_then(raw),
             deleted: value.is_none(),

@@ -88,7 +88,13 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
     // It is told of still, and another region, which knows that it was done, takes it back.
     assert_eq!(settle_once(b, record, "restore"), restored);
     assert_eq!(listed(&cluster, "/v1/conflicts?table=notes"), [restored]);
+    let replaced =
+        || a.ask("GET", "/v1/tables/notes/items/k/history", None).expect(200)["replaced"].clone();
+    let mut comes_back = open[0]["kept"].clone();
+    comes_back["conflict"] = record["id"].clone();
+    assert_eq!(replaced(), json!([comes_back]));
     let undone = settle(a, record, "undo");
+    assert_eq!(replaced(), Value::Null);
     assert_eq!(undone, open[0], "as it was before it was restored");
     cluster.level();
     assert_eq!(conflicts(&cluster, "notes"), open);

@@ -69,6 +69,18 @@ pub(super) struct History {
     totals: BTreeMap<String, String>,
     #[schema(max_items = 1000)]
     conflicts: Vec<Conflict>,
+    /// Of a register: the writes that undoing a restored conflict would bring back, if any.
+    #[schema(required = false, max_items = 1000)]
+    replaced: Vec<ReplacedWrite>,
+}
+
+/// A write that a restored value has replaced.
+#[derive(Serialize, ToSchema)]
+struct ReplacedWrite {
+    /// The id of the restored conflict.
+    conflict: String,
+    #[serde(flatten)]
+    write: ConflictSide,
 }
 
 /// One write of an item.
