@@ -5,9 +5,9 @@
 const DOCUMENTS: [&str; 9] = [
     include_str!("../../../README.md"),
     include_str!("../../../LICENSE-APACHE"),
-    include_str!("../../../services/console/page/console.js"),
+    include_str!("../../../services/console/assets/live.js"),
     include_str!("../../../ARCHITECTURE.md"),
-    include_str!("../../../services/console/page/console.html"),
+    include_str!("../../../services/console/templates/cluster/overview.html"),
     include_str!("../../../regions/simulation/FINDINGS.md"),
     include_str!("../../../regions/topology/tombolo.example.toml"),
     include_str!("../../../shared/protocol/FORMAT.md"),

@@ -1,50 +1,30 @@
-//! The console: one page that shows a region, its links, its conflicts and its tables.
+//! The operator's console: server-rendered pages on a region and its cluster.
 //!
-//! It reads what the admin listener answers to anybody (`/v1/region`, `/v1/links`, `/v1/tables`,
-//! `/v1/conflicts`, `/readyz`), once a second and only while somebody looks, and names all of it
-//! relative to itself. It changes nothing, fetches nothing from elsewhere, and puts what it reads
-//! into the page as text, never as markup. What a region does not answer yet it says it does not.
+//! The console is a client of the admin REST contract, which it reaches through a [`Backend`].
+//! Every action is therefore a REST call with an equal command, and none bypasses a check.
+//! All files are embedded and all links are relative. No page waits for another region.
 //!
-//! Deliberately absent: a server of its own, templates, and a history: the chart begins when the
-//! page is opened.
+//! The crate has no server and no authentication: both belong to the admin listener.
 
-/// The page.
-pub const PAGE: &str = include_str!("../page/console.html");
-/// Its script, which the page names `console.js`.
-pub const SCRIPT: &str = include_str!("../page/console.js");
-
+mod assets;
+mod backend;
+mod cluster;
+mod command;
+mod console;
+mod context;
+mod data;
+mod error;
+mod events;
+mod format;
+mod http;
+mod layout;
+mod notices;
+mod peer_cache;
 #[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
+mod tests;
+mod url;
+mod view;
 
-    use super::*;
-
-    /// What stands in `text` between `before` and the next `after`, each time.
-    fn between<'a>(text: &'a str, before: &str, after: char) -> BTreeSet<&'a str> {
-        text.split(before).skip(1).filter_map(|rest| rest.split(after).next()).collect()
-    }
-
-    #[test]
-    fn the_script_finds_in_the_page_what_it_fills() {
-        let wanted = between(SCRIPT, "byId(\"", '"');
-        let there = between(PAGE, " id=\"", '"');
-        assert!(wanted.len() > 5, "{wanted:?}");
-        let missing: Vec<_> = wanted.difference(&there).collect();
-        assert!(missing.is_empty(), "{missing:?}");
-        assert!(PAGE.contains("<script src=\"console.js\"></script>"));
-    }
-
-    #[test]
-    fn nothing_comes_from_elsewhere_and_nothing_becomes_markup() {
-        for outside in
-            ["https://", "src=\"//", "@import", "url(", "innerHTML", "outerHTML", "eval("]
-        {
-            assert!(!PAGE.contains(outside) && !SCRIPT.contains(outside), "{outside}");
-        }
-    }
-
-    #[test]
-    fn it_only_reads() {
-        assert!(!SCRIPT.contains("method:"), "a fetch that names a method may change something");
-    }
-}
+pub use backend::{Backend, Call, Reply};
+pub use console::{Access, Console};
+pub use http::{Body, Request, Response};

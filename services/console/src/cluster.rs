@@ -1,0 +1,39 @@
+//! The pages on the cluster's health and configuration.
+
+mod alarms;
+mod impact;
+mod latency;
+mod links;
+mod map;
+mod members;
+pub(crate) mod model;
+mod overview;
+mod settings;
+mod status;
+
+use self::links::Action;
+use crate::context::{Context, Method};
+use crate::view::Outcome;
+
+/// Runs the page or action at `path`, if it is one of these.
+pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Outcome> {
+    Some(match (method, path) {
+        (Method::Get, "overview") => overview::show(cx).await,
+        (Method::Get, "map") => map::show(cx).await,
+        (Method::Get, "links") => links::show(cx).await,
+        (Method::Post, "links/pause") => links::act(cx, Action::Pause).await,
+        (Method::Post, "links/resume") => links::act(cx, Action::Resume).await,
+        (Method::Post, "links/resync") => links::act(cx, Action::Resync).await,
+        (Method::Get, "latency") => latency::show(cx).await,
+        (Method::Get, "charts") => latency::charts(cx).await,
+        (Method::Get, "members" | "members/add") => members::show(cx).await,
+        (Method::Get, "members/command") => members::command(cx),
+        (Method::Post, "members/add") => members::add(cx).await,
+        (Method::Get, "members/remove") => members::confirm_removal(cx).await,
+        (Method::Post, "members/remove") => members::remove(cx).await,
+        (Method::Get, "members/promote") => members::confirm_promotion(cx).await,
+        (Method::Post, "members/promote") => members::promote(cx).await,
+        (Method::Get, "settings") => settings::show(cx).await,
+        _ => return None,
+    })
+}

@@ -1,0 +1,177 @@
+//! Alarms: faults in words, each with its cause, its effect on users and a remedy.
+//!
+//! Alarms are derived from the present status on every rendering. Nothing is stored.
+
+mod link;
+
+use std::collections::BTreeMap;
+
+use super::impact::Effect;
+use super::model::{Agreement, Region, Table};
+use super::status::Status;
+use crate::command::Command;
+use crate::context::Context;
+use crate::format;
+
+/// One fault. Empty texts are not shown.
+#[derive(Debug, Default)]
+pub(super) struct Alarm {
+    /// Stable while the fault lasts.
+    pub(super) id: String,
+    pub(super) is_critical: bool,
+    pub(super) title: String,
+    pub(super) since: Option<String>,
+    pub(super) why: String,
+    pub(super) waiting: String,
+    /// The effects on single tables.
+    pub(super) effects: Vec<Effect>,
+    /// The effect on all tables.
+    pub(super) effect: String,
+    pub(super) advice: String,
+    pub(super) remedies: Vec<Remedy>,
+}
+
+/// An action that an alarm offers.
+#[derive(Debug)]
+pub(super) struct Remedy {
+    pub(super) control: Control,
+    pub(super) command: Command,
+}
+
+#[derive(Debug)]
+pub(super) enum Control {
+    /// A button that resumes the link to a peer.
+    Resume(String),
+    /// A link to a page that asks for confirmation.
+    Review { label: String, href: String },
+    /// No control: the command must be sent to the region named.
+    Elsewhere(String),
+}
+
+/// All alarms, critical ones first.
+pub(super) fn all(
+    cx: &Context,
+    status: &Status,
+    agreement: &Agreement,
+    tables: &[Table],
+) -> Vec<Alarm> {
+    let mut alarms = link::alarms(cx, status, agreement, tables);
+    for report in &status.reports {
+        alarms.extend(report.current().map(|it| of_region(&report.name, it)).unwrap_or_default());
+    }
+    alarms.extend(of_agreement(cx, agreement));
+    alarms.extend(of_clocks(status));
+    alarms.sort_by_key(|alarm| !alarm.is_critical);
+    alarms
+}
+
+fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
+    let full = region.storage_full.then(|| Alarm {
+        id: format!("storage-{name}"),
+        is_critical: true,
+        title: format!("The disk of {name} is full"),
+        waiting: "The other regions keep their changes until there is room.".into(),
+        effect: format!("Writes in {name} fail with 507. Reads work, but grow stale."),
+        advice: "Free some room or enlarge the file system; writes then resume. \
+                 Never delete files of the data directory."
+            .into(),
+        ..Alarm::default()
+    });
+    let removed = (!region.is_member).then(|| Alarm {
+        id: format!("removed-{name}"),
+        is_critical: true,
+        title: format!("{name} is not a member of the cluster"),
+        effect: format!("{name} takes no writes."),
+        advice: "Send its clients to a member.".into(),
+        ..Alarm::default()
+    });
+    let catching_up = region.catching_up.then(|| Alarm {
+        id: format!("catching-up-{name}"),
+        title: format!("{name} is catching up"),
+        why: "It lacks data that other regions hold.".into(),
+        effect: format!("Reads in {name} may be stale or refused."),
+        advice: "Keep its links up. It finishes by itself.".into(),
+        ..Alarm::default()
+    });
+    let quarantined = (!region.exceptions.is_empty()).then(|| Alarm {
+        id: format!("quarantine-{name}"),
+        title: format!(
+            "{name} has quarantined {}",
+            format::counted(region.exceptions.len() as u64, "change")
+        ),
+        why: "A change that arrives and cannot be applied is quarantined.".into(),
+        effect: format!("Reads in {name} miss those writes. Later changes are applied."),
+        advice: "Read the reasons under “exceptions” in its answer to GET /v1/region.".into(),
+        ..Alarm::default()
+    });
+    [full, removed, catching_up, quarantined].into_iter().flatten().collect()
+}
+
+fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
+    let silent = |names: &[String]| -> Vec<String> {
+        names.iter().filter(|name| agreement.silent.contains(name)).cloned().collect()
+    };
+    let mut alarms = Vec::new();
+    if agreement.lacks_leader() {
+        let mut alarm = Alarm {
+            id: "agreement".into(),
+            title: "The agreement has no leader".into(),
+            why: "A majority of the voters is heard, but has not elected one yet.".into(),
+            effect: "Strong reads, global claims, failovers and changes to tables or members \
+                     fail here. Writes to multi-leader tables go on."
+                .into(),
+            advice: "Wait for the election.".into(),
+            ..Alarm::default()
+        };
+        let voters = silent(&agreement.voters);
+        if !voters.is_empty() && voters.len() * 2 >= agreement.voters.len() {
+            alarm.is_critical = true;
+            alarm.why = format!("There is no majority without {}.", format::list(&voters));
+            alarm.advice = "Bring the voters back. Promote this region only if they are down, \
+                            and not merely cut off."
+                .into();
+            alarm.remedies.push(Remedy {
+                control: Control::Review {
+                    label: format!("Promote {}…", cx.region()),
+                    href: "members/promote".into(),
+                },
+                command: cx.command(&["members", "promote"]),
+            });
+        }
+        alarms.push(alarm);
+    }
+    alarms.extend(silent(&agreement.witnesses).into_iter().map(|witness| Alarm {
+        id: format!("witness-{witness}"),
+        title: format!("The witness {witness} is not heard"),
+        effect: "Nothing, while a majority of the voters answers.".into(),
+        advice: "Check its process and its network before another voter fails.".into(),
+        ..Alarm::default()
+    }));
+    if !agreement.upgrade_needed.is_empty() {
+        alarms.push(Alarm {
+            id: "upgrade".into(),
+            title: format!(
+                "An earlier release runs in {}",
+                format::list(&agreement.upgrade_needed)
+            ),
+            effect: "Homes, quorum tables and global claims are refused with 503.".into(),
+            advice: "Finish the upgrade, one region after the other.".into(),
+            ..Alarm::default()
+        });
+    }
+    alarms
+}
+
+/// One alarm for each wrong clock, however many links show it.
+fn of_clocks(status: &Status) -> impl Iterator<Item = Alarm> {
+    let links = status.own_links().iter().filter(|link| !link.wrong_clock.is_empty());
+    let by_clock: BTreeMap<_, _> = links.map(|link| (&link.wrong_clock, link)).collect();
+    by_clock.into_iter().map(|(regions, link)| Alarm {
+        id: format!("clock-{}", regions.join("_")),
+        title: format!("The clock of {} is wrong", regions.join(" or ")),
+        why: format!("{} differs from {} by {}.", link.peer, status.own, link.skew()),
+        effect: "Reads and writes work, but the wrong one of two concurrent writes can win.".into(),
+        advice: "Set the clock right with NTP or chrony. The region needs no restart.".into(),
+        ..Alarm::default()
+    })
+}

@@ -1,0 +1,247 @@
+//! Alarms on links. A fault that several regions report raises one alarm.
+
+use std::collections::BTreeSet;
+
+use super::{Alarm, Control, Remedy};
+use crate::cluster::impact::{self, Level};
+use crate::cluster::model::{Agreement, Link, State, Strategy, Table};
+use crate::cluster::status::Status;
+use crate::command::Command;
+use crate::context::Context;
+use crate::{format, url};
+
+/// An alarm offers each kind of remedy for this many tables.
+const TABLES_OFFERED: usize = 3;
+
+pub(super) fn alarms(
+    cx: &Context,
+    status: &Status,
+    agreement: &Agreement,
+    tables: &[Table],
+) -> Vec<Alarm> {
+    let mut alarms = Vec::new();
+    let mut reported = BTreeSet::new();
+    // This region's own links come first.
+    for (from, link) in status.links() {
+        let peer = link.peer.as_str();
+        if link.state == State::Up {
+            alarms.extend(of_breakers(from, link));
+        } else if reported.insert((from.min(peer), from.max(peer))) {
+            if from == status.own {
+                let mut alarm = of_own_link(cx, status, link, tables);
+                let seems_lost =
+                    link.state > State::Paused && agreement.silent.contains(&link.peer);
+                if seems_lost && !status.is_relayed(peer) && !agreement.lacks_leader() {
+                    offer_failovers(&mut alarm, cx, peer, tables);
+                    offer_semi_sync(&mut alarm, cx, status, link, tables);
+                }
+                alarms.push(alarm);
+            } else if is_news(status, link) {
+                alarms.push(of_other_link(cx, status, from, link));
+            }
+        }
+    }
+    alarms
+}
+
+/// Whether a peer's report on `link` adds to this region's own, more recent knowledge.
+fn is_news(status: &Status, link: &Link) -> bool {
+    match link.state {
+        State::Down | State::Paused if link.peer == status.own => false,
+        State::Down => status.reaches(&link.peer),
+        _ => true,
+    }
+}
+
+/// The parts of an alarm that are the same for every region's links.
+fn describe(cx: &Context, status: &Status, from: &str, link: &Link) -> Alarm {
+    let peer = link.peer.as_str();
+    let named = with_city(status, peer);
+    let mut remedies = Vec::new();
+    let (title, why, advice) = match link.state {
+        State::Paused => {
+            let (at, other) = if link.is_paused_here() { (from, peer) } else { (peer, from) };
+            remedies.push(resume(cx, at, other));
+            (
+                format!("The link from {from} to {named} is paused"),
+                format!("An operator paused it in {at}."),
+                format!("Resume it in {at}. Waiting changes are then shipped."),
+            )
+        }
+        State::Down => (
+            format!("{from} cannot reach {named}"),
+            format!("The link from {from} is down: {}.", link.reason()),
+            if status.is_relayed(peer) || status.reaches(peer) {
+                format!(
+                    "Check the network between {from} and {peer}. They reconnect by themselves."
+                )
+            } else {
+                format!("Check that {peer} runs and can be reached. It then catches up by itself.")
+            },
+        ),
+        State::NeedsSnapshot => (
+            format!("{named} needs a snapshot from {from}"),
+            format!("The journal of {from} no longer holds the changes that {peer} lacks."),
+            format!("Check that {peer} runs and can be reached. It then copies the state itself."),
+        ),
+        State::Up | State::Lagging => (
+            format!("{} is lagging behind {peer}", with_city(status, from)),
+            format!("The link is connected, but {from} shows the changes of {peer} late."),
+            format!("Check the load and the disk of {from}, and the bandwidth between the two."),
+        ),
+    };
+    let waiting = waiting(status, from, link);
+    let since = Some(link.since.clone());
+    Alarm { title, since, why, waiting, advice, remedies, ..Alarm::default() }
+}
+
+fn with_city(status: &Status, region: &str) -> String {
+    let city = status.reports.iter().find_map(|it| it.city().filter(|_| it.name == region));
+    city.map_or(region.to_owned(), |city| format!("{region} ({city})"))
+}
+
+/// The backlog in both directions, one line each.
+fn waiting(status: &Status, from: &str, link: &Link) -> String {
+    let peer = &link.peer;
+    let unacknowledged = |from: &str, link: &Link| match link.outbound_pending_changes {
+        0 => format!("{} has acknowledged every change of {from}.", link.peer),
+        _ => format!("{} of {from}, not yet acknowledged by {}.", link.pending(), link.peer),
+    };
+    let mut lines = vec![unacknowledged(from, link)];
+    lines.extend(status.link(peer, from).map(|reverse| unacknowledged(peer, reverse)));
+    let lag = link.lag();
+    lines.push(if !link.is_connected() && (status.is_relayed(peer) || status.reaches(peer)) {
+        "Lag and pending changes count only this link: relayed changes may have arrived.".into()
+    } else {
+        format!("Writes that {peer} took in the last {lag} may be missing in {from}.")
+    });
+    lines.join("\n")
+}
+
+fn resume(cx: &Context, at: &str, peer: &str) -> Remedy {
+    let words = ["links", "resume"];
+    if at == cx.region() {
+        Remedy { control: Control::Resume(peer.into()), command: cx.command(&words).arg(peer) }
+    } else {
+        // Regions do not know each other's admin addresses.
+        let command = Command::new("ADMIN_URL", &words).arg(peer);
+        Remedy { control: Control::Elsewhere(at.into()), command }
+    }
+}
+
+fn of_own_link(cx: &Context, status: &Status, link: &Link, tables: &[Table]) -> Alarm {
+    let peer = &link.peer;
+    let mut alarm = describe(cx, status, &status.own, link);
+    alarm.id = format!("link-{peer}");
+    alarm.effects = impact::effects(status, link, tables);
+    alarm.is_critical = link.state > State::Paused
+        || alarm.effects.iter().any(|effect| effect.level == Level::Failing);
+    alarm.effect = if tables.is_empty() {
+        "Nothing yet: there are no tables.".into()
+    } else {
+        format!("Bounded reads, and sessions that come from {peer}, may wait or get 503.")
+    };
+    if !link.is_connected() {
+        alarm.why += &second_opinion(status, peer);
+    }
+    let others = status.other_links_to(peer);
+    if link.state == State::Down && !others.is_empty() && !status.is_relayed(peer) {
+        alarm.title = format!("{} is unreachable", with_city(status, peer));
+    }
+    alarm
+}
+
+/// A sentence that tells a cut link from a lost region, if a third region has reported.
+fn second_opinion(status: &Status, peer: &str) -> String {
+    let is_relayed = status.is_relayed(peer);
+    let links = status.other_links_to(peer).into_iter();
+    let links = links.filter(|(_, link)| link.is_connected() == is_relayed);
+    match format::list(&links.map(|(from, _)| from.to_owned()).collect::<Vec<_>>()) {
+        others if others.is_empty() => others,
+        others if is_relayed => format!(" {others} can still reach {peer} and relay changes."),
+        others => format!(" {others} cannot reach {peer} either."),
+    }
+}
+
+fn offer_failovers(alarm: &mut Alarm, cx: &Context, peer: &str, tables: &[Table]) {
+    let homed = tables.iter().filter(
+        |table| matches!(&table.strategy, Strategy::LeaderFollower { home, .. } if home == peer),
+    );
+    let names: Vec<_> = homed.map(|table| table.name.as_str()).collect();
+    if !names.is_empty() {
+        alarm.advice += " If it stays away, fail its tables over; that can strand writes.";
+    }
+    if names.len() > TABLES_OFFERED {
+        alarm.advice += " The Failover page lists them all.";
+    }
+    alarm.remedies.extend(names.into_iter().take(TABLES_OFFERED).map(|name| Remedy {
+        control: Control::Review {
+            label: format!("Fail over {name}…"),
+            href: url::with_query(
+                "failover",
+                &[("table", name), ("to", cx.region()), ("kind", "unplanned")],
+            ),
+        },
+        command:
+            cx.command(&["failover"]).arg(name).option("--to", cx.region()).flag("--unplanned"),
+    }));
+}
+
+/// Offers to let `sync` tables write again, if a follower is left to acknowledge.
+fn offer_semi_sync(
+    alarm: &mut Alarm,
+    cx: &Context,
+    status: &Status,
+    link: &Link,
+    tables: &[Table],
+) {
+    let is_blocked = |table: &&Table| match &table.strategy {
+        Strategy::LeaderFollower { home, acks, .. } => {
+            acks == "sync" && status.reaches(home) && !table.deposed.contains(&link.peer)
+        }
+        _ => false,
+    };
+    let blocked: Vec<_> = tables.iter().filter(is_blocked).take(TABLES_OFFERED).collect();
+    if blocked.is_empty() || !status.own_links().iter().any(Link::is_connected) {
+        return;
+    }
+    alarm.advice += " A sync table confirms writes again as semi_sync, with fewer copies.";
+    alarm.remedies.extend(blocked.into_iter().map(|Table { name, .. }| Remedy {
+        control: Control::Review {
+            label: format!("Change {name}…"),
+            href: url::with_query("tables/edit", &[("table", name)]),
+        },
+        command: cx.command(&["tables", "alter"]).arg(name).option("--acks", "semi_sync"),
+    }));
+}
+
+fn of_other_link(cx: &Context, status: &Status, from: &str, link: &Link) -> Alarm {
+    let peer = &link.peer;
+    let effect = if link.is_connected() {
+        format!(
+            "Clients of {from} see the writes of {peer} late. Writes that need its \
+             acknowledgement, and its session, bounded and quorum reads, may be slow or fail."
+        )
+    } else {
+        format!(
+            "Clients of {from} and {peer} cannot write to tables whose home is the other region, \
+             and their quorums must do without it."
+        )
+    };
+    Alarm { id: format!("link-{from}_{peer}"), effect, ..describe(cx, status, from, link) }
+}
+
+/// An alarm if changes flow over `link` but requests do not.
+fn of_breakers(from: &str, link: &Link) -> Option<Alarm> {
+    let breaker = link.breakers.iter().find(|breaker| breaker.state != "closed")?;
+    let (peer, path) = (&link.peer, &breaker.path);
+    Some(Alarm {
+        id: format!("breaker-{from}_{peer}"),
+        title: format!("The {path} breaker from {from} to {peer} is open"),
+        since: Some(breaker.since.clone()),
+        why: breaker.reason.as_ref().map(|it| format!("{from} reports: {it}.")).unwrap_or_default(),
+        effect: format!("Requests in {from} that need {peer} may get 503. Replication goes on."),
+        advice: format!("Check the load and the log of {peer}. The breaker closes by itself."),
+        ..Alarm::default()
+    })
+}

@@ -1,0 +1,198 @@
+//! The effects of a broken link on this region's clients, by the strategy of each table.
+//!
+//! Changes and their acknowledgements are relayed around a cut. Forwarded requests and quorum
+//! probes need a direct link (`docs/strategies.md`).
+
+use std::collections::BTreeMap;
+
+use super::model::{Link, Strategy, Table};
+use super::status::Status;
+
+/// An effect names this many tables, and counts the rest.
+const TABLES_NAMED: usize = 5;
+
+/// The severity of an effect, worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Level {
+    Failing,
+    Degraded,
+    Working,
+}
+
+/// One effect, and the tables that it concerns.
+#[derive(Debug)]
+pub(super) struct Effect {
+    pub(super) level: Level,
+    pub(super) tables: String,
+    pub(super) text: String,
+}
+
+/// The regions that this one can still work with.
+struct Reach<'a> {
+    peer: &'a str,
+    members: usize,
+    /// The regions with a direct link, and this one.
+    direct: Vec<&'a str>,
+    /// The regions that get changes only through a third one.
+    relayed: Vec<&'a str>,
+}
+
+impl Level {
+    pub(super) fn tone(self) -> &'static str {
+        match self {
+            Self::Failing => "bad",
+            Self::Degraded => "warn",
+            Self::Working => "ok",
+        }
+    }
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Failing => "failing",
+            Self::Degraded => "degraded",
+            Self::Working => "working",
+        }
+    }
+}
+
+/// The effects of `link`, which is not up, worst first. Tables with equal effects share one.
+pub(super) fn effects(status: &Status, link: &Link, tables: &[Table]) -> Vec<Effect> {
+    let names = status.reports.iter().map(|report| report.name.as_str());
+    let (direct, mut relayed): (Vec<_>, Vec<_>) = names.partition(|name| status.reaches(name));
+    relayed.retain(|name| status.is_relayed(name));
+    let reach = Reach { peer: &link.peer, members: status.reports.len(), direct, relayed };
+    let mut groups = BTreeMap::<_, Vec<&str>>::new();
+    for table in tables {
+        groups.entry(reach.effect(&table.strategy, &table.deposed)).or_default().push(&table.name);
+    }
+    let abridge = |names: Vec<&str>| match names.split_at_checked(TABLES_NAMED) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
+    };
+    groups
+        .into_iter()
+        .map(|((level, text), names)| Effect { level, tables: abridge(names), text })
+        .collect()
+}
+
+impl Reach<'_> {
+    fn effect(&self, strategy: &Strategy, deposed: &[String]) -> (Level, String) {
+        match strategy {
+            Strategy::MultiLeader => (Level::Degraded, self.multi_leader()),
+            Strategy::LeaderFollower { home, failover_after_ms, .. }
+                if !self.direct.contains(&home.as_str()) =>
+            {
+                (Level::Failing, self.lost_home(home, *failover_after_ms))
+            }
+            Strategy::LeaderFollower { home, acks, followers, .. } => {
+                let all = self.members.saturating_sub(1 + deposed.len());
+                let needed = if acks == "sync" { all } else { followers.unwrap_or(0).min(all) };
+                self.reachable_home(home, acks, needed)
+            }
+            &Strategy::Quorum { n, w, r, ordered } => {
+                let read_first = if ordered && w + r > n { n.saturating_sub(w) + 1 } else { 1 };
+                self.quorum(w, r, read_first)
+            }
+        }
+    }
+
+    /// The number of regions that can acknowledge a write.
+    fn holders(&self) -> usize {
+        self.direct.len() + self.relayed.len()
+    }
+
+    fn is_only_lagging(&self) -> bool {
+        self.direct.contains(&self.peer)
+    }
+
+    fn multi_leader(&self) -> String {
+        let peer = self.peer;
+        if self.is_only_lagging() || self.relayed.contains(&peer) {
+            format!("Reads and writes work. Writes made in {peer} appear here later than usual.")
+        } else {
+            format!(
+                "Reads and writes work, but recent writes of {peer} may be missing. \
+                 Writes to one item on both sides can conflict."
+            )
+        }
+    }
+
+    fn lost_home(&self, home: &str, failover_after_ms: Option<u64>) -> String {
+        let outlook = match failover_after_ms {
+            _ if self.relayed.contains(&home) => "They work in regions that reach the home.",
+            Some(_) => "Automatic failover is on; it needs enough regions to answer.",
+            None => "Automatic failover is off.",
+        };
+        format!("Writes and strong reads fail here with 503: the home is {home}. {outlook}")
+    }
+
+    fn reachable_home(&self, home: &str, acks: &str, followers: usize) -> (Level, String) {
+        if followers >= self.holders() {
+            let text = format!("Writes get 504, because {acks} waits for a follower that is away.");
+            (Level::Failing, text)
+        } else if home == self.peer {
+            (Level::Degraded, format!("Reads here are behind the home {home}, except strong ones."))
+        } else {
+            (Level::Working, format!("Writes go on through the home {home}."))
+        }
+    }
+
+    /// `read_first` is the number of regions that a write reads before it writes.
+    fn quorum(&self, w: usize, r: usize, read_first: usize) -> (Level, String) {
+        let (direct, members) = (self.direct.len(), self.members);
+        let failing = match (r > direct, w > self.holders() || read_first > direct) {
+            (true, true) => "Quorum reads and writes fail",
+            (true, false) => "Quorum reads fail",
+            (false, true) => "Writes fail",
+            (false, false) => {
+                return (
+                    Level::Working,
+                    "Quorums are still met, though perhaps more slowly.".into(),
+                );
+            }
+        };
+        let text = format!("{failing} here with {direct} of {members} regions (W = {w}, R = {r}).");
+        (Level::Failing, text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Level::{Degraded, Failing, Working};
+    use super::*;
+
+    fn home(home: &str, acks: &str, followers: Option<usize>) -> Strategy {
+        let (home, acks) = (home.to_owned(), acks.to_owned());
+        Strategy::LeaderFollower { home, acks, followers, failover_after_ms: None }
+    }
+
+    #[test]
+    fn the_effect_follows_the_strategy_and_the_regions_left() {
+        let reach = |direct, relayed| Reach { peer: "c", members: 3, direct, relayed };
+        let lagging = reach(vec!["a", "b", "c"], vec![]);
+        let cut = reach(vec!["a", "b"], vec!["c"]);
+        let dead = reach(vec!["a", "b"], vec![]);
+        let alone = reach(vec!["a"], vec![]);
+        let quorum = |w, r, ordered| Strategy::Quorum { n: 3, w, r, ordered };
+        let cases = [
+            (Strategy::MultiLeader, [Degraded; 4]),
+            (home("c", "async", None), [Degraded, Failing, Failing, Failing]),
+            (home("a", "async", None), [Working; 4]),
+            (home("a", "semi_sync", Some(1)), [Working, Working, Working, Failing]),
+            (home("a", "sync", None), [Working, Working, Failing, Failing]),
+            (quorum(2, 2, true), [Working, Working, Working, Failing]),
+            (quorum(3, 1, true), [Working, Working, Failing, Failing]),
+            (quorum(1, 3, true), [Working, Failing, Failing, Failing]),
+            (quorum(1, 1, true), [Working; 4]),
+        ];
+        for (strategy, levels) in cases {
+            let found = [&lagging, &cut, &dead, &alone].map(|it| it.effect(&strategy, &[]).0);
+            assert_eq!(found, levels, "{strategy:?}");
+        }
+        assert!(
+            dead.effect(&quorum(1, 3, true), &[]).1.starts_with("Quorum reads and writes fail")
+        );
+        assert!(dead.effect(&quorum(1, 3, false), &[]).1.starts_with("Quorum reads fail"));
+        assert_eq!(dead.effect(&home("a", "sync", None), &["c".into()]).0, Working, "deposed");
+    }
+}

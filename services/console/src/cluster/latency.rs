@@ -1,0 +1,116 @@
+//! The Latency page, and the data of all charts.
+
+use std::time::Duration;
+
+use askama::Template;
+use serde::Deserialize;
+use serde_json::{Map, json};
+
+use super::model::{Link, Links};
+use crate::context::Context;
+use crate::format;
+use crate::view::{Outcome, Section, View};
+
+/// One value per interval; `None` where nothing was measured.
+type Samples = Vec<Option<f64>>;
+
+/// `GET /v1/series`.
+#[derive(Deserialize)]
+struct Series {
+    interval_s: u64,
+    times: Vec<u64>,
+    routes: Vec<RouteSeries>,
+    links: Vec<LinkSeries>,
+}
+
+#[derive(Deserialize)]
+struct RouteSeries {
+    method: String,
+    route: String,
+    requests: Vec<u64>,
+    p50_ms: Samples,
+    p95_ms: Samples,
+    p99_ms: Samples,
+}
+
+#[derive(Deserialize)]
+struct LinkSeries {
+    peer: String,
+    lag_p50_ms: Samples,
+    lag_p99_ms: Samples,
+    rtt_p50_ms: Samples,
+    rtt_p99_ms: Samples,
+    pending_changes: Samples,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/latency.html")]
+struct Latency<'a> {
+    cx: &'a Context,
+    series: &'a Series,
+    links: Vec<Link>,
+    /// The route whose charts are shown: the one asked for, or else the busiest data route.
+    chosen: String,
+}
+
+pub(super) async fn show(cx: &Context) -> Outcome {
+    let series: Series = cx.get("/v1/series").await?;
+    let Links { links } = cx.get("/v1/links").await?;
+    let asked = series.routes.iter().find(|route| cx.param("route") == Some(&route.name()));
+    let rank = |it: &&RouteSeries| (it.route.starts_with("/v1/tables"), it.total());
+    let chosen = asked.or_else(|| series.routes.iter().max_by_key(rank));
+    let chosen = chosen.map(RouteSeries::name).unwrap_or_default();
+    let page = Latency { cx, series: &series, links, chosen };
+    Ok(View::page(Section::Latency, "Latency", &page)?.live_every(Duration::from_secs(2)))
+}
+
+/// The lines of the charts that the parameter `chart` names.
+pub(super) async fn charts(cx: &Context) -> Outcome {
+    let series: Series = cx.get("/v1/series").await?;
+    let asked = cx.params("chart");
+    let mut charts = Map::new();
+    let mut add = |name: String, unit: &str, lines| {
+        if asked.contains(&name.as_str()) {
+            charts.insert(name, json!({"unit": unit, "lines": lines}));
+        }
+    };
+    for it in &series.routes {
+        let lines = json!({"p50": it.p50_ms, "p95": it.p95_ms, "p99": it.p99_ms});
+        add(format!("latency {}", it.name()), "ms", lines);
+        add(format!("requests {}", it.name()), "", json!({"requests": it.requests}));
+    }
+    for it in &series.links {
+        add(format!("lag {}", it.peer), "ms", json!({"p50": it.lag_p50_ms, "p99": it.lag_p99_ms}));
+        add(format!("rtt {}", it.peer), "ms", json!({"p50": it.rtt_p50_ms, "p99": it.rtt_p99_ms}));
+        add(format!("pending {}", it.peer), "", json!({"changes": it.pending_changes}));
+    }
+    Ok(View::Json(json!({"times": series.times, "charts": charts})))
+}
+
+impl RouteSeries {
+    fn name(&self) -> String {
+        format!("{} {}", self.method, self.route)
+    }
+
+    fn href(&self) -> String {
+        crate::url::with_query("latency", &[("route", &self.name())])
+    }
+
+    fn total(&self) -> u64 {
+        self.requests.iter().sum()
+    }
+
+    /// The number of requests, the latest percentiles, and the worst p99.
+    fn figures(&self) -> [String; 5] {
+        let latest =
+            |samples: &Samples| format::latency_ms(samples.iter().rev().find_map(|it| *it));
+        let worst = format::latency_ms(self.p99_ms.iter().flatten().copied().reduce(f64::max));
+        [
+            format::count(self.total()),
+            latest(&self.p50_ms),
+            latest(&self.p95_ms),
+            latest(&self.p99_ms),
+            worst,
+        ]
+    }
+}

@@ -1,0 +1,155 @@
+//! The Members page: the regions and their agreement; adding, removing and promoting.
+
+use askama::Template;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::model::{Agreement, Membership};
+use crate::backend::Call;
+use crate::command::Command;
+use crate::context::Context;
+use crate::error::Error;
+use crate::view::{Outcome, Section, View};
+use crate::{format, url};
+
+#[derive(Template)]
+#[template(path = "cluster/members.html")]
+struct Members<'a> {
+    cx: &'a Context,
+    membership: Membership,
+    command: Command,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/remove.html")]
+struct Removal<'a> {
+    cx: &'a Context,
+    region: &'a str,
+    is_silent: bool,
+    command: Command,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/promote.html")]
+struct Promotion<'a> {
+    cx: &'a Context,
+    agreement: Agreement,
+    command: Command,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/command.html")]
+struct CommandFragment {
+    command: Command,
+}
+
+/// The answer to `POST /v1/promotion`.
+#[derive(Deserialize)]
+struct Promoted {
+    without: Vec<String>,
+}
+
+pub(super) async fn show(cx: &Context) -> Outcome {
+    let page = Members { cx, membership: cx.get("/v1/members").await?, command: add_command(cx) };
+    View::page(Section::Members, "Members", &page).map(View::live)
+}
+
+/// The command of a form, as it is filled in.
+pub(super) fn command(cx: &Context) -> Outcome {
+    let is_removal = cx.param("form") == Some("remove");
+    let command = if is_removal { remove_command(cx)? } else { add_command(cx) };
+    View::fragment(&CommandFragment { command })
+}
+
+fn add_command(cx: &Context) -> Command {
+    cx.command(&["members", "add"])
+        .arg(cx.filled("region").map_or("REGION", str::trim))
+        .arg(cx.filled("replication").map_or("HOST:PORT", str::trim))
+}
+
+fn remove_command(cx: &Context) -> Result<Command, Error> {
+    let command = cx.command(&["members", "remove"]).arg(cx.required("region")?);
+    Ok(if is_lost(cx) { command.flag("--lost") } else { command })
+}
+
+fn is_lost(cx: &Context) -> bool {
+    cx.param("lost") == Some("true")
+}
+
+pub(super) async fn add(cx: &Context) -> Outcome {
+    let attempt = async {
+        let region = cx.required("region")?.trim();
+        let body = json!({"region": region, "replication": cx.required("replication")?.trim()});
+        cx.send(Call::new("POST", "/v1/members").json(&body)).await?;
+        View::done("members", format!("{region} is a member."))
+    };
+    or_form(attempt.await, show(cx)).await
+}
+
+pub(super) async fn confirm_removal(cx: &Context) -> Outcome {
+    let region = cx.required("region")?;
+    let Membership { members, removed, agreement, .. } = cx.get("/v1/members").await?;
+    let mut known = members.iter().map(|it| &it.region).chain(removed.iter().map(|it| &it.region));
+    if !known.any(|name| name == region) {
+        return Err(Error::Input(format!("“{region}” is not a member.")));
+    }
+    let is_silent = agreement.is_silent(region);
+    let page = Removal { cx, region, is_silent, command: remove_command(cx)? };
+    View::page(Section::Members, format!("Remove {region}"), &page)
+}
+
+pub(super) async fn remove(cx: &Context) -> Outcome {
+    let attempt = async {
+        let region = cx.required("region")?;
+        cx.confirmed(region)?;
+        let query = if is_lost(cx) { "?lost=true" } else { "" };
+        cx.send(Call::new("DELETE", format!("/v1/members/{}{query}", url::encode(region)))).await?;
+        View::done("members", format!("{region} is removed."))
+    };
+    or_form(attempt.await, confirm_removal(cx)).await
+}
+
+pub(super) async fn confirm_promotion(cx: &Context) -> Outcome {
+    let Membership { agreement, .. } = cx.get("/v1/members").await?;
+    let page = Promotion { cx, agreement, command: cx.command(&["members", "promote"]) };
+    View::page(Section::Members, format!("Promote {}", cx.region()), &page).map(View::live)
+}
+
+pub(super) async fn promote(cx: &Context) -> Outcome {
+    let attempt = async {
+        cx.confirmed(cx.region())?;
+        let Promoted { without } = cx.send(Call::new("POST", "/v1/promotion")).await?.json()?;
+        let notice = if without.is_empty() {
+            "A majority answers, so nothing was changed.".to_owned()
+        } else {
+            format!("The agreement goes on without {}.", format::list(&without))
+        };
+        View::done("members", notice)
+    };
+    or_form(attempt.await, confirm_promotion(cx)).await
+}
+
+/// Shows the form of a failed action again, below the action's error.
+async fn or_form(outcome: Outcome, form: impl Future<Output = Outcome>) -> Outcome {
+    let Err(error) = outcome else { return outcome };
+    match form.await {
+        Ok(view) => Ok(view.failed(&error)),
+        Err(_) => Err(error),
+    }
+}
+
+impl Agreement {
+    fn is_silent(&self, region: &str) -> bool {
+        self.silent.iter().any(|name| name == region)
+    }
+
+    fn role(&self, region: &str) -> &'static str {
+        if self.leader.as_deref() == Some(region) {
+            "Leader"
+        } else if self.voters.iter().any(|name| name == region) {
+            "Voter"
+        } else {
+            "No vote"
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! The REST resources that several pages read, with the members that they use.
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::format;
+
+/// `GET /v1/region`.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Region {
+    pub(crate) is_member: bool,
+    pub(crate) members: Vec<String>,
+    pub(crate) exceptions: Vec<IgnoredAny>,
+    pub(crate) version: String,
+    pub(crate) latitude: Option<f64>,
+    pub(crate) longitude: Option<f64>,
+    pub(crate) storage_full: bool,
+    pub(crate) catching_up: bool,
+}
+
+/// `GET /v1/links`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Links {
+    pub(super) links: Vec<Link>,
+}
+
+/// A link as one of its ends sees it.
+#[derive(Debug, Deserialize)]
+pub(super) struct Link {
+    pub(super) peer: String,
+    pub(super) state: State,
+    pub(super) since: String,
+    pub(super) reason: Option<String>,
+    pub(super) breakers: Vec<Breaker>,
+    pub(super) inbound_lag_ms: u64,
+    pub(super) last_heard_ms: Option<u64>,
+    pub(super) outbound_pending_changes: u64,
+    pub(super) outbound_pending_bytes: u64,
+    pub(super) rtt_ms: Option<f64>,
+    pub(super) clock_skew_ms: Option<i64>,
+    pub(super) wrong_clock: Vec<String>,
+    pub(super) bytes_sent: u64,
+    pub(super) bytes_received: u64,
+}
+
+/// The state of a link, from best to worst.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum State {
+    Up,
+    Lagging,
+    Paused,
+    NeedsSnapshot,
+    Down,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Breaker {
+    pub(super) path: String,
+    pub(super) state: String,
+    pub(super) reason: Option<String>,
+    pub(super) since: String,
+    pub(super) history: Vec<Transition>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Transition {
+    pub(super) at: String,
+    pub(super) state: String,
+    pub(super) reason: Option<String>,
+}
+
+/// `GET /v1/members`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Membership {
+    pub(super) epoch: u64,
+    pub(super) members: Vec<Member>,
+    pub(super) removed: Vec<RemovedMember>,
+    pub(super) agreement: Agreement,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Member {
+    pub(super) region: String,
+    pub(super) replication: String,
+    pub(super) unconfirmed_by: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct RemovedMember {
+    pub(super) region: String,
+    pub(super) unconfirmed_by: Vec<String>,
+    pub(super) behind: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Agreement {
+    pub(super) begun: bool,
+    pub(super) leader: Option<String>,
+    pub(super) term: u64,
+    pub(super) voters: Vec<String>,
+    pub(super) witnesses: Vec<String>,
+    pub(super) silent: Vec<String>,
+    pub(super) upgrade_needed: Vec<String>,
+}
+
+/// `GET /v1/tables`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Tables {
+    pub(super) tables: Vec<Table>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Table {
+    pub(super) name: String,
+    pub(super) strategy: Strategy,
+    /// Former homes that are away. Writes do not wait for them.
+    #[serde(default)]
+    pub(super) deposed: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(tag = "mode", rename_all = "snake_case")]
+pub(super) enum Strategy {
+    MultiLeader,
+    LeaderFollower {
+        home: String,
+        acks: String,
+        followers: Option<usize>,
+        failover_after_ms: Option<u64>,
+    },
+    Quorum {
+        n: usize,
+        w: usize,
+        r: usize,
+        ordered: bool,
+    },
+}
+
+impl State {
+    /// The contract's word.
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Up => "up",
+            Self::Lagging => "lagging",
+            Self::Paused => "paused",
+            Self::NeedsSnapshot => "needs_snapshot",
+            Self::Down => "down",
+        }
+    }
+
+    pub(super) fn label(self) -> String {
+        self.word().replace('_', " ")
+    }
+
+    /// The CSS class of its colour.
+    pub(super) fn tone(self) -> &'static str {
+        match self {
+            Self::Up => "ok",
+            Self::Lagging | Self::Paused => "warn",
+            Self::NeedsSnapshot | Self::Down => "bad",
+        }
+    }
+}
+
+impl Link {
+    /// Whether changes flow over it.
+    pub(super) fn is_connected(&self) -> bool {
+        self.state <= State::Lagging
+    }
+
+    /// Whether this end paused it. Only that end can resume it.
+    pub(super) fn is_paused_here(&self) -> bool {
+        self.state == State::Paused && self.reason().starts_with("paused here")
+    }
+
+    pub(super) fn reason(&self) -> &str {
+        self.reason.as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn lag(&self) -> String {
+        format::duration_ms(self.inbound_lag_ms)
+    }
+
+    pub(super) fn round_trip(&self) -> String {
+        format::latency_ms(self.rtt_ms.filter(|_| self.is_connected()))
+    }
+
+    pub(super) fn pending(&self) -> String {
+        let changes = format::counted(self.outbound_pending_changes, "change");
+        match self.outbound_pending_bytes {
+            0 => changes,
+            size => format!("{changes} ({})", format::bytes(size)),
+        }
+    }
+
+    pub(super) fn skew(&self) -> String {
+        let Some(ms) = self.clock_skew_ms else { return "–".to_owned() };
+        let sign = match ms {
+            ..0 => "−",
+            0 => "",
+            1.. => "+",
+        };
+        format!("{sign}{}", format::duration_ms(ms.unsigned_abs()))
+    }
+
+    pub(super) fn traffic(&self) -> String {
+        format!("{} / {}", format::bytes(self.bytes_sent), format::bytes(self.bytes_received))
+    }
+}
+
+impl Agreement {
+    pub(super) fn lacks_leader(&self) -> bool {
+        self.begun && self.leader.is_none()
+    }
+}

@@ -1,0 +1,84 @@
+//! The Settings page: every setting with its source, and the differences between regions.
+
+use askama::Template;
+use serde::Deserialize;
+
+use crate::context::Context;
+use crate::format;
+use crate::peer_cache::Cached;
+use crate::view::{Outcome, Section, View};
+
+/// `GET /v1/settings`.
+#[derive(Deserialize)]
+struct Settings {
+    settings: Vec<Setting>,
+}
+
+#[derive(Deserialize)]
+struct Setting {
+    key: String,
+    value: String,
+    source: String,
+    /// Whether regions are expected to differ in it.
+    per_region: bool,
+    meaning: String,
+}
+
+/// A setting whose value differs between regions.
+struct Difference<'a> {
+    own: &'a Setting,
+    /// The setting in each peer; `None` where the peer's release lacks it.
+    others: Vec<Option<&'a Setting>>,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/settings.html")]
+struct SettingsPage<'a> {
+    cx: &'a Context,
+    shown: Vec<&'a Setting>,
+    peers: Vec<&'a str>,
+    /// Notes on peers whose settings are missing or old.
+    gaps: Vec<String>,
+    unexpected: Vec<Difference<'a>>,
+    expected: Vec<Difference<'a>>,
+}
+
+pub(super) async fn show(cx: &Context) -> Outcome {
+    let Settings { settings } = cx.get("/v1/settings").await?;
+    let (mut peers, mut gaps) = (Vec::new(), Vec::new());
+    for peer in cx.members().await?.into_iter().filter(|name| name != cx.region()) {
+        let cached = cx.cached::<Settings>(&peer, "/v1/settings");
+        gaps.extend(gap(&peer, &cached));
+        peers.extend(cached.value.map(|answer| (peer, answer.settings)));
+    }
+    let differences = settings.iter().filter_map(|own| {
+        let others = peers.iter().map(|(_, theirs)| theirs.iter().find(|it| it.key == own.key));
+        let others: Vec<_> = others.collect();
+        let differs = others.iter().any(|other| other.is_none_or(|it| it.value != own.value));
+        differs.then_some(Difference { own, others })
+    });
+    let (expected, unexpected) = differences.partition(|it| it.own.per_region);
+    let filter = cx.param("filter").unwrap_or_default().trim().to_lowercase();
+    let shown = settings.iter().filter(|it| it.matches(&filter)).collect();
+    let peers = peers.iter().map(|(name, _)| name.as_str()).collect();
+    let page = SettingsPage { cx, shown, peers, gaps, unexpected, expected };
+    View::page(Section::Settings, "Settings", &page).map(View::live)
+}
+
+fn gap(peer: &str, cached: &Cached<Settings>) -> Option<String> {
+    let why = cached.fault.as_deref().unwrap_or("its answer is on the way");
+    let age_s = cached.age.as_secs();
+    if cached.value.is_none() {
+        Some(format!("{peer} is not compared: {why}"))
+    } else if cached.fault.is_some() || age_s >= 5 {
+        Some(format!("The settings of {peer} are {} old: {why}", format::duration_ms(age_s * 1000)))
+    } else {
+        None
+    }
+}
+
+impl Setting {
+    fn matches(&self, filter: &str) -> bool {
+        [&self.key, &self.source, &self.meaning].iter().any(|it| it.to_lowercase().contains(filter))
+    }
+}

@@ -1,0 +1,109 @@
+//! The command line that equals an action, quoted for a POSIX shell.
+
+use std::fmt;
+
+/// Commands that need `--admin-url`. The others take the admin listener as their `--url`.
+const ADMIN_COMMANDS: [&str; 5] = ["failover", "links", "members", "settings", "verify"];
+
+/// A `tombolo` command. Its `Display` is safe to paste, whatever the arguments hold.
+#[derive(Clone, Debug)]
+pub(crate) struct Command {
+    words: Vec<String>,
+    arguments: Vec<String>,
+    options: Vec<String>,
+    address: Vec<String>,
+}
+
+impl Command {
+    /// The subcommand `words`, addressed to the admin listener at `url`.
+    pub(crate) fn new(url: &str, words: &[&str]) -> Self {
+        let is_admin = words.first().is_some_and(|word| ADMIN_COMMANDS.contains(word));
+        let option = if is_admin { "--admin-url" } else { "--url" };
+        Self {
+            words: words.iter().map(|&word| word.to_owned()).collect(),
+            arguments: Vec::new(),
+            options: Vec::new(),
+            address: vec![option.to_owned(), url.to_owned()],
+        }
+    }
+
+    /// Adds a positional argument.
+    pub(crate) fn arg(mut self, value: impl AsRef<str>) -> Self {
+        self.arguments.push(value.as_ref().to_owned());
+        self
+    }
+
+    pub(crate) fn flag(mut self, name: &str) -> Self {
+        self.options.push(name.to_owned());
+        self
+    }
+
+    pub(crate) fn option(self, name: &str, value: impl AsRef<str>) -> Self {
+        match value.as_ref() {
+            value if value.starts_with('-') => self.flag(&format!("{name}={value}")),
+            value => self.flag(name).flag(value),
+        }
+    }
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { words, arguments, options, address } = self;
+        let separator = vec!["--".to_owned()];
+        let parts = if arguments.iter().any(|argument| argument.starts_with('-')) {
+            vec![words, options, address, &separator, arguments]
+        } else {
+            vec![words, arguments, options, address]
+        };
+        f.write_str("tombolo")?;
+        parts.into_iter().flatten().try_for_each(|word| write!(f, " {}", quote(word)))
+    }
+}
+
+/// Quotes one word. Control characters are escaped, because a terminal would act on them.
+fn quote(word: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,@+=".contains(c);
+    // zsh expands a leading `=`.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    if !word.chars().any(char::is_control) {
+        return format!("'{}'", word.replace('\'', r"'\''"));
+    }
+    // Quotes are octal too: the word stays one word in a shell without `$'…'`.
+    let escape = |byte: u8| match byte {
+        b' '..=b'~' if !b"'\\".contains(&byte) => char::from(byte).to_string(),
+        b'\n' => r"\n".to_owned(),
+        _ => format!("\\{byte:03o}"),
+    };
+    format!("$'{}'", word.bytes().map(escape).collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn special_characters_are_quoted() {
+        let cases = [
+            ("eu-west", "eu-west"),
+            ("", "''"),
+            ("a b", "'a b'"),
+            ("it's", r"'it'\''s'"),
+            ("$HOME;*`x`", "'$HOME;*`x`'"),
+            ("~", "'~'"),
+            ("=a", "'=a'"),
+            ("[::1]:7403", "'[::1]:7403'"),
+            ("a\n\t'\\", r"$'a\n\011\047\134'"),
+        ];
+        for (word, quoted) in cases {
+            assert_eq!(quote(word), quoted);
+        }
+    }
+
+    #[test]
+    fn a_value_with_a_leading_hyphen_is_no_option() {
+        let command = Command::new("http://h:2", &["links"]).arg("-k").option("--to", "-x");
+        assert_eq!(command.to_string(), "tombolo links --to=-x --admin-url http://h:2 -- -k");
+    }
+}

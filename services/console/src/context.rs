@@ -1,0 +1,100 @@
+//! One request as a page sees it: its parameters and a typed REST client.
+
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+
+use crate::backend::{Backend, Call, Reply};
+use crate::cluster::model::Region;
+use crate::command::Command;
+use crate::console::{Access, Console};
+use crate::error::Error;
+use crate::http::Request;
+use crate::peer_cache::Cached;
+
+/// `Get` shows and never changes anything; `Post` acts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Method {
+    Get,
+    Post,
+}
+
+/// The inputs of a page or an action.
+pub(crate) struct Context {
+    console: Console,
+    backend: Arc<dyn Backend>,
+    host: String,
+    /// The form's fields, then the query's.
+    params: Vec<(String, String)>,
+}
+
+impl Context {
+    pub(crate) fn new(console: Console, backend: Arc<dyn Backend>, request: &Request) -> Self {
+        let form = form_urlencoded::parse(request.form.as_deref().unwrap_or_default());
+        let query = form_urlencoded::parse(request.query.as_bytes());
+        let params = form.into_owned().chain(query.into_owned()).collect();
+        Self { console, backend, host: request.host.clone(), params }
+    }
+
+    /// The region that serves the console.
+    pub(crate) fn region(&self) -> &str {
+        &self.console.region
+    }
+
+    pub(crate) fn is_writable(&self) -> bool {
+        self.console.access == Access::ReadWrite
+    }
+
+    /// The first value of a parameter, which may be empty.
+    pub(crate) fn param(&self, name: &str) -> Option<&str> {
+        self.params.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
+    /// All values of a parameter.
+    pub(crate) fn params(&self, name: &str) -> Vec<&str> {
+        self.params.iter().filter(|(key, _)| key == name).map(|(_, value)| value.as_str()).collect()
+    }
+
+    /// The first value of a parameter, unless it is empty.
+    pub(crate) fn filled(&self, name: &str) -> Option<&str> {
+        self.param(name).filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn required(&self, name: &str) -> Result<&str, Error> {
+        self.filled(name).ok_or_else(|| Error::Input(format!("The field “{name}” is required.")))
+    }
+
+    /// Checks that the operator typed `word` into the confirmation field.
+    pub(crate) fn confirmed(&self, word: &str) -> Result<(), Error> {
+        if self.param("confirm").map(str::trim) == Some(word) {
+            Ok(())
+        } else {
+            Err(Error::Input(format!("Type “{word}” to confirm. Nothing was changed.")))
+        }
+    }
+
+    /// Makes a call. Any status but 2xx is an error.
+    pub(crate) async fn send(&self, call: Call) -> Result<Reply, Error> {
+        call.send(&*self.backend).await
+    }
+
+    /// Reads a resource of this region.
+    pub(crate) async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<T, Error> {
+        self.send(Call::get(target)).await?.json()
+    }
+
+    /// The latest answer of `peer`, at once. An old answer is refreshed in the background.
+    pub(crate) fn cached<T: DeserializeOwned>(&self, peer: &str, target: &str) -> Cached<T> {
+        self.console.peers.get(&self.backend, peer, target)
+    }
+
+    /// The names of the cluster's members.
+    pub(crate) async fn members(&self) -> Result<Vec<String>, Error> {
+        Ok(self.get::<Region>("/v1/region").await?.members)
+    }
+
+    /// A command addressed to this region.
+    pub(crate) fn command(&self, words: &[&str]) -> Command {
+        Command::new(&format!("http://{}", self.host), words)
+    }
+}

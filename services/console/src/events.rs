@@ -1,0 +1,88 @@
+//! The server-sent events that keep a page up to date.
+//!
+//! A stream sends one event per interval, so the browser can tell when the region falls silent:
+//!
+//! | event | data |
+//! |---|---|
+//! | `page` | the content of the page named by `live`, if it has changed |
+//! | `beat` | none: nothing has changed |
+//! | `fault` | the reason why the page cannot be rendered |
+//! | `busy` | none: too many streams are open, and this one ends |
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+use crate::console::route;
+use crate::context::{Context, Method};
+use crate::http::{Body, Response};
+use crate::view::{Page, View};
+
+/// Open event streams. A further page says that it is not live, and tries again.
+pub(crate) const EVENT_STREAMS_MAX: usize = 32;
+const INTERVAL: Duration = Duration::from_millis(500);
+
+struct Subscription {
+    cx: Context,
+    /// The content that the browser has.
+    sent: String,
+    /// The earliest time for the next rendering.
+    due: Instant,
+    _permit: OwnedSemaphorePermit,
+}
+
+pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
+    let events = match streams.try_acquire_owned() {
+        Ok(permit) => {
+            let subscription =
+                Subscription { cx, sent: String::new(), due: Instant::now(), _permit: permit };
+            stream::unfold((subscription, Duration::ZERO), |(mut subscription, wait)| async move {
+                tokio::time::sleep(wait).await;
+                Some((subscription.next().await, (subscription, INTERVAL)))
+            })
+            .boxed_local()
+        }
+        Err(_) => stream::iter([event("busy", "")]).boxed_local(),
+    };
+    Response::new(200, "text/event-stream", Body::Events(events)).header("x-accel-buffering", "no")
+}
+
+impl Subscription {
+    async fn next(&mut self) -> String {
+        let Some(path) = self.cx.filled("live").filter(|_| self.due <= Instant::now()) else {
+            return event("beat", "");
+        };
+        match route(&self.cx, Method::Get, path).await {
+            Ok(View::Page(Page { html, refresh: Some(refresh), .. })) => {
+                self.due = Instant::now() + refresh;
+                if html == self.sent {
+                    return event("beat", "");
+                }
+                self.sent = html;
+                event("page", &self.sent)
+            }
+            Ok(_) => event("beat", ""),
+            Err(error) => event("fault", &error.to_string()),
+        }
+    }
+}
+
+/// One event on the wire. A lone carriage return ends a line there too.
+fn event(name: &str, data: &str) -> String {
+    let data = data.replace("\r\n", "\n").replace(['\r', '\n'], "\ndata: ");
+    format!("event: {name}\ndata: {data}\n\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_breaks_in_data_cannot_begin_another_event() {
+        let wire = event("page", "a\r\revent: b\r\nc");
+        assert_eq!(wire, "event: page\ndata: a\ndata: \ndata: event: b\ndata: c\n\n");
+    }
+}

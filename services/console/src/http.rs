@@ -1,0 +1,74 @@
+//! Requests and responses, independent of any web framework.
+
+use std::fmt;
+
+use futures_util::stream::LocalBoxStream;
+
+/// A page may load only the console's own files, and run no inline script or style.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+                      connect-src 'self'; base-uri 'self'; form-action 'self'; \
+                      frame-ancestors 'none'";
+
+/// A browser's request. The caller bounds its size and checks the origin of a form.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The raw path: `/console`, `/console.js` or `/console/…`.
+    pub path: String,
+    /// The raw query, without `?`.
+    pub query: String,
+    /// The `Host` header, which the commands shown use as the region's address.
+    pub host: String,
+    /// The URL-encoded body of a `POST`; `None` for a `GET`.
+    pub form: Option<Vec<u8>>,
+}
+
+/// The console's answer.
+#[derive(Debug)]
+pub struct Response {
+    /// The HTTP status.
+    pub status: u16,
+    /// The headers, with names in lower case.
+    pub headers: Vec<(&'static str, String)>,
+    /// The content.
+    pub body: Body,
+}
+
+/// The content of a [`Response`].
+pub enum Body {
+    /// A complete body.
+    Full(Vec<u8>),
+    /// Server-sent events, each ready for the wire. The caller drops the stream to end it.
+    Events(LocalBoxStream<'static, String>),
+}
+
+impl fmt::Debug for Body {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Full(bytes) => write!(f, "Full({} bytes)", bytes.len()),
+            Self::Events(_) => f.write_str("Events"),
+        }
+    }
+}
+
+impl Response {
+    pub(crate) fn new(status: u16, content_type: &str, body: Body) -> Self {
+        Self { status, headers: Vec::new(), body }
+            .header("content-type", content_type)
+            .header("content-security-policy", POLICY)
+            .header("x-content-type-options", "nosniff")
+            // With `no-referrer` a browser would send forms with `Origin: null`.
+            .header("referrer-policy", "same-origin")
+            .header("cache-control", "no-store")
+    }
+
+    pub(crate) fn html(status: u16, html: String) -> Self {
+        Self::new(status, "text/html; charset=utf-8", Body::Full(html.into_bytes()))
+    }
+
+    /// Sets a header, replacing an earlier value.
+    pub(crate) fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
+        self.headers.retain(|(other, _)| *other != name);
+        self.headers.push((name, value.into()));
+        self
+    }
+}

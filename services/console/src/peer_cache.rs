@@ -1,0 +1,106 @@
+//! The latest answers of other regions, so that no page waits for one.
+//!
+//! Only a lookup starts a refresh, and each entry has at most one under way. Peers are therefore
+//! asked equally often for one viewer or many, and never for none.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use tokio::time::Instant;
+
+use crate::backend::{Backend, Call, Reply};
+
+/// Cached answers. The one that was asked for longest ago makes room.
+const PEER_ANSWERS_MAX: usize = 128;
+const REFRESH_INTERVAL: Duration = Duration::from_millis(900);
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A peer's latest answer. Without value and fault, the first call is still under way.
+#[derive(Debug)]
+pub(crate) struct Cached<T> {
+    pub(crate) value: Option<T>,
+    /// The time since `value` arrived.
+    pub(crate) age: Duration,
+    /// The reason why the latest call failed.
+    pub(crate) fault: Option<String>,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    answer: Option<(Instant, Reply)>,
+    fault: Option<String>,
+    asked_at: Option<Instant>,
+    is_refreshing: bool,
+}
+
+/// A peer and a target.
+type Key = (String, String);
+
+/// The cache. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PeerCache(Arc<Mutex<BTreeMap<Key, Entry>>>);
+
+impl PeerCache {
+    pub(crate) fn get<T: DeserializeOwned>(
+        &self,
+        backend: &Arc<dyn Backend>,
+        peer: &str,
+        target: &str,
+    ) -> Cached<T> {
+        let key = (peer.to_owned(), target.to_owned());
+        let mut entries = self.entries();
+        if entries.len() >= PEER_ANSWERS_MAX && !entries.contains_key(&key) {
+            let oldest = entries.iter().min_by_key(|(_, entry)| entry.asked_at);
+            if let Some(oldest) = oldest.map(|(key, _)| key.clone()) {
+                entries.remove(&oldest);
+            }
+        }
+        let entry = entries.entry(key.clone()).or_default();
+        if !entry.is_refreshing && entry.asked_at.is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL)
+        {
+            entry.is_refreshing = true;
+            entry.asked_at = Some(Instant::now());
+            tokio::task::spawn_local(self.clone().refresh(Arc::clone(backend), key));
+        }
+        let fault = entry.fault.clone();
+        match entry.answer.as_ref().map(|(at, reply)| (at.elapsed(), reply.json())) {
+            Some((age, Ok(value))) => Cached { value: Some(value), age, fault },
+            Some((age, Err(error))) => Cached { value: None, age, fault: Some(error.to_string()) },
+            None => Cached { value: None, age: Duration::ZERO, fault },
+        }
+    }
+
+    async fn refresh(self, backend: Arc<dyn Backend>, key: Key) {
+        let result = Call::get(&key.1).at(&key.0).timeout(TIMEOUT).send(&*backend).await;
+        if let Some(entry) = self.entries().get_mut(&key) {
+            entry.is_refreshing = false;
+            entry.fault = result.as_ref().err().map(ToString::to_string);
+            if let Ok(reply) = result {
+                entry.answer = Some((Instant::now(), reply));
+            }
+        }
+    }
+
+    fn entries(&self) -> MutexGuard<'_, BTreeMap<Key, Entry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{Mock, run};
+
+    #[test]
+    fn the_cache_of_peer_answers_is_bounded() {
+        run(async {
+            let (cache, backend): (_, Arc<dyn Backend>) = (PeerCache::default(), Mock::healthy());
+            for number in 0..=PEER_ANSWERS_MAX {
+                cache.get::<()>(&backend, "eu-west", &format!("/{number}"));
+            }
+            assert_eq!(cache.entries().len(), PEER_ANSWERS_MAX);
+        });
+    }
+}

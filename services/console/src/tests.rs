@@ -1,0 +1,151 @@
+//! Tests of whole pages, against a mock of a cluster with three regions.
+
+mod alarms;
+mod pages;
+mod routing;
+
+use std::collections::BTreeMap;
+use std::future;
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::LocalBoxFuture;
+use serde_json::{Value, json};
+
+use crate::{Access, Backend, Body, Call, Console, Reply, Request, Response};
+
+const OWN: &str = "us-east";
+const REGIONS: [&str; 3] = [OWN, "ap-southeast", "eu-west"];
+const SINCE: &str = "2026-01-02T03:04:05.000Z";
+
+/// Answers `GET` from fixed resources, accepts every change, and records the calls.
+/// A call for an unknown resource is never answered.
+pub(crate) struct Mock {
+    /// By region and path.
+    resources: Mutex<BTreeMap<(String, String), Value>>,
+    calls: Mutex<Vec<Call>>,
+    console: Console,
+}
+
+impl Backend for Mock {
+    fn call(&self, call: Call) -> LocalBoxFuture<'static, Result<Reply, String>> {
+        self.calls.lock().unwrap().push(call.clone());
+        let key = (call.peer.unwrap_or(OWN.into()), call.target);
+        let body = match self.resources.lock().unwrap().get(&key) {
+            Some(body) => body.clone(),
+            None if call.method == "GET" => return Box::pin(future::pending()),
+            None => json!({}),
+        };
+        let status = body["status"].as_u64().unwrap_or(200).try_into().unwrap();
+        Box::pin(future::ready(Ok(Reply { status, etag: None, body: body.to_string().into() })))
+    }
+}
+
+impl Mock {
+    pub(crate) fn healthy() -> Arc<Self> {
+        Self::new(Access::ReadWrite)
+    }
+
+    fn new(access: Access) -> Arc<Self> {
+        let console = Console::new(OWN.into(), access);
+        let mock = Self { resources: Mutex::default(), calls: Mutex::default(), console };
+        for region in REGIONS {
+            for (name, body) in resources(region).as_object().unwrap() {
+                mock.edit(region, name, |it| *it = body.clone());
+            }
+        }
+        Arc::new(mock)
+    }
+
+    /// Changes the answer of `region` to `/v1/{name}`.
+    fn edit(&self, region: &str, name: &str, change: impl FnOnce(&mut Value)) {
+        let key = (region.to_owned(), format!("/v1/{name}"));
+        change(self.resources.lock().unwrap().entry(key).or_default());
+    }
+
+    fn set_link(&self, from: &str, to: &str, state: &str, reason: &str) {
+        self.edit(from, "links", |body| {
+            let links = body["links"].as_array_mut().unwrap();
+            let link = links.iter_mut().find(|link| link["peer"] == to).unwrap();
+            (link["state"], link["reason"]) = (json!(state), json!(reason));
+        });
+    }
+
+    async fn request(self: &Arc<Self>, target: &str, form: Option<&str>) -> Response {
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        let (path, query, form) = (path.into(), query.into(), form.map(Into::into));
+        let request = Request { path, query, host: "localhost:7402".into(), form };
+        self.console.respond(self.clone(), request).await
+    }
+
+    /// A page, once the peers have answered.
+    async fn page(self: &Arc<Self>, target: &str) -> String {
+        // A set of local tasks ends when the refreshes that it started have ended.
+        let tasks = tokio::task::LocalSet::new();
+        tasks.run_until(self.request(target, None)).await;
+        tasks.await;
+        text(self.request(target, None).await)
+    }
+
+    /// The method and target of every call but `GET`.
+    fn changes(&self) -> Vec<String> {
+        let calls = self.calls.lock().unwrap();
+        let changes = calls.iter().filter(|call| call.method != "GET");
+        changes.map(|call| format!("{} {}", call.method, call.target)).collect()
+    }
+}
+
+fn resources(region: &str) -> Value {
+    let links = REGIONS.iter().filter(|peer| **peer != region).map(|peer| {
+        json!({
+            "peer": peer, "state": "up", "since": SINCE, "breakers": [], "inbound_lag_ms": 120,
+            "outbound_pending_changes": 1200, "outbound_pending_bytes": 48_000,
+            "wrong_clock": [], "bytes_sent": 0, "bytes_received": 0,
+        })
+    });
+    let members =
+        REGIONS.map(|it| json!({"region": it, "replication": "h:1", "unconfirmed_by": []}));
+    let setting = |key: &str, value: &str, per_region: bool| {
+        json!({
+            "key": key, "value": value, "source": "file", "per_region": per_region, "meaning": "",
+        })
+    };
+    let settings = [setting("log.level", "info", false), setting("region.name", region, true)];
+    let homed = json!({"mode": "leader_follower", "home": "ap-southeast", "acks": "async"});
+    json!({
+        "links": {"links": links.collect::<Vec<_>>()},
+        "region": {
+            "is_member": true, "members": REGIONS, "exceptions": [], "version": "0.1.0",
+            "storage_full": false, "catching_up": false,
+        },
+        "members": {"epoch": 0, "members": members, "removed": [], "agreement": {
+            "begun": true, "leader": OWN, "term": 1, "voters": REGIONS, "witnesses": [],
+            "silent": [], "upgrade_needed": [],
+        }},
+        "tables": {"tables": [
+            {"name": "accounts", "strategy": homed},
+            {"name": "users", "strategy": {"mode": "multi_leader"}},
+        ]},
+        "counts": {"tables": [{"open_conflicts": 2}, {"open_conflicts": 3}]},
+        "series": {"interval_s": 5, "times": [], "routes": [], "links": []},
+        "settings": {"settings": settings},
+    })
+}
+
+/// Runs a test on a paused clock, which advances only while all tasks sleep.
+pub(crate) fn run(test: impl Future<Output = ()>) {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_time().start_paused(true).build().unwrap();
+    tokio::task::LocalSet::new().block_on(&runtime, test);
+}
+
+fn text(response: Response) -> String {
+    let Body::Full(bytes) = response.body else { panic!("the body is a stream") };
+    String::from_utf8(bytes).unwrap()
+}
+
+#[track_caller]
+fn assert_has(page: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(page.contains(part), "{part:?} is not in {page}");
+    }
+}

@@ -1,0 +1,100 @@
+//! The result of a page or an action, before the layout is put around it.
+
+use std::time::Duration;
+
+use askama::Template;
+
+use crate::error::Error;
+pub(crate) use crate::layout::Section;
+
+pub(crate) type Outcome = Result<View, Error>;
+
+/// A handler's answer.
+#[derive(Debug)]
+pub(crate) enum View {
+    Page(Page),
+    /// A part of a page, for htmx.
+    Fragment(String),
+    /// Data for charts.
+    Json(serde_json::Value),
+    /// A finished action: the browser goes to `target`, which shows `notice`.
+    Done {
+        target: String,
+        notice: String,
+    },
+}
+
+/// The content of a whole page.
+#[derive(Debug, Default)]
+pub(crate) struct Page {
+    pub(crate) section: Option<Section>,
+    pub(crate) title: String,
+    pub(crate) html: String,
+    /// The shortest time between two updates, if the page is live.
+    pub(crate) refresh: Option<Duration>,
+    pub(crate) failure: Option<Failure>,
+}
+
+/// An error as a page shows it.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub(crate) status: u16,
+    pub(crate) title: String,
+    pub(crate) detail: String,
+    pub(crate) code: Option<String>,
+    pub(crate) caution: Option<&'static str>,
+}
+
+impl View {
+    pub(crate) fn page(
+        section: Section,
+        title: impl Into<String>,
+        content: &impl Template,
+    ) -> Outcome {
+        let (title, html) = (title.into(), content.render()?);
+        Ok(Self::Page(Page { section: Some(section), title, html, ..Page::default() }))
+    }
+
+    pub(crate) fn fragment(content: &impl Template) -> Outcome {
+        Ok(Self::Fragment(content.render()?))
+    }
+
+    /// Redirects to `target`, which is relative to `/console/`.
+    pub(crate) fn done(target: impl Into<String>, notice: impl Into<String>) -> Outcome {
+        Ok(Self::Done { target: target.into(), notice: notice.into() })
+    }
+
+    /// A page that shows only `error`, in the section of `path`.
+    pub(crate) fn error(path: &str, error: &Error) -> Self {
+        let section = Section::of(path);
+        let title = section.map_or("Console", Section::name).to_owned();
+        Self::Page(Page { section, title, ..Page::default() }).failed(error)
+    }
+
+    /// Keeps the page's `data-live` elements up to date.
+    pub(crate) fn live(self) -> Self {
+        self.live_every(Duration::ZERO)
+    }
+
+    /// Like [`Self::live`], for a page whose data changes rarely.
+    pub(crate) fn live_every(mut self, interval: Duration) -> Self {
+        if let Self::Page(page) = &mut self {
+            page.refresh = Some(interval);
+        }
+        self
+    }
+
+    /// Shows `error` above the page, and answers with its status.
+    pub(crate) fn failed(mut self, error: &Error) -> Self {
+        if let Self::Page(page) = &mut self {
+            page.failure = Some(Failure {
+                status: error.status(),
+                title: error.title().to_owned(),
+                detail: error.to_string(),
+                code: error.code().map(str::to_owned),
+                caution: error.caution(),
+            });
+        }
+        self
+    }
+}
