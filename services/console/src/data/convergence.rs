@@ -49,6 +49,7 @@ struct Comparison {
 struct Overview<'a> {
     cx: &'a Context,
     tables: Vec<Choice>,
+    compares_at_once: bool,
     is_running: bool,
     page: Paged<Comparison>,
     /// The peers whose logs are missing or old, each with the reason.
@@ -108,8 +109,8 @@ pub(super) async fn show(cx: &Context) -> Outcome {
     let page = paging::slice(all, cx.filled("cursor"), "convergence")?;
     let names = Table::all(cx).await?.into_iter().map(|table| table.name);
     let tables = choices(names, cx.param("table").unwrap_or_default());
-    let overview =
-        Overview { cx, tables, is_running, page, faults, command: cx.command(&["verify"]) };
+    let (compares_at_once, command) = (digests::are_cheap(cx).await?, cx.command(&["verify"]));
+    let overview = Overview { cx, tables, compares_at_once, is_running, page, faults, command };
     View::page(Section::Convergence, "Convergence", &overview).map(View::live)
 }
 

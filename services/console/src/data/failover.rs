@@ -87,6 +87,7 @@ struct Stranded<'a> {
     /// The move, if this is its preview.
     plan: Option<Move<'a>>,
     report: Report,
+    links: Links,
     total: String,
     page: Paged<StrandedWrite>,
 }
@@ -121,6 +122,11 @@ impl<'a> Move<'a> {
 }
 
 impl Links {
+    /// Whether this region reaches both regions. It has no link to itself.
+    fn reach(&self, home: &str, to: &str) -> bool {
+        self.links.iter().all(|link| link.state == "up" || (link.peer != home && link.peer != to))
+    }
+
     /// The state of the link to the home of `table`, unless it is up or this region is the home.
     fn trouble(&self, table: &Table) -> Option<String> {
         let link = self.links.iter().find(|link| Some(link.peer.as_str()) == table.home())?;
@@ -167,7 +173,8 @@ pub(super) async fn stranded(cx: &Context) -> Outcome {
     let writes = std::mem::take(&mut report.stranded);
     let total = format::counted(writes.len() as u64, "write");
     let page = paging::slice(writes, cx.filled("cursor"), &link("failover", table, plan))?;
-    View::fragment(&Stranded { cx, table, plan, report, total, page })
+    let links = cx.get("/v1/links").await?;
+    View::fragment(&Stranded { cx, table, plan, report, links, total, page })
 }
 
 pub(super) async fn run(cx: &Context) -> Outcome {

@@ -1,6 +1,6 @@
 //! The contract's answers about tables, items and conflicts, and the calls that read them.
 
-pub(super) use self::item::{Conflict, History, Item};
+pub(super) use self::item::{Conflict, History, Item, Replaced};
 pub(super) use self::table::{Count, Counts, Strategy, Table};
 
 mod item;

@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::data::json::Json;
-use crate::data::model::Conflict;
+use crate::data::model::{Conflict, Replaced};
 use crate::error::Error;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +73,8 @@ impl Action {
         }
     }
 
-    pub(super) fn effect(self, conflict: &Conflict) -> Effect {
+    pub(super) fn effect(self, conflict: &Conflict, replaced: &[Replaced]) -> Effect {
+        let returning: Vec<_> = replaced.iter().filter(|it| it.conflict == conflict.id).collect();
         let (lost, kept) = (conflict.lost.value.as_ref(), conflict.kept.value.as_ref());
         let is_element = !conflict.path.is_empty();
         let (words, value) = match (self, lost) {
@@ -82,6 +83,10 @@ impl Action {
             (Self::Restore, Some(_)) => ("This value will be written:", lost),
             (Self::Restore, None) => ("The item will be deleted.", None),
             (Self::Dismiss, _) => ("The value stays as it is, and the conflict closes.", None),
+            (Self::Undo, _) if returning.len() == 1 => match returning[0].value.as_ref() {
+                None => ("The conflict reopens, and the item's deletion comes back.", None),
+                value => ("The conflict reopens, and this value comes back:", value),
+            },
             (Self::Undo, _) if conflict.state == "restored" => (
                 "The conflict reopens. The value from before the restore stands again, unless the item was written since.",
                 None,
@@ -100,7 +105,7 @@ mod tests {
     use crate::data::tests::conflict;
 
     fn restoring(conflict: &Conflict) -> String {
-        let Effect { words, value } = Action::Restore.effect(conflict);
+        let Effect { words, value } = Action::Restore.effect(conflict, &[]);
         format!("{words}{}", value.as_ref().map_or("", Json::as_str))
     }
 
@@ -116,6 +121,15 @@ mod tests {
         assert_eq!(restoring(&conflict), "The item will be deleted.");
         conflict.path = "/7".to_owned();
         assert_eq!(restoring(&conflict), "This element will be removed:7");
+    }
+
+    #[test]
+    fn an_undo_shows_the_value_that_its_own_restore_replaced() {
+        let replaced = r#"[{"conflict":"2","value":5},{"conflict":"1","value":6.0}]"#;
+        let replaced: Vec<Replaced> = serde_json::from_str(replaced).unwrap();
+        let conflict = Conflict { state: "restored".into(), ..open() };
+        assert_eq!(Action::Undo.effect(&conflict, &replaced).value.unwrap().as_str(), "6.0");
+        assert_eq!(Action::Undo.effect(&conflict, &replaced[..1]).value, None);
     }
 
     #[test]

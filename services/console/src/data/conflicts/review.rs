@@ -61,7 +61,7 @@ async fn plan(
     earlier: &[Step],
 ) -> Result<Step, Error> {
     let refused = |reason: &str| Error::Input(reason.to_owned());
-    let History { version, conflicts, .. } =
+    let History { version, conflicts, replaced, .. } =
         History::read(cx, &selected.table, &selected.key).await?;
     let is_complete = conflicts.len() < History::ENTRIES;
     let conflict = match conflicts.into_iter().find(|conflict| conflict.id == selected.id) {
@@ -79,7 +79,7 @@ async fn plan(
         return Err(refused("Another selected write restores this item. Only one can stand."));
     }
     Ok(Step {
-        effect: action.effect(&conflict),
+        effect: action.effect(&conflict, &replaced),
         token: Selected::token(&conflict, &version),
         command: cx.command(&["conflicts", action.name()]).arg(&conflict.id),
         conflict,

@@ -15,6 +15,13 @@ use crate::format;
 use crate::view::{Outcome, View};
 
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(100);
+/// After more changes than this, digests wait until the operator asks for them.
+const CHEAP_CHANGES: u64 = 100_000;
+
+#[derive(Deserialize)]
+struct Progress {
+    version_vector: BTreeMap<String, u64>,
+}
 
 #[derive(Deserialize)]
 struct Digest {
@@ -89,7 +96,7 @@ impl Digests {
         if self.differs(own) {
             ("bad", "Different")
         } else if self.comparable(own).count() > 1 {
-            ("ok", "Equal at its vector")
+            ("ok", "Equal")
         } else {
             ("idle", "No common vector")
         }
@@ -108,6 +115,12 @@ impl Digests {
             count => format::counted(count, "change") + " behind",
         }
     }
+}
+
+/// Whether the data is surely small. The number of changes, unlike that of items, is known at once.
+pub(super) async fn are_cheap(cx: &Context) -> Result<bool, Error> {
+    let Progress { version_vector } = cx.get("/v1/region").await?;
+    Ok(version_vector.into_values().fold(0, u64::saturating_add) <= CHEAP_CHANGES)
 }
 
 /// Asks all regions at once. Each walks its data.

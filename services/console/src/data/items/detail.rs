@@ -80,7 +80,8 @@ impl Comparison {
 pub(in crate::data) async fn show(cx: &Context) -> Outcome {
     let (table, key) = (Table::requested(cx).await?, cx.required("key")?);
     let item = Item::read(cx, cx.region(), &table.name, key).await?;
-    let history = History::read(cx, &table.name, key).await?;
+    let mut history = History::read(cx, &table.name, key).await?;
+    history.writes.sort_by_key(|write| !write.stands);
     let mut draft = Draft::of(&table, key, item.as_ref());
     if let Some(refused) = cx.param("value") {
         refused.clone_into(&mut draft.text);

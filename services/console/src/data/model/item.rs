@@ -44,6 +44,16 @@ pub(in crate::data) struct History {
     #[serde(default)]
     pub(crate) totals: BTreeMap<String, String>,
     pub(crate) conflicts: Vec<Conflict>,
+    #[serde(default)]
+    pub(crate) replaced: Vec<Replaced>,
+}
+
+/// A write of a register that comes back if the restore of `conflict` is undone.
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Replaced {
+    pub(crate) conflict: String,
+    #[serde(default, deserialize_with = "present")]
+    pub(crate) value: Option<Json>,
 }
 
 #[derive(Debug, Deserialize)]
