@@ -49,6 +49,9 @@ struct Definition<'a> {
     /// The fencing number of its home.
     #[serde(skip_serializing_if = "Option::is_none")]
     epoch: Option<u32>,
+    /// Former homes that are away. Writes do not wait for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    deposed: Vec<String>,
     /// A promise that its quorums do not make.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
@@ -76,6 +79,7 @@ impl<'a> Definition<'a> {
             resolver: table.shape.resolver.name(),
             strategy: StrategyBody::of(table.shape.strategy, regions.len()),
             epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
+            deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
             warning: match table.shape.strategy {
                 Strategy::Quorum(quorum) => Some(quorum.among(regions.len()))
                     .filter(|it| !it.overlaps())
