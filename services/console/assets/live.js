@@ -83,7 +83,9 @@ function showConnection(state, warning = "") {
   const [tone, label] = CONNECTION_STATES[state];
   byId("connection").dataset.state = state;
   byId("connection").className = `badge ${tone}`;
-  setText(byId("connection"), label);
+  // A page without updates only watches whether its region answers.
+  const isStatic = byId("connection").dataset.events === "events";
+  setText(byId("connection"), isStatic && state === "live" ? "Online" : label);
   setText(byId("stale"), warning);
   byId("stale").hidden = !warning;
   byId("offline").hidden = state !== "lost";

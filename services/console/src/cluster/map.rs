@@ -100,7 +100,7 @@ fn markers<'a>(status: &'a Status, viewport: &Viewport) -> Vec<Marker<'a>> {
     for report in &status.reports {
         let point = project(report).unwrap_or_else(|| {
             x += viewport.width / (unplaced + 1.0);
-            (x, viewport.top + viewport.height * 0.84)
+            (x, viewport.top + viewport.height * 0.79)
         });
         let percent = viewport.percent(point);
         let is_taken = |offset: i32| {
