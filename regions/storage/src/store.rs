@@ -145,6 +145,9 @@ impl Store {
         if begun == Begun::Before && Journal::is_absent(&*disk).map_err(StorageError::Disk)? {
             return Err(StorageError::Lost { what: "journal" });
         }
+        if begun == Begun::Now && has_state(&*disk, options) {
+            return Err(StorageError::Lost { what: "identity" });
+        }
         let was_suspect =
             begun == Begun::Before && renew(&*disk, &["", FOLDER]).map_err(StorageError::Disk)?;
         // A journal that is there already keeps the heads it has.
@@ -201,6 +204,12 @@ impl JournalReader {
 fn has_changes(reader: &JournalReader) -> bool {
     let first = reader.first();
     first.segment > 1 || first < reader.end()
+}
+
+/// Returns true if the state file holds changes. A first start that crashed leaves it empty or unreadable.
+fn has_state(disk: &dyn Disk, options: &StoreOptions) -> bool {
+    let read = || State::open(disk, Begun::Before, (options.cache_bytes, false))?.materialized();
+    guarded(read).is_ok_and(|found| !found.position.streams.vector().is_empty())
 }
 
 fn replay_from(

@@ -211,6 +211,12 @@ fn a_directory_that_lost_its_identity_is_refused_and_keeps_the_rest() {
 }
 
 #[test]
+fn a_state_without_identity_and_journal_is_refused() {
+    let (error, ..) = counted(SEALS_EACH_GROUP, 3).0.refused(Begun::Now, remove_journal);
+    assert!(matches!(error, StorageError::Lost { what: "identity" }), "{error}");
+}
+
+#[test]
 fn a_beginning_cut_short_is_begun_again() {
     let directory = tempfile::tempdir().unwrap();
     let disk = crate::disk::RealDisk::open(directory.path()).unwrap();
