@@ -139,12 +139,14 @@ impl<T> Receiver<T> {
         loop {
             // Made first: a change from now on wakes it, though it was never polled.
             let changed = self.shared.changed.notified();
+            // Read this before the version, so that the last sender's last value is not missed.
+            let is_closed = self.shared.senders.load(Ordering::Acquire) == 0;
             let version = self.shared.version.load(Ordering::Acquire);
             if version != self.seen {
                 self.seen = version;
                 return Ok(());
             }
-            if self.shared.senders.load(Ordering::Acquire) == 0 {
+            if is_closed {
                 return Err(Closed);
             }
             changed.await;
