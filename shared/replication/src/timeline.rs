@@ -75,8 +75,10 @@ impl Timeline {
     /// The age of each mark, oldest first: none is older than one that was made before it. So a clock
     /// that stood in 1970 for a while, as after a start without a battery, makes nothing old.
     fn ages(&self, now: &Clocks) -> impl Iterator<Item = u64> {
-        self.marks.iter().scan(u64::MAX, |least, mark| {
-            *least = now.passed_since(&mark.clocks).unwrap_or(0).min(*least);
+        (0..self.marks.len()).scan(u64::MAX, |least, at| {
+            // A mark from other members' time may share too few clocks. It is as old as a later one, at least.
+            let age = self.marks[at..].iter().find_map(|mark| now.passed_since(&mark.clocks));
+            *least = age.unwrap_or(0).min(*least);
             Some(*least)
         })
     }
@@ -128,6 +130,16 @@ mod tests {
         assert_eq!(timeline.applied_before(&at(3_000), 2_001), None);
         assert_eq!(timeline.applied_before(&at(3_000), 1_001), Some(&applied(1)));
         assert_eq!(timeline.applied_before(&at(3_000), 1_000), Some(&applied(5)));
+    }
+
+    #[test]
+    fn marks_go_on_ageing_after_a_lone_region_gains_a_peer() {
+        let mut timeline = Timeline::default();
+        timeline.mark(&clocks(&[1_000]), &applied(1), DAY_MS);
+        timeline.mark(&clocks(&[2_000, 2_000]), &applied(2), DAY_MS);
+        let now = clocks(&[5_000, 5_000]);
+        assert_eq!(timeline.applied_before(&now, 3_001), None);
+        assert_eq!(timeline.applied_before(&now, 3_000), Some(&applied(2)));
     }
 
     #[test]
