@@ -168,8 +168,12 @@ impl Reconciler {
             }
         }
         let awaits = self.absent.values().any(|absence| *absence == Absence::Awaited);
-        let is_idle = !self.is_reading && self.spans.is_empty() && self.asked.is_empty();
-        if is_idle && self.turn.is_none() && !awaits {
+        let is_idle = !self.is_reading && self.asked.is_empty() && self.turn.is_none();
+        if is_idle && let Some(span) = self.spans.pop_front() {
+            // The rounds that filled the window have ended without a request, so no input will follow.
+            self.is_reading = true;
+            out.push(Output::Read(span));
+        } else if is_idle && !awaits {
             out.push(Output::Done(self.findings));
         }
     }
