@@ -2,7 +2,7 @@
 //! licence, programs, a page and settings, all of this repository.
 
 /// Documents of several kinds.
-const DOCUMENTS: [&str; 9] = [
+const DOCUMENTS: [&str; 17] = [
     include_str!("../../../README.md"),
     include_str!("../../../LICENSE-APACHE"),
     include_str!("../../../services/console/assets/live.js"),
@@ -12,6 +12,14 @@ const DOCUMENTS: [&str; 9] = [
     include_str!("../../../regions/topology/tombolo.example.toml"),
     include_str!("../../../shared/protocol/FORMAT.md"),
     include_str!("../../../LIMITS.md"),
+    include_str!("../../../docs/design/conflicts.md"),
+    include_str!("../../../docs/design/membership.md"),
+    include_str!("../../../docs/design/recovery.md"),
+    include_str!("../../../docs/design/replication.md"),
+    include_str!("../../../docs/design/storage.md"),
+    include_str!("../../../docs/design/write-path.md"),
+    include_str!("../../../regions/simulation/FAULTS.md"),
+    include_str!("../../../benchmarks/METHOD.md"),
 ];
 
 /// All documents in parts. Neighbours are of different documents as long as those last, and none comes
