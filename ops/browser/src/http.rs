@@ -16,7 +16,7 @@ pub(crate) struct Client(Agent);
 impl Default for Client {
     fn default() -> Self {
         let config = Agent::config_builder().proxy(None).http_status_as_error(false);
-        Self(config.timeout_global(Some(2 * PATIENCE)).build().into())
+        Self(config.timeout_global(Some(3 * PATIENCE)).build().into())
     }
 }
 

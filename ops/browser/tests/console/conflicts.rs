@@ -27,6 +27,7 @@ fn a_conflict_is_previewed_restored_and_undone_and_the_selected_ones_are_dismiss
 
     tab.follow("#states a", "Restored");
     tab.follow("a.undo", "");
+    tab.see("#review .effect + pre", "Boston");
     tab.follow("#submit", "");
     cluster.wait_value("users", "bruno", &kept);
 
