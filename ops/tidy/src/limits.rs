@@ -1,14 +1,15 @@
-//! `LIMITS.md` says what is bounded, by what, and which test reaches the bound.
+//! The pages in `docs/limits` list every bound and the tests that reach it.
 //!
-//! Its rows are `| what | bound | when it is reached | tests |`. A bound is a setting, written as
+//! Their rows are `| what | bound | when it is reached | tests |`. A bound is a setting, written as
 //! `` `section.name` = `default` ``, or a constant, written as a link: ``[`NAME`](file)``.
 
 use std::collections::BTreeSet;
 
 use crate::code::{code, without_tests, words};
+use crate::links::resolve;
 use crate::{Finding, Tree};
 
-const TABLE: &str = "LIMITS.md";
+const PAGES: &str = "docs/limits/";
 const SETTINGS: &str = "regions/topology/tombolo.example.toml";
 
 /// What the product is made of: tools, tests and stand-ins for the world have limits of their own.
@@ -20,44 +21,52 @@ const UNREACHED: &str = "none: ";
 
 /// Every limit in the settings and in the code is in the table, which names what there is.
 pub fn limits_are_told(tree: &Tree) -> Vec<Finding> {
-    let Some(table) = tree.text(TABLE) else { return vec![Finding::of(TABLE, "is missing")] };
+    let pages: Vec<_> =
+        tree.texts_ending(".md").filter(|(path, _)| path.starts_with(PAGES)).collect();
+    if pages.is_empty() {
+        return vec![Finding::of(PAGES, "is missing")];
+    }
+    let is_listed = |bound: &str| pages.iter().any(|(_, text)| text.contains(bound));
     let Some(settings) = tree.text(SETTINGS) else {
         return vec![Finding::of(SETTINGS, "is missing")];
     };
     let settings = values(settings);
     let mut findings = Vec::new();
     for (key, value) in settings.iter().filter(|(key, _)| key.ends_with("_max")) {
-        if !table.contains(&bound(key, value)) {
-            findings.push(Finding::of(TABLE, format!("does not tell of {}", bound(key, value))));
+        if !is_listed(&bound(key, value)) {
+            findings.push(Finding::of(PAGES, format!("does not list {}", bound(key, value))));
         }
     }
     let constants = constants(tree);
     for (file, line, name) in &constants {
-        if !table.contains(&format!("[`{name}`]({file})")) {
-            findings.push(Finding::at(*file, *line, format!("{TABLE} does not tell of `{name}`")));
+        if !is_listed(&format!("[`{name}`](../../{file})")) {
+            findings.push(Finding::at(*file, *line, format!("{PAGES} does not list `{name}`")));
         }
     }
     let tests = functions(tree);
-    for (line, row) in (1..).zip(table.lines()).filter(|(_, row)| row.starts_with("| ")) {
+    let lines = pages.iter().flat_map(|&(page, text)| {
+        (1..).zip(text.lines()).map(move |(line, row)| (page, line, row))
+    });
+    for (page, line, row) in lines.filter(|(_, _, row)| row.starts_with("| ")) {
         let cells: Vec<_> = row.trim_matches('|').split('|').map(str::trim).collect();
         let [what, bounds, _, reached_by] = cells[..] else {
-            findings.push(Finding::at(TABLE, line, "a row has four cells"));
+            findings.push(Finding::at(page, line, "a row has four cells"));
             continue;
         };
         if what == "what" || what.starts_with("--") {
             continue;
         }
-        let stale = stale(bounds, &settings, tree).into_iter();
-        findings.extend(stale.map(|what| Finding::at(TABLE, line, what)));
+        let stale = stale(page, bounds, &settings, tree).into_iter();
+        findings.extend(stale.map(|what| Finding::at(page, line, what)));
         if reached_by.starts_with(UNREACHED) {
             continue;
         }
         let mut named = spans(reached_by).peekable();
         if named.peek().is_none() {
-            findings.push(Finding::at(TABLE, line, "names no test, nor why there is none"));
+            findings.push(Finding::at(page, line, "names no test, nor why there is none"));
         }
         for test in named.filter(|test| !tests.contains(test)) {
-            findings.push(Finding::at(TABLE, line, format!("there is no test `{test}`")));
+            findings.push(Finding::at(page, line, format!("there is no test `{test}`")));
         }
     }
     findings
@@ -113,16 +122,16 @@ fn spans(cell: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The bounds in `cell` that are not, or no longer, as it says.
-fn stale(cell: &str, settings: &[(String, &str)], tree: &Tree) -> Vec<String> {
+fn stale(page: &str, cell: &str, settings: &[(String, &str)], tree: &Tree) -> Vec<String> {
     let mut findings = Vec::new();
     let mut found = 0;
     for bound in cell.split(", ") {
         let spans: Vec<_> = spans(bound).collect();
         let link = bound.split_once("](").and_then(|(_, rest)| rest.split_once(')'));
         let is_true = match (&spans[..], link) {
-            ([name], Some((file, _))) => {
-                tree.text(file).is_some_and(|text| text.contains(&format!("const {name}:")))
-            }
+            ([name], Some((file, _))) => resolve(page, file)
+                .and_then(|file| tree.text(&file))
+                .is_some_and(|text| text.contains(&format!("const {name}:"))),
             ([key, value], None) => {
                 settings.iter().any(|(known, default)| known == key && default == value)
             }
@@ -144,12 +153,13 @@ mod tests {
     use super::*;
 
     const CODE: &str = "pub const KEYS_MAX: usize = 1;\n#[cfg(test)]\nconst NO_MAX: u8 = 1;";
-    const TRUE: &str = "| keys | [`KEYS_MAX`](shared/x/src/k.rs) | refused | `keys_are_few` |\n\
+    const TRUE: &str = "| keys | [`KEYS_MAX`](../../shared/x/src/k.rs) | refused | `keys_are_few` |\n\
                         | items | `a.items_max` = `2` (two), `a.time_ms` = `5` | 503 | none: `why` |\n";
 
     fn found(table: &str) -> Vec<String> {
         let tree = Tree::sample([
-            (TABLE, table),
+            ("docs/limits/a.md", "# Another page"),
+            ("docs/limits/b.md", table),
             (SETTINGS, "# b_max = 1\n[a]\nitems_max = 2\ntime_ms = 5\n"),
             ("shared/x/src/k.rs", CODE),
             ("regions/wan/src/k.rs", CODE),
@@ -169,8 +179,8 @@ mod tests {
         assert_eq!(
             found(""),
             [
-                "LIMITS.md: does not tell of `a.items_max` = `2`",
-                "shared/x/src/k.rs:1: LIMITS.md does not tell of `KEYS_MAX`"
+                "docs/limits/: does not list `a.items_max` = `2`",
+                "shared/x/src/k.rs:1: docs/limits/ does not list `KEYS_MAX`"
             ]
         );
     }
@@ -178,24 +188,31 @@ mod tests {
     #[test]
     fn what_is_no_longer_so_is_found() {
         for (was, is, expected) in [
-            ("`keys_are_few`", "`gone`", "LIMITS.md:1: there is no test `gone`"),
-            ("`keys_are_few`", "", "LIMITS.md:1: names no test, nor why there is none"),
-            ("`a.time_ms` = `5`", "`a.time_ms` = `6`", "LIMITS.md:2: `a.time_ms` = `6` is not so"),
-            ("`a.time_ms` = `5`", "`a.gone` = `5`", "LIMITS.md:2: `a.gone` = `5` is not so"),
-            ("| 503 ", "", "LIMITS.md:2: a row has four cells"),
+            ("`keys_are_few`", "`gone`", "docs/limits/b.md:1: there is no test `gone`"),
+            ("`keys_are_few`", "", "docs/limits/b.md:1: names no test, nor why there is none"),
+            (
+                "`a.time_ms` = `5`",
+                "`a.time_ms` = `6`",
+                "docs/limits/b.md:2: `a.time_ms` = `6` is not so",
+            ),
+            ("`a.time_ms` = `5`", "`a.gone` = `5`", "docs/limits/b.md:2: `a.gone` = `5` is not so"),
+            ("| 503 ", "", "docs/limits/b.md:2: a row has four cells"),
         ] {
             assert_eq!(found(&TRUE.replace(was, is)), [expected]);
         }
-        let gone = "| keys | [`GONE`](shared/x/src/k.rs) | refused | `keys_are_few` |";
+        let gone = "| keys | [`GONE`](../../shared/x/src/k.rs) | refused | `keys_are_few` |";
         let gone = found(&format!("{TRUE}{gone}\n| more | nothing | never | `keys_are_few` |"));
         assert_eq!(
             gone,
-            ["LIMITS.md:3: [`GONE`](shared/x/src/k.rs) is not so", "LIMITS.md:4: names no bound"]
+            [
+                "docs/limits/b.md:3: [`GONE`](../../shared/x/src/k.rs) is not so",
+                "docs/limits/b.md:4: names no bound"
+            ]
         );
     }
 
     #[test]
     fn a_missing_table_is_found() {
-        assert_eq!(limits_are_told(&Tree::default()), [Finding::of(TABLE, "is missing")]);
+        assert_eq!(limits_are_told(&Tree::default()), [Finding::of(PAGES, "is missing")]);
     }
 }

@@ -64,7 +64,7 @@ fn has_scheme(target: &str) -> bool {
 }
 
 /// `target` as seen from the document `from`; `None` where it leaves the repository.
-fn resolve(from: &str, target: &str) -> Option<String> {
+pub(crate) fn resolve(from: &str, target: &str) -> Option<String> {
     // A leading slash means another place on every host that shows the document.
     if target.starts_with('/') {
         return None;
