@@ -29,16 +29,20 @@ struct Subscription {
     cx: Context,
     /// The content that the browser has.
     sent: String,
-    /// The earliest time for the next rendering.
-    due: Instant,
+    /// The earliest time for the next rendering; `None` if the page is not live.
+    due: Option<Instant>,
     _permit: OwnedSemaphorePermit,
 }
 
 pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
     let events = match streams.try_acquire_owned() {
         Ok(permit) => {
-            let subscription =
-                Subscription { cx, sent: String::new(), due: Instant::now(), _permit: permit };
+            let subscription = Subscription {
+                cx,
+                sent: String::new(),
+                due: Some(Instant::now()),
+                _permit: permit,
+            };
             stream::unfold((subscription, Duration::ZERO), |(mut subscription, wait)| async move {
                 tokio::time::sleep(wait).await;
                 Some((subscription.next().await, (subscription, INTERVAL)))
@@ -52,19 +56,24 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
 
 impl Subscription {
     async fn next(&mut self) -> String {
-        let Some(path) = self.cx.filled("live").filter(|_| self.due <= Instant::now()) else {
+        let Some(path) =
+            self.cx.filled("live").filter(|_| self.due.is_some_and(|due| due <= Instant::now()))
+        else {
             return event("beat", "");
         };
         match route(&self.cx, Method::Get, path).await {
             Ok(View::Page(Page { html, refresh: Some(refresh), .. })) => {
-                self.due = Instant::now() + refresh;
+                self.due = Some(Instant::now() + refresh);
                 if html == self.sent {
                     return event("beat", "");
                 }
                 self.sent = html;
                 event("page", &self.sent)
             }
-            Ok(_) => event("beat", ""),
+            Ok(_) => {
+                self.due = None;
+                event("beat", "")
+            }
             Err(error) => event("fault", &error.to_string()),
         }
     }

@@ -84,6 +84,14 @@ impl View {
         self
     }
 
+    /// Shows `form` again below an action's `error`, or the error alone if the form cannot be built.
+    pub(crate) fn refused(form: Outcome, error: Error) -> Outcome {
+        match form {
+            Ok(view) => Ok(view.failed(&error)),
+            Err(_) => Err(error),
+        }
+    }
+
     /// Shows `error` above the page, and answers with its status.
     pub(crate) fn failed(mut self, error: &Error) -> Self {
         if let Self::Page(page) = &mut self {

@@ -132,10 +132,7 @@ pub(super) async fn promote(cx: &Context) -> Outcome {
 /// Shows the form of a failed action again, below the action's error.
 async fn or_form(outcome: Outcome, form: impl Future<Output = Outcome>) -> Outcome {
     let Err(error) = outcome else { return outcome };
-    match form.await {
-        Ok(view) => Ok(view.failed(&error)),
-        Err(_) => Err(error),
-    }
+    View::refused(form.await, error)
 }
 
 impl Agreement {

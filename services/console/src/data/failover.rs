@@ -179,7 +179,7 @@ pub(super) async fn stranded(cx: &Context) -> Outcome {
 
 pub(super) async fn run(cx: &Context) -> Outcome {
     match move_home(cx).await {
-        Err(error) => Ok(show(cx).await?.failed(&error)),
+        Err(error) => View::refused(show(cx).await, error),
         done => done,
     }
 }

@@ -72,7 +72,7 @@ pub(super) async fn create(cx: &Context) -> Outcome {
             View::done("tables", format!("Table {name} was created."))
         }
         Ok(_) => View::done("tables", format!("Table {name} already has this definition.")),
-        Err(error) => Ok(create_form(cx).await?.failed(&error)),
+        Err(error) => View::refused(create_form(cx).await, error),
     }
 }
 
@@ -90,7 +90,7 @@ pub(super) async fn alter(cx: &Context) -> Outcome {
     let call = if_match(Call::new("PATCH", Table::target(name)), cx.required("version")?)?;
     match async { cx.send(call.json(&Form::submitted(cx).body()?)).await }.await {
         Ok(_) => View::done("tables", format!("Table {name} was changed.")),
-        Err(error) => Ok(alter_form(cx).await?.failed(&explained(error))),
+        Err(error) => View::refused(alter_form(cx).await, explained(error)),
     }
 }
 
@@ -110,6 +110,6 @@ pub(super) async fn drop_table(cx: &Context) -> Outcome {
     };
     match dropped.await {
         Ok(_) => View::done("tables", format!("Table {name} was dropped.")),
-        Err(error) => Ok(drop_form(cx).await?.failed(&explained(error))),
+        Err(error) => View::refused(drop_form(cx).await, explained(error)),
     }
 }

@@ -37,7 +37,7 @@ pub(in crate::data) async fn show(cx: &Context) -> Outcome {
     let action = Action::requested(cx)?;
     let selection = match Selected::all(cx) {
         Ok(selection) => selection,
-        Err(error) => return Ok(super::list(cx).await?.failed(&error)),
+        Err(error) => return View::refused(super::list(cx).await, error),
     };
     let (mut steps, mut omissions) = (Vec::new(), Vec::new());
     for selected in selection {

@@ -131,7 +131,7 @@ pub(in crate::data) async fn create(cx: &Context) -> Outcome {
         Err(error) => {
             let error =
                 reworded(error, "The key is taken", "An item has this key. Nothing was written.");
-            Ok(create_form(cx).await?.failed(&error))
+            View::refused(create_form(cx).await, error)
         }
         done => done,
     }
@@ -140,7 +140,7 @@ pub(in crate::data) async fn create(cx: &Context) -> Outcome {
 /// Writes an item. A refusal shows the present value above the operator's text.
 pub(in crate::data) async fn update(cx: &Context) -> Outcome {
     match Draft::submitted(cx, &Table::requested(cx).await?).send(cx).await {
-        Err(error) => Ok(detail::show(cx).await?.failed(&explained(error))),
+        Err(error) => View::refused(detail::show(cx).await, explained(error)),
         done => done,
     }
 }
@@ -163,6 +163,6 @@ pub(in crate::data) async fn delete(cx: &Context) -> Outcome {
     let call = if_match(Call::new("DELETE", Item::target(table, key)), cx.required("version")?)?;
     match cx.send(call).await {
         Ok(_) => View::done(key::link(table, key), "The item was deleted."),
-        Err(error) => Ok(delete_form(cx).await?.failed(&explained(error))),
+        Err(error) => View::refused(delete_form(cx).await, explained(error)),
     }
 }
