@@ -10,7 +10,7 @@ use tombolo_actors::host::enter;
 use tombolo_actors::{Region as Handle, StartError};
 
 use super::{Event, World};
-use crate::coverage::{Coverage, PathKind};
+use crate::coverage::{Coverage, FaultKind, PathKind};
 use crate::disk::SimulatedDisk;
 use crate::events::{Happened, Process};
 use crate::invariant::Invariant;
@@ -43,7 +43,11 @@ impl World {
         if first.open().is_none() || !is_known || self.runs_twice(region) {
             return false;
         }
-        let calm = self.is_heard(region).then(|| self.mishaps());
+        let mut calm = self.is_heard(region).then(|| self.mishaps());
+        if let Some((faults, _)) = &mut calm {
+            // The caller counts this start as a fault too.
+            faults.fault(FaultKind::StartedTwice);
+        }
         let first = &self.regions[region];
         let (disk, hardware) = (first.disk.image(), Rc::new(Hardware::new(&self.around.plan)));
         let (of, name) = (first.process(), first.name);

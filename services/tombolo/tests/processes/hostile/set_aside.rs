@@ -221,7 +221,7 @@ fn a_region_that_has_set_a_write_aside_does_not_count_towards_w() {
     let watermark: VersionVector = [(own, seq + 2)].into_iter().collect();
     say(Frame::SetAside { dots: vec![Dot::new(own, seq + 1)] });
     say(Frame::Heartbeat { sent_us: 1, watermark, others: Vec::new() });
-    eventually("it is heard", || a.link("b")["last_heard_ms"].as_u64() < Some(300));
+    eventually("it is heard", || a.link("b")["last_heard_ms"].as_u64().is_some_and(|ms| ms < 300));
 
     let put = |key: &str, expected: u16| {
         let path = format!("{}?w=2&timeout_ms=1500", item("notes", key));
