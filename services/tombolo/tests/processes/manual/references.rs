@@ -1,0 +1,135 @@
+//! Every page names only commands, options, routes and parameters that the program has.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use serde_json::Value;
+
+use super::page::{Page, curl_request, shell_words};
+use crate::support::{Asked, Client, Demo, Turn, base_port};
+
+/// Fails with every snippet of the manual that `is_valid` rejects.
+fn assert_all_snippets(mut is_valid: impl FnMut(&str) -> bool) {
+    let mut wrong = Vec::new();
+    for page in Page::all() {
+        let rejected = page.snippets().filter(|snippet| !is_valid(snippet));
+        wrong.extend(rejected.map(|snippet| format!("{}: {snippet}", page.name)));
+    }
+    assert!(wrong.is_empty(), "the program lacks these:\n{}", wrong.join("\n"));
+}
+
+/// This cache holds the help text of each command.
+#[derive(Default)]
+struct HelpTexts(BTreeMap<String, String>);
+
+impl HelpTexts {
+    fn get(&mut self, command: &[&str]) -> &str {
+        let read = || Asked::nobody(&[command, &["-h"]].concat()).expect(0).out;
+        self.0.entry(command.join(" ")).or_insert_with(read)
+    }
+
+    fn subcommands(&mut self, command: &[&str]) -> Vec<&str> {
+        let list = self.get(command).lines().skip_while(|line| *line != "Commands:").skip(1);
+        list.map_while(|line| line.split_whitespace().next()).collect()
+    }
+
+    /// Returns false if the snippet runs `tombolo` with an unknown command or option.
+    fn accepts(&mut self, snippet: &str) -> bool {
+        shell_words(snippet).split(|word| *word == "|").all(|words| match words {
+            ["tombolo", "help", arguments @ ..]
+            | ["tombolo", arguments @ ..]
+            | ["cargo", "run", "--release", "--", arguments @ ..] => self.has_arguments(arguments),
+            _ => true,
+        })
+    }
+
+    fn has_arguments(&mut self, arguments: &[&str]) -> bool {
+        let mut command = Vec::new();
+        for word in arguments.iter().take_while(|word| word.starts_with(char::is_lowercase)) {
+            let known = self.subcommands(&command);
+            if known.is_empty() {
+                break;
+            }
+            if !known.contains(word) {
+                return false;
+            }
+            command.push(*word);
+        }
+        let lines = self.get(&command).lines().map(str::split_whitespace);
+        let options = lines.flat_map(|words| words.take_while(|word| word.starts_with('-')));
+        let known: Vec<_> = options.map(|option| option.trim_end_matches(',')).collect();
+        let mut used = arguments.iter().filter(|word| word.starts_with('-') && word.len() > 1);
+        used.all(|option| known.contains(option))
+    }
+}
+
+#[test]
+fn all_pages_name_only_commands_and_options_that_exist() {
+    let mut help = HelpTexts::default();
+    for wrong in ["tombolo table", "tombolo links stop", "cat f | tombolo get t k --lost"] {
+        assert!(!help.accepts(wrong), "{wrong}");
+    }
+    assert_all_snippets(|snippet| help.accepts(snippet));
+}
+
+#[test]
+fn the_command_line_page_names_every_command() {
+    let page = Page::read("docs/command-line.md");
+    for command in HelpTexts::default().subcommands(&[]) {
+        let names_it = |snippet| shell_words(snippet).starts_with(&["tombolo", command]);
+        assert!(page.snippets().any(names_it), "{command}");
+    }
+}
+
+fn fits_template(path: &str, template: &str) -> bool {
+    let mut pairs = path.split('/').zip(template.split('/'));
+    path.split('/').count() == template.split('/').count()
+        && pairs.all(|(segment, expected)| segment == expected || expected.starts_with('{'))
+}
+
+/// Returns true if a listener's description has the route and all its query parameters.
+fn has_route(description: &Value, method: Option<&str>, target: &str) -> bool {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let paths = description["paths"].as_object().unwrap().iter();
+    paths
+        .filter(|(template, _)| fits_template(path, template))
+        .flat_map(|(_, operations)| operations.as_object().unwrap())
+        .filter(|(name, _)| method.is_none_or(|method| method.eq_ignore_ascii_case(name)))
+        .any(|(_, operation)| {
+            let known = operation["parameters"].as_array().unwrap();
+            let mut used = query.split('&').filter_map(|pair| pair.split_once('='));
+            used.all(|(name, _)| known.iter().any(|parameter| parameter["name"] == name))
+        })
+}
+
+#[test]
+fn all_pages_name_only_routes_and_parameters_that_exist() {
+    let _turn = Turn::take();
+    let folder = tempfile::tempdir().unwrap();
+    let demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
+    let [api, admin] = [1, 2].map(|listener| {
+        let mut client = Client::new((Ipv4Addr::LOCALHOST, demo.base_port + listener).into());
+        client.call("GET", "/openapi.json", None).unwrap().expect(200)
+    });
+    let accepts = |snippet: &str| match shell_words(snippet).as_slice() {
+        words @ ["curl", _, ..] => {
+            let (method, port, target) = curl_request(words);
+            has_route(if port % 10 == 2 { &admin } else { &api }, Some(method), target)
+        }
+        [method @ ("GET" | "PUT" | "POST" | "PATCH" | "DELETE"), target, ..]
+            if target.starts_with('/') =>
+        {
+            has_route(&admin, Some(method), target)
+        }
+        // The traces route belongs to the collector.
+        [target] if target.starts_with("/v1/") && *target != "/v1/traces" => {
+            has_route(&admin, None, target)
+        }
+        _ => true,
+    };
+    for wrong in ["/v1/link", "PUT /v1/links", "GET /v1/links?w=2", "curl localhost:7401/v1/links"]
+    {
+        assert!(!accepts(wrong), "{wrong}");
+    }
+    assert_all_snippets(accepts);
+}

@@ -1,0 +1,78 @@
+//! The tutorials run against a fresh demo and print the output that they show.
+
+use std::net::Ipv4Addr;
+
+use super::page::{Page, curl_request, option_values, shell_words};
+use crate::support::{Asked, Client, Demo, PATIENCE, Turn, base_port, until};
+
+const DEFAULT_BASE_PORT: u16 = 7400;
+
+/// Runs a command of a page against `demo` and returns its output.
+fn run(demo: &Demo, words: &[&str]) -> String {
+    if let ["tombolo", arguments @ ..] = words {
+        let url = format!("127.0.0.1:{}", demo.base_port + 1);
+        return Asked::nobody(&[arguments, &["--url", &url]].concat()).expect(0).out;
+    }
+    let (method, port, target) = curl_request(words);
+    let body = [option_values(words, "-d"), option_values(words, "--json")].concat().concat();
+    let headers = option_values(words, "-H").into_iter().map(|line| line.split_once(": ").unwrap());
+    // The client declares every body as JSON by itself.
+    let headers: Vec<_> =
+        headers.filter(|pair| *pair != ("Content-Type", "application/json")).collect();
+    let address = (Ipv4Addr::LOCALHOST, demo.base_port + (port - DEFAULT_BASE_PORT));
+    Client::new(address.into()).send(method, target, &headers, body.as_bytes()).unwrap().text()
+}
+
+/// Compares an output with the page. An ellipsis stands for any text.
+fn matches_shown(output: &str, shown: &str) -> bool {
+    let Some((start, rest)) = shown.split_once('…') else { return output == shown };
+    output.strip_prefix(start).is_some_and(|output| {
+        (0..=output.len()).filter_map(|at| output.get(at..)).any(|end| matches_shown(end, rest))
+    })
+}
+
+fn follow(name: &str) {
+    let _turn = Turn::take();
+    let (folder, page) = (tempfile::tempdir().unwrap(), Page::read(name));
+    let regions = ["us-east", "eu-west", "ap-southeast"];
+    let demo = Demo::start(folder.path(), base_port(3), &regions, &["--wan", "none"]);
+    assert!(page.steps().next().is_some(), "{name} has no examples");
+    for (command, shown) in page.steps() {
+        let words = shell_words(command);
+        let attempt = || {
+            let output = run(&demo, &words);
+            if matches_shown(output.trim_end(), shown.trim_end()) { Ok(()) } else { Err(output) }
+        };
+        // A read may have to wait for replication. Everything else runs once.
+        if words[0] == "curl" && curl_request(&words).0 == "GET" {
+            until(PATIENCE, command, attempt);
+        } else {
+            assert_eq!(attempt(), Ok(()), "{command}");
+        }
+    }
+}
+
+#[test]
+fn the_readme_works_as_written() {
+    follow("README.md");
+}
+
+#[test]
+fn the_concepts_page_works_as_written() {
+    follow("docs/concepts.md");
+}
+
+#[test]
+fn the_tables_page_works_as_written() {
+    follow("docs/tables.md");
+}
+
+#[test]
+fn the_rest_page_works_as_written() {
+    follow("docs/rest.md");
+}
+
+#[test]
+fn the_command_line_page_works_as_written() {
+    follow("docs/command-line.md");
+}
