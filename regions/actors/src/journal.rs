@@ -51,8 +51,8 @@ impl Journal {
         let begun = instant();
         self.log.append(&[&group.payload], || head)?;
         self.log.sync()?;
-        self.meters.sync.observe_span(begun, instant());
-        self.meters.journal_bytes.add(group.payload.len() as u64);
+        self.meters.sync.observe((instant() - begun).as_secs_f64());
+        self.meters.journal_bytes.inc_by(group.payload.len() as u64);
         Ok(self.log.end())
     }
 

@@ -192,7 +192,7 @@ impl Leader {
         let taken = instant();
         if let Some(error) = self.closed() {
             if matches!(error, SubmitError::Overloaded) {
-                self.meters.refused_overlay.increment();
+                self.meters.refused_overlay.inc();
             }
             return answer(reply, Err(error));
         }
@@ -206,7 +206,7 @@ impl Leader {
                 Ok(None) => {}
                 Ok(Some(kept)) => {
                     // It may be of a change that is not durable yet, and is then waited for.
-                    self.meters.repeated.increment();
+                    self.meters.repeated.inc();
                     let repeated = Answer::repeated(command.item, kept);
                     return self.when_durable(move |result| {
                         answer(reply, result.map(|()| repeated));
@@ -257,7 +257,7 @@ impl Leader {
         reply: oneshot::Sender<Result<T, SubmitError>>,
     ) {
         if matches!(refusal, Refusal::VersionMismatch) {
-            self.meters.conditions_unmet.increment();
+            self.meters.conditions_unmet.inc();
         }
         self.when_durable(move |result| {
             answer(reply, Err(result.err().unwrap_or(SubmitError::Refused(refusal))));
@@ -276,7 +276,7 @@ impl Leader {
         self.gathering.push(waiter);
         #[cfg(feature = "planted-bugs")]
         crate::planted::early(&mut self.gathering, |it| it.tell(Ok(instant()), &self.meters));
-        self.meters.changes_local.increment();
+        self.meters.changes_local.inc();
         self.observe_authored(&change);
         let staged = seal(change)
             .map_err(StorageError::from)

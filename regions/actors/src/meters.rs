@@ -1,26 +1,24 @@
-//! What a region counts of its own work.
+//! Counts and times a region's own work.
 //!
-//! Counting takes a few relaxed additions: no lock, no allocation, nothing that waits. What many
-//! threads count at a time is kept in pieces ([`Sharded`]) that are added up when somebody looks,
-//! so a look sees every number as it was at about that moment, and not all at one.
-//!
-//! Deliberately absent: names and units, which whoever shows the numbers gives them; and anything
-//! by table or key.
+//! Recording takes a few atomic operations, with no lock and no allocation. Each region owns its
+//! instruments, because a simulation runs many regions in one process. The API names and labels
+//! them when it is scraped. Nothing is counted by table or key.
 
-mod counter;
-mod histogram;
-mod sharded;
+mod instruments;
 mod write_times;
 
-pub use self::counter::Counter;
-pub use self::histogram::{DURATION_BOUNDS_NS, Histogram, Reading};
-pub use self::sharded::Sharded;
+use prometheus::core::{AtomicU64, GenericGauge};
+use prometheus::{Histogram, IntCounter};
+
+pub use self::instruments::{counter, durations};
+use self::instruments::{gauge, histogram};
 pub use self::write_times::WriteTimes;
 
-/// The group sizes that are told apart, in changes.
-const GROUP_BOUNDS: &[u64] = &[1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 4_096];
+/// Bucket bounds for the size of a group, in changes.
+const GROUP_BOUNDS: &[f64] =
+    &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1_024.0, 4_096.0];
 
-/// Everything that a region counts. Durations are in ns.
+/// The instruments of one region. Durations are in seconds.
 #[derive(Debug)]
 pub struct Meters {
     /// From being offered to the leader until it looked.
@@ -30,96 +28,95 @@ pub struct Meters {
     /// From being staged until its group was durable and shown.
     pub journal: Histogram,
     /// Commands that were found to have been done before, and were answered as then.
-    pub repeated: Counter,
+    pub repeated: IntCounter,
     /// Commands refused because the item was not as their condition says.
-    pub conditions_unmet: Counter,
+    pub conditions_unmet: IntCounter,
     /// Writes that too few regions were known to hold in time.
-    pub concerns_unmet: Counter,
+    pub concerns_unmet: IntCounter,
     /// Reads that too few regions answered.
-    pub quorums_unmet: Counter,
+    pub quorums_unmet: IntCounter,
     /// Requests that were refused because their table's home did not serve.
-    pub homes_unavailable: Counter,
+    pub homes_unavailable: IntCounter,
     /// Takeovers that this region has seen begin.
-    pub takeovers: Counter,
+    pub takeovers: IntCounter,
     /// How long requests waited for what their session has seen.
     pub freshness_wait: Histogram,
     /// Requests that a peer has answered in this region's place.
-    pub forwards_answered: Counter,
+    pub forwards_answered: IntCounter,
     /// Requests that were passed on to a peer, which did not answer.
-    pub forwards_unanswered: Counter,
+    pub forwards_unanswered: IntCounter,
     /// Requests that could not be passed on to the peer that was meant to answer.
-    pub forwards_not_sent: Counter,
+    pub forwards_not_sent: IntCounter,
     /// Requests refused because as many waited for other regions as may.
-    pub refused_waiting: Counter,
+    pub refused_waiting: IntCounter,
     /// Commands refused because the leader's mailbox was full.
-    pub refused_mailbox: Counter,
+    pub refused_mailbox: IntCounter,
     /// Commands refused because the overlay waited for the materializer.
-    pub refused_overlay: Counter,
+    pub refused_overlay: IntCounter,
     /// Changes in one write to the journal.
     pub group_changes: Histogram,
     /// The write and fdatasync of a group.
     pub sync: Histogram,
     /// Bytes of groups written to the journal.
-    pub journal_bytes: Counter,
+    pub journal_bytes: IntCounter,
     /// Moving a layer into the state file.
     pub materialize: Histogram,
     /// Items that are gone from the state file since only removals were remembered of them.
-    pub items_forgotten: Counter,
+    pub items_forgotten: IntCounter,
     /// Changes of this region.
-    pub changes_local: Counter,
+    pub changes_local: IntCounter,
     /// Changes of other regions.
-    pub changes_remote: Counter,
+    pub changes_remote: IntCounter,
     /// Live writes that came to be lost: conflicts that opened.
-    pub conflicts: Counter,
-    /// Bytes of changes that wait for what they depend on. A level, not a sum.
-    pub held_back_bytes: Counter,
+    pub conflicts: IntCounter,
+    /// Bytes of changes that wait for what they depend on.
+    pub held_back_bytes: GenericGauge<AtomicU64>,
     /// Spans of items that were compared with a peer's because this region asked.
-    pub spans_compared: Counter,
+    pub spans_compared: IntCounter,
     /// Items whose state came to be another one by joining a peer's.
-    pub states_joined: Counter,
+    pub states_joined: IntCounter,
     /// States of peers that no region could have sent, or that this one does not take.
-    pub states_refused: Counter,
+    pub states_refused: IntCounter,
 }
 
 impl Meters {
     pub(crate) fn new() -> Self {
-        let durations = || Histogram::new(DURATION_BOUNDS_NS);
         Self {
             mailbox: durations(),
             decide: durations(),
             journal: durations(),
-            repeated: Counter::default(),
-            conditions_unmet: Counter::default(),
-            concerns_unmet: Counter::default(),
-            quorums_unmet: Counter::default(),
-            homes_unavailable: Counter::default(),
-            takeovers: Counter::default(),
+            repeated: counter(),
+            conditions_unmet: counter(),
+            concerns_unmet: counter(),
+            quorums_unmet: counter(),
+            homes_unavailable: counter(),
+            takeovers: counter(),
             freshness_wait: durations(),
-            forwards_answered: Counter::default(),
-            forwards_unanswered: Counter::default(),
-            forwards_not_sent: Counter::default(),
-            refused_waiting: Counter::default(),
-            refused_mailbox: Counter::default(),
-            refused_overlay: Counter::default(),
-            group_changes: Histogram::new(GROUP_BOUNDS),
+            forwards_answered: counter(),
+            forwards_unanswered: counter(),
+            forwards_not_sent: counter(),
+            refused_waiting: counter(),
+            refused_mailbox: counter(),
+            refused_overlay: counter(),
+            group_changes: histogram(GROUP_BOUNDS),
             sync: durations(),
-            journal_bytes: Counter::default(),
+            journal_bytes: counter(),
             materialize: durations(),
-            items_forgotten: Counter::default(),
-            changes_local: Counter::default(),
-            changes_remote: Counter::default(),
-            conflicts: Counter::default(),
-            held_back_bytes: Counter::default(),
-            spans_compared: Counter::default(),
-            states_joined: Counter::default(),
-            states_refused: Counter::default(),
+            items_forgotten: counter(),
+            changes_local: counter(),
+            changes_remote: counter(),
+            conflicts: counter(),
+            held_back_bytes: gauge(),
+            spans_compared: counter(),
+            states_joined: counter(),
+            states_refused: counter(),
         }
     }
 
-    /// Takes in the steps of a write that the leader has seen.
+    /// Records the leader's steps of a write.
     pub(crate) fn observe(&self, times: &WriteTimes) {
-        self.mailbox.observe_span(times.offered, times.taken);
-        self.decide.observe_span(times.taken, times.staged);
-        self.journal.observe_span(times.staged, times.durable);
+        self.mailbox.observe((times.taken - times.offered).as_secs_f64());
+        self.decide.observe((times.staged - times.taken).as_secs_f64());
+        self.journal.observe((times.durable - times.staged).as_secs_f64());
     }
 }

@@ -169,7 +169,7 @@ impl Region {
         let kept = answer.await.unwrap_or(Err(SubmitError::Unknown))?;
         let recalled = kept.and_then(Answer::recalled);
         if recalled.is_some() {
-            self.0.meters.repeated.increment();
+            self.0.meters.repeated.inc();
         }
         Ok(recalled)
     }
@@ -177,7 +177,7 @@ impl Region {
     fn not_offered<T>(&self, error: &actix::dev::SendError<T>) -> SubmitError {
         match error {
             actix::dev::SendError::Full(_) => {
-                self.0.meters.refused_mailbox.increment();
+                self.0.meters.refused_mailbox.inc();
                 SubmitError::Overloaded
             }
             actix::dev::SendError::Closed(_) => SubmitError::Stopping,

@@ -50,7 +50,7 @@ impl Tables {
         let creates = matches!(operation, TableOperation::Define(_));
         let drops = matches!(operation, TableOperation::Drop);
         if let Some(kept) = self.recall(request).await? {
-            self.meters.repeated.increment();
+            self.meters.repeated.inc();
             self.ordering.confirm(kept.dot, reach).await?;
             return Ok(TableAnswer::of(&kept));
         }
@@ -72,7 +72,7 @@ impl Tables {
         // is stopping by now does not find it, and must not say that nothing was done.
         if let Some(kept) = self.recall(request).await.unwrap_or_default() {
             if matches!(decision, TableDecision::Existing(_)) {
-                self.meters.repeated.increment();
+                self.meters.repeated.inc();
             }
             return Ok(TableAnswer::of(&kept));
         }
@@ -111,7 +111,7 @@ impl Tables {
     async fn agree(&self, command: TableCommand) -> Result<TableDecision, TableError> {
         let agreed = self.ordering.agree(CatalogCommand::Table(Box::new(command))).await;
         if matches!(agreed, Err(Unready::Refused(SubmitError::Refused(Refusal::VersionMismatch)))) {
-            self.meters.conditions_unmet.increment();
+            self.meters.conditions_unmet.inc();
         }
         match agreed? {
             Agreed::Done(dot) => Ok(TableDecision::Done(dot)),

@@ -49,7 +49,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             Ok(answer) => match self.commit(&table, &answer, deadline).await {
                 Ok(holders) => Ok(Served::Here(Written { answer, holders: Some(holders) })),
                 Err(shortfall) => {
-                    self.region.meters().concerns_unmet.increment();
+                    self.region.meters().concerns_unmet.inc();
                     Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named })
                 }
             },
@@ -194,7 +194,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     }
 
     fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
-        self.region.meters().homes_unavailable.increment();
+        self.region.meters().homes_unavailable.inc();
         RequestError::HomeUnavailable { home, cause }
     }
 }

@@ -114,7 +114,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let retry_until = Instant::now() + self.asked.wait;
         let read = self.region.0.replicas.read_quorum(item, r, retry_until, deadline).await;
         read.map_err(|shortfall| {
-            self.region.meters().quorums_unmet.increment();
+            self.region.meters().quorums_unmet.inc();
             RequestError::QuorumUnavailable(shortfall)
         })
     }

@@ -31,7 +31,7 @@ pub trait LeadershipObserver: Send + Sync {
 
 impl LeadershipObserver for Meters {
     fn changed(&self, event: &LeadershipEvent) {
-        self.takeovers.add(event.is_new_epoch.into());
+        self.takeovers.inc_by(event.is_new_epoch.into());
     }
 }
 

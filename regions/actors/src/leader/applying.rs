@@ -137,7 +137,7 @@ impl Leader {
         if let Some(reason) = applied.set_aside {
             tracing::error!(%dot, %reason, "a change cannot be applied and is set aside");
         }
-        self.meters.changes_remote.increment();
+        self.meters.changes_remote.inc();
         self.count_conflicts(&applied.states)?;
         let shows = applied.set_aside.is_none();
         self.overlay.stage_applied(sealed, applied)?;
@@ -170,7 +170,7 @@ impl Leader {
             let before = self.overlay.latest(item)?;
             let before = before.as_deref().map_or(0, |state| resolver.lost(state).len());
             let new = resolver.lost(state).len().saturating_sub(before);
-            self.meters.conflicts.add(new as u64);
+            self.meters.conflicts.inc_by(new as u64);
         }
         Ok(())
     }

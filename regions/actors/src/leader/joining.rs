@@ -81,14 +81,14 @@ impl Leader {
             if !error.is_refused() {
                 return JoinError::Unreadable { detail: error.to_string() };
             }
-            self.meters.states_refused.increment();
+            self.meters.states_refused.inc();
             tracing::warn!(%table, %error, "a peer's state was refused");
             JoinError::Refused { detail: error.to_string() }
         })?;
         for error in &repaired.left_over {
             tracing::info!(%table, %error, "a peer's state was not joined");
         }
-        self.meters.states_joined.add(repaired.changed);
+        self.meters.states_joined.inc_by(repaired.changed);
         Ok(Joined { changed: repaired.changed, left_over: repaired.left_over.len() as u64 })
     }
 

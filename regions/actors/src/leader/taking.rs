@@ -98,10 +98,10 @@ impl Leader {
             StateStep::Take { content, giver } => {
                 let taken = self.states().take(content, &giver).inspect_err(|error| {
                     if error.is_refused() {
-                        self.meters.states_refused.increment();
+                        self.meters.states_refused.inc();
                     }
                 })?;
-                self.meters.states_joined.add(taken);
+                self.meters.states_joined.inc_by(taken);
             }
             StateStep::Adopt(head) => return Ok(self.states().adopt(&head)?),
             StateStep::GiveUp(seen) => return Ok(self.states().give_up(&seen)?),

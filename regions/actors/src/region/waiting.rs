@@ -49,7 +49,7 @@ impl Region {
         let _waiting = self.may_wait().ok_or(RouteError::Overloaded)?;
         let began = instant();
         let found = self.wait_for_route(router).await;
-        self.0.meters.freshness_wait.observe_span(began, instant());
+        self.0.meters.freshness_wait.observe((instant() - began).as_secs_f64());
         found
     }
 
@@ -106,9 +106,9 @@ impl Region {
             None => Err(ForwardError::NotSent),
         };
         match &answered {
-            Ok(_) => meters.forwards_answered.increment(),
-            Err(ForwardError::Unanswered) => meters.forwards_unanswered.increment(),
-            Err(ForwardError::NotSent) => meters.forwards_not_sent.increment(),
+            Ok(_) => meters.forwards_answered.inc(),
+            Err(ForwardError::Unanswered) => meters.forwards_unanswered.inc(),
+            Err(ForwardError::NotSent) => meters.forwards_not_sent.inc(),
         }
         answered
     }
@@ -133,7 +133,7 @@ impl Region {
     pub fn may_wait(&self) -> Option<MayWait> {
         let permit = Arc::clone(&self.0.waiting).try_acquire_owned().ok();
         if permit.is_none() {
-            self.0.meters.refused_waiting.increment();
+            self.0.meters.refused_waiting.inc();
         }
         permit.map(MayWait)
     }
@@ -149,7 +149,7 @@ impl Region {
     ) -> Result<Vec<RegionId>, Shortfall> {
         let held = self.wait_for_holders(dot, regions_min, wait).await;
         if held.is_err() {
-            self.0.meters.concerns_unmet.increment();
+            self.0.meters.concerns_unmet.inc();
         }
         held
     }

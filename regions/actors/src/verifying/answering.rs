@@ -59,7 +59,7 @@ impl Answering {
             let answered = match frame {
                 Ok(frame) => self.answer(frame, &patience, &mut set_aside).await,
                 Err(ConnectionError::Frame(error)) => {
-                    self.holdings.meters.states_refused.increment();
+                    self.holdings.meters.states_refused.inc();
                     Err(crate::connection::malformed(&error))
                 }
                 Err(error) => return error,

@@ -198,7 +198,7 @@ impl Asking {
     ) -> Result<Input, ConnectionError> {
         match self.read(reader).await? {
             Frame::Compared(compared) => {
-                self.asker.holdings.meters.spans_compared.increment();
+                self.asker.holdings.meters.spans_compared.inc();
                 whole.borrow_mut().hears(&compared.vector);
                 Ok(Input::Compared(compared))
             }
@@ -216,7 +216,7 @@ impl Asking {
         let frame = reader.read(self.asker.frame_bytes_max, ANSWER_MAX).await;
         self.link.facts().bytes_received += bytes_read.get() - before;
         if let Err(ConnectionError::Frame(_)) = &frame {
-            self.asker.holdings.meters.states_refused.increment();
+            self.asker.holdings.meters.states_refused.inc();
         }
         frame
     }

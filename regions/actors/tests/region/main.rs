@@ -168,7 +168,7 @@ async fn the_leader_hears_what_others_have_done_also_while_its_mailbox_is_never_
     let (large, small) = (format!("{large:?}"), format!("{small:?}"));
     let mut written = actix_rt::spawn(running.put("large", &large));
     let mut waits = actix_rt::spawn(running.put("0", &small));
-    let materialized = || running.region.meters().materialize.read().count();
+    let materialized = || running.region.meters().materialize.get_sample_count();
     let mut nth = 0;
     while nth == 0 || running.region.view().overlay_layers() > 1 {
         nth += 1;

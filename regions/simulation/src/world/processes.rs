@@ -257,7 +257,7 @@ fn count_work(around: &mut crate::around::Around, running: &Running) {
     let (Running::Open(_, opened) | Running::Stopping(_, opened)) = running else { return };
     let meters = opened.region.meters();
     for (count, path) in [
-        (meters.materialize.read().count(), PathKind::Materialized),
+        (meters.materialize.get_sample_count(), PathKind::Materialized),
         (meters.items_forgotten.get(), PathKind::ItemForgotten),
     ] {
         if count > 0 {

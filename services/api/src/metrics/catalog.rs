@@ -1,23 +1,21 @@
-//! All metrics, each with what it is and where its numbers come from.
-//!
-//! They stand by what they are about, in files below this one.
+//! Lists all metrics, grouped by topic.
 
 mod data;
 mod links;
 mod region;
 mod requests;
 
-use super::text::Series;
-use super::{Kind, Metric, Moment};
+use prometheus::proto::MetricType;
+
+use super::{Metric, Samples, Scrape};
 
 const fn metric(
     name: &'static str,
-    kind: Kind,
-    unit: &'static str,
-    meaning: &'static str,
-    samples: fn(&Moment<'_>, &mut Series<'_>),
+    kind: MetricType,
+    help: &'static str,
+    collect: fn(&Scrape<'_>, &mut Samples),
 ) -> Metric {
-    Metric { name, kind, unit, meaning, samples }
+    Metric { name, kind, help, collect }
 }
 
 /// Every metric, in the order of the page.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{Kind, catalog};
+use super::{MetricType, catalog};
 
 const RULES: &str = "ops/monitoring/alerts.yml";
 
@@ -25,8 +25,11 @@ fn files(folder: &str) -> BTreeSet<String> {
 fn every_metric_in_rules_dashboards_and_pages_exists() {
     let mut series = BTreeSet::new();
     for metric in catalog::all() {
-        let suffixes: &[_] =
-            if metric.kind == Kind::Histogram { &["_bucket", "_sum", "_count"] } else { &[""] };
+        let suffixes: &[_] = if metric.kind == MetricType::HISTOGRAM {
+            &["_bucket", "_sum", "_count"]
+        } else {
+            &[""]
+        };
         series.extend(suffixes.iter().map(|suffix| format!("{}{suffix}", metric.name)));
     }
     let dashboards = files("ops/monitoring/dashboards");

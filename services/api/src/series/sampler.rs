@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_actors::meters::Reading;
+use prometheus::core::Metric as _;
+use prometheus::proto::{Bucket, Histogram};
 use tombolo_actors::{LinkState, LinkStatus};
 use tombolo_causality::RegionId;
 
@@ -41,8 +42,8 @@ pub(super) struct LinkPoint {
 /// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Sampler {
-    /// The histograms' counts at the start of the interval.
-    counts: BTreeMap<Endpoint, Vec<u64>>,
+    /// The histograms at the start of the interval.
+    durations: BTreeMap<Endpoint, Histogram>,
     links: BTreeMap<RegionId, LinkSamples>,
 }
 
@@ -69,14 +70,14 @@ impl Sampler {
     /// Ends the interval and begins the next.
     pub(super) fn finish(&mut self, time_s: u64, requests: &Requests) -> Point {
         let mut point = Point { time_s, ..Point::default() };
-        for (endpoint, mut reading) in requests.durations() {
-            let before = self.counts.insert(endpoint, reading.counts.clone()).unwrap_or_default();
-            for (count, before) in reading.counts.iter_mut().zip(before) {
-                *count = count.saturating_sub(before);
-            }
-            let requests = reading.count();
+        for meters in requests.used() {
+            let endpoint = (meters.route, meters.method);
+            let now = meters.durations.metric().get_histogram().clone();
+            let before = self.durations.insert(endpoint, now.clone()).unwrap_or_default();
+            let requests = now.get_sample_count() - before.get_sample_count();
             if requests > 0 {
-                let [p50_ms, p95_ms, p99_ms] = [50, 95, 99].map(|rank| estimate_ms(&reading, rank));
+                let [p50_ms, p95_ms, p99_ms] =
+                    [50, 95, 99].map(|rank| estimate_ms(&before, &now, rank));
                 point.routes.insert(endpoint, RoutePoint { requests, p50_ms, p95_ms, p99_ms });
             }
         }
@@ -95,20 +96,20 @@ impl Sampler {
 }
 
 /// Interpolates a percentile within its bucket. Beyond the last bound it is that bound.
-fn estimate_ms(durations: &Reading, percent: u64) -> f64 {
+fn estimate_ms(before: &Histogram, now: &Histogram, percent: u64) -> f64 {
     // Ranks are in hundredths of a request.
-    let mut rank = durations.count() * percent;
-    let mut estimate_ns = 0.0;
-    for (bound_ns, count) in durations.bounds.iter().zip(&durations.counts) {
-        let (bound_ns, ranks) = (*bound_ns as f64, count * 100);
-        if rank <= ranks {
-            estimate_ns += (bound_ns - estimate_ns) * rank as f64 / ranks as f64;
+    let rank = (now.get_sample_count() - before.get_sample_count()) * percent;
+    let (mut estimate_s, mut below) = (0.0, 0);
+    for (index, bucket) in now.get_bucket().iter().enumerate() {
+        let earlier = before.get_bucket().get(index).map_or(0, Bucket::cumulative_count);
+        let (bound_s, within) = (bucket.upper_bound(), (bucket.cumulative_count() - earlier) * 100);
+        if rank <= within {
+            estimate_s += (bound_s - estimate_s) * (rank - below) as f64 / (within - below) as f64;
             break;
         }
-        rank -= ranks;
-        estimate_ns = bound_ns;
+        (estimate_s, below) = (bound_s, within);
     }
-    (estimate_ns / 1_000.0).round() / 1_000.0
+    (estimate_s * 1e6).round() / 1_000.0
 }
 
 fn nearest_rank(samples: &mut [f64], percent: usize) -> Option<f64> {

@@ -51,8 +51,8 @@ impl SpanProcessor for Queue {
         if queued_spans.fetch_update(Ordering::AcqRel, Ordering::Acquire, admit).is_ok() {
             self.batches.on_end(span);
         } else {
-            spans.queue_full.increment();
-            traces.queue_full.add(counts_as_trace(&span).into());
+            spans.queue_full.inc();
+            traces.queue_full.inc_by(counts_as_trace(&span).into());
         }
     }
 

@@ -49,7 +49,7 @@ impl Observer for ReplicationSpans {
             if changes.len() < UNACKNOWLEDGED_CHANGES_MAX {
                 changes.push_back(authored);
             } else {
-                self.tally.spans.queue_full.increment();
+                self.tally.spans.queue_full.inc();
             }
         }
     }

@@ -4,7 +4,8 @@ use std::sync::atomic::AtomicUsize;
 
 use opentelemetry::trace::SpanKind;
 use opentelemetry_sdk::trace::SpanData;
-use tombolo_actors::meters::Counter;
+use prometheus::IntCounter;
+use tombolo_actors::meters::counter;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -16,14 +17,20 @@ pub(crate) struct Tally {
 }
 
 /// Counts by outcome.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Outcomes {
     /// Taken by the collector.
-    pub(crate) sent: Counter,
+    pub(crate) sent: IntCounter,
     /// Dropped because too many waited.
-    pub(crate) queue_full: Counter,
+    pub(crate) queue_full: IntCounter,
     /// Dropped because the collector did not take them.
-    pub(crate) not_taken: Counter,
+    pub(crate) not_taken: IntCounter,
+}
+
+impl Default for Outcomes {
+    fn default() -> Self {
+        Self { sent: counter(), queue_full: counter(), not_taken: counter() }
+    }
 }
 
 impl Outcomes {
@@ -31,8 +38,8 @@ impl Outcomes {
     /// them costs one trace.
     pub(super) fn exported(&self, count: usize, rejected_spans: usize) {
         let rejected = rejected_spans.min(count);
-        self.not_taken.add(rejected as u64);
-        self.sent.add((count - rejected) as u64);
+        self.not_taken.inc_by(rejected as u64);
+        self.sent.inc_by((count - rejected) as u64);
     }
 }
 

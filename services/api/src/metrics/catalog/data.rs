@@ -1,93 +1,66 @@
-//! What the region holds: journal, overlay, state, and what comes in from others.
+//! Describes the journal, the overlay and applied changes.
 
-use super::super::Kind::{Counter, Gauge, Histogram};
+use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
+
 use super::super::Metric;
-use super::super::text::Scale;
 use super::metric;
 
 pub(super) static METRICS: [Metric; 18] = [
-    metric(
-        "tombolo_group_changes",
-        Histogram,
-        "changes",
-        "Changes that shared one fdatasync",
-        |now, out| {
-            out.histogram(&[], &now.region.meters().group_changes.read(), Scale::One);
-        },
-    ),
+    metric("tombolo_group_changes", HISTOGRAM, "Changes that shared one fdatasync.", |now, out| {
+        out.histogram(&[], &now.region.meters().group_changes);
+    }),
     metric(
         "tombolo_journal_sync_duration_seconds",
-        Histogram,
-        "seconds",
-        "One write and fdatasync of the journal",
-        |now, out| {
-            out.histogram(&[], &now.region.meters().sync.read(), Scale::Nanoseconds);
-        },
+        HISTOGRAM,
+        "Time of one journal write and its fdatasync.",
+        |now, out| out.histogram(&[], &now.region.meters().sync),
     ),
     metric(
         "tombolo_journal_written_bytes_total",
-        Counter,
-        "bytes",
-        "Bytes of changes written to the journal",
-        |now, out| {
-            out.value(&[], now.region.meters().journal_bytes.get());
-        },
+        COUNTER,
+        "Bytes of changes written to the journal.",
+        |now, out| out.value(&[], now.region.meters().journal_bytes.get()),
     ),
     metric(
         "tombolo_journal_kept_bytes",
-        Gauge,
-        "bytes",
-        "What the journal's segments take on the disk, unused room included",
-        |now, out| {
-            out.value(&[], now.region.journal_kept_bytes());
-        },
+        GAUGE,
+        "Disk space of the journal's segments, including their unused space.",
+        |now, out| out.value(&[], now.region.journal_kept_bytes()),
     ),
     metric(
         "tombolo_journal_limit_bytes",
-        Gauge,
-        "bytes",
-        "The size past which the journal drops segments that peers still need: journal.journal_bytes_max",
+        GAUGE,
+        "The setting journal.journal_bytes_max. Above it the journal drops segments that peers still need.",
         |now, out| out.value(&[], now.region.settings().journal.journal_bytes_max),
     ),
     metric(
         "tombolo_storage_full",
-        Gauge,
-        "1",
-        "1 while the disk has no room and writes are answered 507 storage_full, else 0",
-        |now, out| out.value(&[], u8::from(now.region.is_storage_full())),
+        GAUGE,
+        "1 while the disk is full and writes get 507 storage_full, else 0.",
+        |now, out| out.value(&[], now.region.is_storage_full()),
     ),
     metric(
         "tombolo_overlay_bytes",
-        Gauge,
-        "bytes",
-        "About how much memory holds what is not in the state file yet",
-        |now, out| {
-            out.value(&[], now.region.view().overlay_bytes());
-        },
+        GAUGE,
+        "Estimated memory of the changes that are not yet in the state file.",
+        |now, out| out.value(&[], now.region.view().overlay_bytes()),
     ),
     metric(
         "tombolo_overlay_layers",
-        Gauge,
-        "layers",
-        "Layers of the overlay, the one that is written to included",
-        |now, out| {
-            out.value(&[], now.region.view().overlay_layers());
-        },
+        GAUGE,
+        "Layers of the overlay, including the active one.",
+        |now, out| out.value(&[], now.region.view().overlay_layers()),
     ),
     metric(
         "tombolo_materialize_duration_seconds",
-        Histogram,
-        "seconds",
-        "Moving one layer into the state file",
-        |now, out| {
-            out.histogram(&[], &now.region.meters().materialize.read(), Scale::Nanoseconds);
-        },
+        HISTOGRAM,
+        "Time to move one overlay layer into the state file.",
+        |now, out| out.histogram(&[], &now.region.meters().materialize),
     ),
     metric(
         "tombolo_changes_applied_total",
-        Counter,
-        "changes",
-        "Changes taken in, by where they were made: in this region (local) or in another (remote)",
+        COUNTER,
+        "Applied changes, by origin: local or remote.",
         |now, out| {
             let meters = now.region.meters();
             out.value(&[("origin", "local")], meters.changes_local.get());
@@ -96,18 +69,14 @@ pub(super) static METRICS: [Metric; 18] = [
     ),
     metric(
         "tombolo_conflicts_opened_total",
-        Counter,
-        "writes",
-        "Writes that lost to a concurrent one here, and are kept as open conflicts",
-        |now, out| {
-            out.value(&[], now.region.meters().conflicts.get());
-        },
+        COUNTER,
+        "Writes that lost to a concurrent write and became open conflicts here.",
+        |now, out| out.value(&[], now.region.meters().conflicts.get()),
     ),
     metric(
         "tombolo_uncollected_changes",
-        Gauge,
-        "changes",
-        "Changes since the last cut: what they have removed is still remembered",
+        GAUGE,
+        "Changes past the collection horizon. The region still keeps their tombstones.",
         |now, out| {
             let view = now.region.view();
             let cut = view.catalog().cut();
@@ -118,56 +87,38 @@ pub(super) static METRICS: [Metric; 18] = [
     ),
     metric(
         "tombolo_items_forgotten_total",
-        Counter,
-        "items",
-        "Deleted items that are gone from the state file, since every region has applied their removal",
-        |now, out| {
-            out.value(&[], now.region.meters().items_forgotten.get());
-        },
+        COUNTER,
+        "Deleted items purged from the state file after every region applied the deletion.",
+        |now, out| out.value(&[], now.region.meters().items_forgotten.get()),
     ),
     metric(
         "tombolo_held_back_bytes",
-        Gauge,
-        "bytes",
-        "Changes that have arrived and wait for what they depend on",
-        |now, out| {
-            out.value(&[], now.region.meters().held_back_bytes.get());
-        },
+        GAUGE,
+        "Size of the received changes that wait for their dependencies.",
+        |now, out| out.value(&[], now.region.meters().held_back_bytes.get()),
     ),
     metric(
         "tombolo_set_aside_changes",
-        Gauge,
-        "changes",
-        "Changes of other regions that could not be applied and are set aside",
-        |now, out| {
-            out.value(&[], now.region.view().exceptions().len());
-        },
+        GAUGE,
+        "Remote changes that are quarantined because they could not be applied.",
+        |now, out| out.value(&[], now.region.view().exceptions().len()),
     ),
     metric(
         "tombolo_verify_spans_compared_total",
-        Counter,
-        "spans",
-        "Spans of keys that were compared with another region's because this one asked",
-        |now, out| {
-            out.value(&[], now.region.meters().spans_compared.get());
-        },
+        COUNTER,
+        "Key ranges compared with a peer at this region's request.",
+        |now, out| out.value(&[], now.region.meters().spans_compared.get()),
     ),
     metric(
         "tombolo_items_repaired_total",
-        Counter,
-        "items",
-        "Items whose state here was changed by joining another region's",
-        |now, out| {
-            out.value(&[], now.region.meters().states_joined.get());
-        },
+        COUNTER,
+        "Items that changed when this region merged a peer's state.",
+        |now, out| out.value(&[], now.region.meters().states_joined.get()),
     ),
     metric(
         "tombolo_states_refused_total",
-        Counter,
-        "states",
-        "States of other regions that could not be what they were said to be",
-        |now, out| {
-            out.value(&[], now.region.meters().states_refused.get());
-        },
+        COUNTER,
+        "Item states from peers that this region refused as invalid.",
+        |now, out| out.value(&[], now.region.meters().states_refused.get()),
     ),
 ];
