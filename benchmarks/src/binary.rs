@@ -1,7 +1,7 @@
-//! The program under test: the release binary beside this executable, built where it is missing.
+//! Finds the program under test, `target/dist/tombolo`, and builds it if it is missing.
 //!
-//! A binary that is there is taken as it is, since a run must measure what was put there; its age
-//! is reported, and said aloud when it is older than the commit.
+//! An existing binary is never rebuilt, because a run must measure the file that was put there. The
+//! report gives its age and warns if it is older than the commit.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -20,11 +20,11 @@ pub(crate) struct Binary {
 }
 
 impl Binary {
-    /// The one at `given`, or the one beside this executable.
+    /// The one at `given`, or that of the `dist` profile.
     pub(crate) fn find(given: Option<&Path>) -> anyhow::Result<Self> {
         let path = match given {
             Some(path) => path.canonicalize().with_context(|| format!("no {}", path.display()))?,
-            None => beside()?,
+            None => dist()?,
         };
         let built = path.metadata().and_then(|metadata| metadata.modified());
         let built = built.with_context(|| format!("cannot look at {}", path.display()))?;
@@ -38,15 +38,15 @@ pub(crate) fn workspace() -> &'static Path {
     own.parent().unwrap_or(own)
 }
 
-/// cargo's target directory, in which this executable was built: `target/release/…`.
+/// cargo's target directory, in which this executable was built: `target/dist/…`.
 pub(crate) fn target_dir() -> anyhow::Result<PathBuf> {
     let own = env::current_exe()?;
     let target = own.ancestors().nth(2).context("the executable is not in a target directory")?;
     Ok(target.to_owned())
 }
 
-fn beside() -> anyhow::Result<PathBuf> {
-    let path = env::current_exe()?.with_file_name("tombolo");
+fn dist() -> anyhow::Result<PathBuf> {
+    let path = target_dir()?.join("dist/tombolo");
     if !path.is_file() {
         build()?;
     }
@@ -60,7 +60,15 @@ fn build() -> anyhow::Result<()> {
     // `cargo run` says which cargo it is.
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
-    command.args(["build", "--release", "--locked", "--package", "tombolo", "--target-dir"]);
+    command.args([
+        "build",
+        "--profile",
+        "dist",
+        "--locked",
+        "--package",
+        "tombolo",
+        "--target-dir",
+    ]);
     command.arg(target_dir()?).current_dir(workspace());
     let status = command.status().context("cannot run cargo")?;
     if !status.success() {

@@ -115,7 +115,7 @@ fn main() -> ExitCode {
 /// loads.
 fn measure(benchmark: &Measure) -> anyhow::Result<()> {
     if cfg!(debug_assertions) {
-        bail!("this is a debug build, whose figures mean nothing: run with --release");
+        bail!("this is a debug build, whose figures mean nothing: run with --profile dist");
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let measured = unless_ended(async { benchmark.run().await?.measured });

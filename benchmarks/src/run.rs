@@ -38,7 +38,7 @@ pub(crate) struct Command<B: Args> {
     /// Writes the page with the charts to this file, and not to one in target/benchmarks.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Measures this binary instead of the one built beside the benchmarks.
+    /// Measures this binary instead of target/dist/tombolo.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
 }

@@ -15,7 +15,7 @@ pub(super) fn text(report: &Report, samples: u32, sections: &[Section]) -> anyho
         "# Strategies, measured\n\n\
          This page shows the latency and staleness of each replication strategy and read level, and the\n\
          failures that it survives. A benchmark writes the whole page:\n\n\
-         ```\ncargo build --release && cargo run --release -p tombolo-benchmarks -- strategies\n```\n\n\
+         ```\ncargo build --profile dist && cargo run --profile dist -p tombolo-benchmarks -- strategies\n```\n\n\
          ![Write latency, read latency and the effect of three failures, by configuration]({})\n\n\
          ## Setup\n\n\
          Three regions run as processes on one machine, with default settings. A relay delays their\n\
