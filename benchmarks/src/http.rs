@@ -72,10 +72,7 @@ impl<'a> Answer<'a> {
 
     /// The value of a header, by its name in lower case.
     pub(crate) fn header(&self, name: &str) -> Option<&'a str> {
-        let head = str::from_utf8(self.bytes.get(..self.frame.head_bytes)?).ok()?;
-        let headers = head.lines().skip(1).filter_map(|line| line.split_once(':'));
-        let mut found = headers.filter(|(found, _)| found.eq_ignore_ascii_case(name));
-        found.next().map(|(_, value)| value.trim())
+        frame::header(self.bytes, name)
     }
 
     /// The answer in `received`, or nothing while its end has not arrived.

@@ -1,167 +1,93 @@
-//! Where an answer ends: its status line, the headers that say how long its body is, and no more.
+//! Finds the end of an HTTP response.
 //!
-//! Parsed anew from the start with each piece that arrives, which costs nothing as long as answers
-//! arrive in one piece, and they do.
+//! Parsing restarts with each piece that arrives. Responses under load arrive in one piece.
 
-/// The longest head that is taken.
+use anyhow::{Context as _, ensure};
+use httparse::{EMPTY_HEADER, Header, Response, Status};
+
+const HEADERS_MAX: usize = 32;
 const HEAD_BYTES_MAX: usize = 16 << 10;
-/// The longest body that is taken.
 const BODY_BYTES_MAX: usize = 16 << 20;
 
-/// The outline of one whole answer.
+/// The outline of a complete response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Frame {
-    /// Its status.
+    /// The status code.
     pub(super) status: u16,
-    /// Its status line and headers, with the empty line after them.
+    /// The length of the status line, the headers and the empty line after them.
     pub(super) head_bytes: usize,
 }
 
-/// What is no answer, or none that is taken here.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Unreadable {
-    /// The status line is not of HTTP/1.1.
-    #[error("not a status line of HTTP/1.1: {line:?}")]
-    StatusLine {
-        /// What stands in its place.
-        line: String,
-    },
-    /// The end of the body cannot be told.
-    #[error("an answer whose body has no plain length: {header:?}")]
-    Length {
-        /// The header that says something else; empty where none says anything.
-        header: String,
-    },
-    /// A head or a body is longer than any server here sends.
-    #[error("an answer with more than {bytes_max} bytes of {part}")]
-    TooLong {
-        /// Which part.
-        part: &'static str,
-        /// What is taken of it.
-        bytes_max: usize,
-    },
-    /// Bytes follow the answer, though nothing more was asked.
-    #[error("{bytes} bytes more than the answer has")]
-    Excess {
-        /// How many.
-        bytes: usize,
-    },
-}
-
-/// The answer in `received`, or nothing while its end has not arrived.
-pub(super) fn parse(received: &[u8]) -> Result<Option<Frame>, Unreadable> {
-    let Some((line, mut at)) = line_at(received, 0)? else { return Ok(None) };
-    let status = status_of(line)?;
-    let mut body_bytes = matches!(status, 204 | 304).then_some(0);
-    loop {
-        let Some((line, next)) = line_at(received, at)? else { return Ok(None) };
-        at = next;
-        if line.is_empty() {
-            break;
-        }
-        let name_bytes = line.iter().position(|byte| *byte == b':').unwrap_or(line.len());
-        let (name, value) = line.split_at(name_bytes);
-        let unreadable = || Unreadable::Length { header: text(line) };
-        if name.eq_ignore_ascii_case(b"content-length") {
-            let digits = str::from_utf8(value).unwrap_or_default();
-            let length = digits.trim_start_matches(':').trim().parse().map_err(|_| unreadable())?;
-            body_bytes = Some(length);
-        } else if name.eq_ignore_ascii_case(b"transfer-encoding") {
-            return Err(unreadable());
-        }
-    }
-    let body_bytes = body_bytes.ok_or(Unreadable::Length { header: String::new() })?;
-    if body_bytes > BODY_BYTES_MAX {
-        return Err(Unreadable::TooLong { part: "body", bytes_max: BODY_BYTES_MAX });
-    }
-    match received.len().checked_sub(at + body_bytes) {
-        None => Ok(None),
-        Some(0) => Ok(Some(Frame { status, head_bytes: at })),
-        Some(bytes) => Err(Unreadable::Excess { bytes }),
-    }
-}
-
-/// The line that begins at `start`, without its end, and where the next one begins.
-fn line_at(received: &[u8], start: usize) -> Result<Option<(&[u8], usize)>, Unreadable> {
-    let rest = &received[start..];
-    let Some(end) = rest.iter().position(|byte| *byte == b'\n') else {
-        if received.len() > HEAD_BYTES_MAX {
-            return Err(Unreadable::TooLong { part: "head", bytes_max: HEAD_BYTES_MAX });
-        }
+/// Parses the one response in `received`. Returns `None` while it is incomplete.
+pub(super) fn parse(received: &[u8]) -> anyhow::Result<Option<Frame>> {
+    let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+    let mut head = Response::new(&mut headers);
+    let Status::Complete(head_bytes) = head.parse(received).context("not HTTP/1.1")? else {
+        ensure!(received.len() <= HEAD_BYTES_MAX, "the head exceeds {HEAD_BYTES_MAX} bytes");
         return Ok(None);
     };
-    let line = &rest[..end];
-    Ok(Some((line.strip_suffix(b"\r").unwrap_or(line), start + end + 1)))
+    let status = head.code.filter(|_| head.version == Some(1)).context("not HTTP/1.1")?;
+    ensure!(find(head.headers, "transfer-encoding").is_none(), "the body is chunked");
+    let length =
+        find(head.headers, "content-length").or(matches!(status, 204 | 304).then_some("0"));
+    let body_bytes: usize = length.and_then(|text| text.parse().ok()).context("no valid length")?;
+    ensure!(body_bytes <= BODY_BYTES_MAX, "the body exceeds {BODY_BYTES_MAX} bytes");
+    ensure!(received.len() <= head_bytes + body_bytes, "bytes follow the response");
+    Ok((received.len() == head_bytes + body_bytes).then_some(Frame { status, head_bytes }))
 }
 
-fn status_of(line: &[u8]) -> Result<u16, Unreadable> {
-    let digits = line.strip_prefix(b"HTTP/1.1 ").and_then(|rest| rest.get(..3));
-    let status = digits.and_then(|digits| str::from_utf8(digits).ok()?.parse().ok());
-    status.ok_or_else(|| Unreadable::StatusLine { line: text(line) })
+/// Returns the value of a header of a complete response.
+pub(super) fn header<'a>(response: &'a [u8], name: &str) -> Option<&'a str> {
+    let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+    let mut head = Response::new(&mut headers);
+    head.parse(response).ok()?;
+    find(head.headers, name)
 }
 
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
+fn find<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a str> {
+    let header = headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+    str::from_utf8(header.value).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const CREATED: &str = "HTTP/1.1 201 Created\r\nEtag: \"a\"\r\ncontent-LENGTH: 2\r\n\r\n{}";
-
     #[test]
-    fn an_answer_that_arrives_byte_by_byte_is_whole_with_its_last_byte_and_not_before() {
-        let answer = CREATED.as_bytes();
-        for bytes in 0..answer.len() {
-            assert_eq!(parse(&answer[..bytes]), Ok(None), "{bytes}");
+    fn a_response_is_complete_with_its_last_byte() {
+        for (status, length, body) in [
+            (201, "content-LENGTH: 2\r\n", "{}"),
+            (200, "Content-Length: 0\r\n", ""),
+            (204, "", ""),
+            (304, "", ""),
+        ] {
+            let response =
+                format!("HTTP/1.1 {status} \r\nEtag: a\r\n{length}\r\n{body}").into_bytes();
+            for bytes in 0..response.len() {
+                assert_eq!(parse(&response[..bytes]).unwrap(), None, "{bytes}");
+            }
+            let head_bytes = response.len() - body.len();
+            assert_eq!(parse(&response).unwrap(), Some(Frame { status, head_bytes }));
+            assert_eq!(header(&response, "etag"), Some("a"));
         }
-        let head_bytes = answer.len() - 2;
-        assert_eq!(parse(answer), Ok(Some(Frame { status: 201, head_bytes })));
     }
 
     #[test]
-    fn an_answer_without_content_ends_with_its_head() {
-        for status in [204, 304] {
-            let answer = format!("HTTP/1.1 {status} \r\nA: b\r\n\r\n");
-            let frame = Frame { status, head_bytes: answer.len() };
-            assert_eq!(parse(answer.as_bytes()), Ok(Some(frame)));
-        }
-        let empty = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
-        assert_eq!(parse(empty), Ok(Some(Frame { status: 200, head_bytes: empty.len() })));
-    }
-
-    #[test]
-    fn what_is_no_answer_is_refused_with_its_first_line() {
+    fn malformed_and_unbounded_responses_are_refused() {
+        let refusal = |response: String| parse(response.as_bytes()).unwrap_err().to_string();
         for line in ["HTTP/1.0 200 OK", "SSH-2.0-x", "HTTP/1.1 2xx OK", "HTTP/1.1 20"] {
-            let refused = Unreadable::StatusLine { line: line.to_owned() };
-            assert_eq!(parse(format!("{line}\r\n").as_bytes()), Err(refused));
+            assert_eq!(refusal(format!("{line}\r\n\r\n")), "not HTTP/1.1");
         }
-    }
-
-    #[test]
-    fn an_answer_whose_end_cannot_be_told_is_refused() {
-        for header in ["Transfer-Encoding: chunked", "Content-Length: -1", "Content-Length: a", ""]
-        {
-            let head = format!("HTTP/1.1 200 OK\r\n{header}\r\n\r\n");
-            let refused = Unreadable::Length { header: header.to_owned() };
-            assert_eq!(parse(head.as_bytes()), Err(refused));
+        for (rest, reason) in [
+            ("Transfer-Encoding: chunked\r\n\r\n", "the body is chunked"),
+            ("Content-Length: -1\r\n\r\n", "no valid length"),
+            ("Content-Length: a\r\n\r\n", "no valid length"),
+            ("\r\n", "no valid length"),
+            ("Content-Length: 2\r\n\r\n{}H", "bytes follow the response"),
+            ("Content-Length: 16777217\r\n\r\n", "the body exceeds 16777216 bytes"),
+            (&"a".repeat(HEAD_BYTES_MAX), "the head exceeds 16384 bytes"),
+        ] {
+            assert_eq!(refusal(format!("HTTP/1.1 200 OK\r\n{rest}")), reason);
         }
-    }
-
-    #[test]
-    fn more_than_was_asked_is_refused() {
-        let answers = format!("{CREATED}H");
-        assert_eq!(parse(answers.as_bytes()), Err(Unreadable::Excess { bytes: 1 }));
-    }
-
-    #[test]
-    fn an_answer_without_end_is_refused_before_it_fills_memory() {
-        let endless = vec![b'a'; HEAD_BYTES_MAX + 1];
-        let refused = Unreadable::TooLong { part: "head", bytes_max: HEAD_BYTES_MAX };
-        assert_eq!(parse(&endless), Err(refused));
-        let large = b"HTTP/1.1 200 OK\r\nContent-Length: 16777217\r\n\r\n";
-        let refused = Unreadable::TooLong { part: "body", bytes_max: BODY_BYTES_MAX };
-        assert_eq!(parse(large), Err(refused));
     }
 }

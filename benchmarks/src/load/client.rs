@@ -33,7 +33,7 @@ pub(super) struct Lost;
 impl Client {
     /// Connects, without waiting to fill packets, and exchanges greetings.
     pub(crate) async fn open(server: SocketAddr, language: &Language) -> anyhow::Result<Self> {
-        Self::greet(server, language.dialect(server)).await
+        Self::greet(server, language.dialect(server)?).await
     }
 
     /// The same in a dialect that may have greetings of its own.

@@ -66,13 +66,13 @@ pub(crate) enum Language {
 
 impl Language {
     /// A connection's side of it, for a connection to `server`.
-    pub(super) fn dialect(&self, server: SocketAddr) -> Box<dyn Dialect> {
-        match self {
+    pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
+        Ok(match self {
             Self::Tombolo => Box::new(tombolo::Tombolo::new(server)),
             Self::Redis => Box::new(redis::Redis::new()),
-            Self::Postgres => Box::new(postgres::Postgres::new()),
+            Self::Postgres => Box::new(postgres::Postgres::new()?),
             Self::Etcd => Box::new(etcd::Etcd::new(server)),
             Self::Couch(revisions) => Box::new(couch::Couch::new(server, revisions.clone())),
-        }
+        })
     }
 }

@@ -1,13 +1,16 @@
-//! Redis' protocol, RESP 2, without pipelining.
+//! Speaks RESP 2 to Redis, without pipelining.
 
 use anyhow::{Context as _, bail};
+use redis::{Cmd, Value as Reply, parse_redis_value};
 use serde_json::Value;
 
 use super::{Answer, Dialect};
 use crate::load::request::Template;
 use crate::load::{Key, Stamp, value};
 
-/// See the module.
+const OK: &[u8] = b"+OK\r\n";
+
+/// The request templates of one Redis connection.
 #[derive(Debug)]
 pub(super) struct Redis {
     set: Template,
@@ -18,8 +21,8 @@ impl Redis {
     pub(super) fn new() -> Self {
         let (key, value) = (Key(0).to_string(), value(Stamp(0)));
         Self {
-            set: Template::new(command(&["SET", &key, &value])),
-            get: Template::new(command(&["GET", &key])),
+            set: Template::new(Cmd::set(&key, &value).get_packed_command()),
+            get: Template::new(Cmd::get(&key).get_packed_command()),
         }
     }
 }
@@ -34,38 +37,23 @@ impl Dialect for Redis {
     }
 
     fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>> {
-        let Some((head, rest)) = head(received) else { return Ok(None) };
-        let head_bytes = received.len() - rest.len();
-        match head {
-            b"+OK" => Ok(Some(Answer { bytes: head_bytes, is_done: true })),
-            b"$-1" => Ok(Some(Answer { bytes: head_bytes, is_done: false })),
-            [b'$', digits @ ..] => {
-                let value_bytes: usize = str::from_utf8(digits)?.parse()?;
-                let is_whole = rest.len() >= value_bytes + 2;
-                let bytes = head_bytes + value_bytes + 2;
-                Ok(is_whole.then_some(Answer { bytes, is_done: true }))
-            }
-            _ => bail!("a request was refused: {}", String::from_utf8_lossy(head)),
+        // The parser allocates, so the usual reply to a write skips it.
+        if received.starts_with(OK) {
+            return Ok(Some(Answer { bytes: OK.len(), is_done: true }));
         }
+        let is_done = match parse_redis_value(received).and_then(Reply::extract_error) {
+            Ok(reply) => reply != Reply::Nil,
+            // Reading from a slice fails only at its end.
+            Err(error) if error.is_io_error() => return Ok(None),
+            Err(_) => bail!("a request was refused: {}", String::from_utf8_lossy(received).trim()),
+        };
+        Ok(Some(Answer { bytes: received.len(), is_done }))
     }
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
-        let (_, value) = head(answer).context("half an answer")?;
-        serde_json::from_slice(value).context("the value is not JSON")
+        let Reply::BulkString(value) = parse_redis_value(answer)? else { bail!("no value") };
+        serde_json::from_slice(&value).context("the value is not JSON")
     }
-}
-
-/// A command as an array of texts.
-fn command(words: &[&str]) -> String {
-    let words = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len()));
-    let words: Vec<String> = words.collect();
-    format!("*{}\r\n{}", words.len(), words.concat())
-}
-
-/// The first line, without its end, and what follows it.
-fn head(received: &[u8]) -> Option<(&[u8], &[u8])> {
-    let end = received.windows(2).position(|pair| pair == b"\r\n")?;
-    Some((&received[..end], &received[end + 2..]))
 }
 
 #[cfg(test)]
