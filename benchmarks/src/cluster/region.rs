@@ -72,7 +72,7 @@ impl Region {
         settings.log.level = LogLevel::Warn;
         let name = settings.region.name.as_str().to_owned();
         let settings_file = folder.join(format!("{name}.toml"));
-        fs::write(&settings_file, settings.to_toml())
+        fs::write(&settings_file, without_defaults(&settings)?)
             .with_context(|| format!("cannot write {}", settings_file.display()))?;
         let log = folder.join(format!("{name}.log"));
         let mut command = serve(&binary.path, &settings_file, session)?;
@@ -171,6 +171,18 @@ impl Region {
     }
 }
 
+/// Renders only the settings that differ from the defaults: older releases refuse newer keys.
+fn without_defaults(settings: &Settings) -> anyhow::Result<String> {
+    let defaults: toml::Table = Settings::for_region(settings.region.name, "").to_toml().parse()?;
+    let mut file: toml::Table = settings.to_toml().parse()?;
+    file.retain(|name, section| {
+        let Some(keys) = section.as_table_mut().filter(|_| name != "region") else { return true };
+        keys.retain(|key, value| defaults.get(name).and_then(|keys| keys.get(key)) != Some(value));
+        !keys.is_empty()
+    });
+    Ok(file.to_string())
+}
+
 /// The value of a metric in the text that Prometheus reads.
 fn value_of(series: &str, metrics: &str) -> Option<u64> {
     metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
@@ -191,7 +203,15 @@ fn serve(binary: &Path, settings_file: &Path, session: Session) -> anyhow::Resul
 
 #[cfg(test)]
 mod tests {
-    use super::value_of;
+    use super::*;
+
+    #[test]
+    fn the_settings_file_omits_defaults() {
+        let mut settings = Settings::for_region("a".parse().unwrap(), "/a");
+        settings.log.level = LogLevel::Warn;
+        let expected = "region = { name = 'a', data_dir = '/a' }\nlog.level = 'warn'";
+        assert_eq!(without_defaults(&settings).unwrap().parse::<toml::Table>(), expected.parse());
+    }
 
     #[test]
     fn a_metric_is_found_by_its_whole_name_and_labels() {
