@@ -8,10 +8,10 @@ use actix_web::http::StatusCode;
 use actix_web::{App, HttpResponse, HttpServer, web};
 use serde::Serialize;
 use tombolo_actors::{AgreementNow, Witness};
+use tombolo_causality::RegionId;
 use utoipa::ToSchema;
 
-use crate::api::Api;
-use crate::members::names;
+use crate::context::ApiContext;
 use crate::problem::Problem;
 
 /// Connections to a witness's health checks at a time. Further ones wait.
@@ -63,10 +63,10 @@ impl From<AgreementNow> for Agreement {
 }
 
 /// Answers `POST /v1/promotion`.
-pub(crate) async fn promote(api: &Api) -> Result<HttpResponse, Problem> {
-    let without = names(&api.region().promote().await?);
-    let promotion = Promotion { without, agreement: api.region().agreement().into() };
-    Ok(api.letterhead().show(StatusCode::OK, &promotion))
+pub(crate) async fn promote(cx: &ApiContext) -> Result<HttpResponse, Problem> {
+    let without = names(&cx.region.promote().await?);
+    let promotion = Promotion { without, agreement: cx.region.agreement().into() };
+    Ok(cx.letterhead.show(StatusCode::OK, &promotion))
 }
 
 /// Serves a witness's `/livez`, and its `/readyz`, which is 200 while it knows a leader.
@@ -84,4 +84,8 @@ pub fn serve_witness(witness: Witness, listener: TcpListener) -> io::Result<Serv
     };
     let server = HttpServer::new(app).workers(1).max_connections(WITNESS_CONNECTIONS_MAX);
     Ok(server.disable_signals().listen(listener)?.run())
+}
+
+pub(crate) fn names(regions: &[RegionId]) -> Vec<String> {
+    regions.iter().map(ToString::to_string).collect()
 }

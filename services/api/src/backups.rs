@@ -7,18 +7,16 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use actix_web::HttpResponse;
-use actix_web::dev::Payload;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
 use serde::{Deserialize, Serialize};
 use tombolo_actors::BackedUp;
 use tombolo_datatypes::JsonText;
 use utoipa::ToSchema;
 
-use crate::api::Api;
-use crate::body::{Media, read_json};
+use crate::context::ApiContext;
 use crate::problem::{Problem, excerpt};
 use crate::region::vector_object;
+use crate::request::ApiRequest;
 use crate::rfc3339;
 
 /// Where a backup is to be written.
@@ -65,14 +63,12 @@ impl From<BackedUp> for Body {
 
 /// Answers `POST /v1/backups`.
 pub(crate) async fn write(
-    api: &Api,
-    headers: &HeaderMap,
-    payload: &mut Payload,
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    Media::check_json_or_undeclared(headers)?;
-    let path = parse(&read_json(headers, payload, api.body_limits()).await?)?;
-    let body = Body::from(api.region().back_up(path).await?);
-    Ok(api.letterhead().show(StatusCode::CREATED, &body))
+    let path = parse(&request.json(cx).await?)?;
+    let body = Body::from(cx.region.back_up(path).await?);
+    Ok(cx.letterhead.show(StatusCode::CREATED, &body))
 }
 
 fn parse(text: &JsonText) -> Result<PathBuf, Problem> {

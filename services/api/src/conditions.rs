@@ -1,8 +1,7 @@
 //! `If-Match` and `If-None-Match`: a write that is done only where the item, or the table, is as its
 //! author saw it.
 
-use actix_web::HttpResponse;
-use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use actix_web::http::header::{HeaderMap, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use tombolo_causality::VersionVector;
 use tombolo_protocol::decode_version;
 use tombolo_protocol::limits::VERSIONS_MAX;
@@ -13,9 +12,6 @@ use crate::problem::Problem;
 
 /// Tells the version that a tag names, where it names one.
 type VersionOf<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
-
-/// How far a condition was checked.
-static SCOPE: HeaderName = HeaderName::from_static("tombolo-condition-scope");
 
 /// The condition of a write to an item, where it has one.
 pub(crate) fn read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
@@ -63,25 +59,6 @@ pub(crate) fn has_already(headers: &HeaderMap, current: &str) -> bool {
     })
 }
 
-/// Adds that a condition was checked against this region's state alone.
-pub(crate) fn scoped(mut reply: HttpResponse) -> HttpResponse {
-    reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("region"));
-    reply
-}
-
-/// Adds that a condition was checked where it is decided for the whole cluster.
-pub(crate) fn scoped_globally(mut reply: HttpResponse) -> HttpResponse {
-    reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("global"));
-    reply
-}
-
-/// Says of a checked condition that it was decided for the whole cluster.
-pub(crate) fn widen_scope(reply: &mut HttpResponse) {
-    if let Some(scope) = reply.headers_mut().get_mut(&SCOPE) {
-        *scope = HeaderValue::from_static("global");
-    }
-}
-
 /// A tag that no version was ever written as matches nothing, and is no mistake of form: it may
 /// come from another store that was here before. A weak one never matches (RFC 9110, section 13.1.1).
 fn matching(headers: &HeaderMap, version_of: VersionOf<'_>) -> Result<Condition, Problem> {
@@ -106,6 +83,7 @@ fn bad(header: &HeaderName, detail: &str) -> Problem {
 
 #[cfg(test)]
 mod tests {
+    use actix_web::http::header::HeaderValue;
     use tombolo_causality::{Incarnation, RegionId, ReplicaId};
     use tombolo_protocol::encode_version;
 

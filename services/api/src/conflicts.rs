@@ -8,9 +8,8 @@ mod page;
 mod record;
 mod settling;
 
+use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
-use actix_web::{HttpResponse, web};
 use serde::Serialize;
 use tombolo_actors::Served;
 use tombolo_datatypes::Outcome;
@@ -20,13 +19,14 @@ use tombolo_storage::View;
 
 use self::page::{Asked, Found};
 pub(crate) use self::record::{Record, Side, raw};
-use crate::api::Api;
-use crate::caller::Caller;
+pub(crate) use self::settling::settle;
+use crate::context::ApiContext;
 use crate::forwarding::{coordinator, passed_back};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::turns::{PAGES, Turns};
-use crate::{guarantees, tables};
+use crate::request::ApiRequest;
+use crate::tables;
+use crate::turns::run_blocking;
 
 const LIMIT: &str = "limit";
 const LIMIT_DEFAULT: u64 = 100;
@@ -35,55 +35,33 @@ const LIMIT_MAX: u64 = 1_000;
 /// The states of a record.
 pub(crate) const STATES: [Outcome; 3] = [Outcome::Open, Outcome::Restored, Outcome::Dismissed];
 
-/// See the module.
-#[derive(Debug)]
-pub(crate) struct Conflicts {
-    pages: Turns,
-    /// A search for a conflict may look at all that there are, which a page does not.
-    searches: Turns,
-}
-
 #[derive(Serialize)]
 struct List<'a> {
     conflicts: Vec<Record<'a>>,
     next: Option<String>,
 }
 
-impl Conflicts {
-    pub(crate) fn new() -> Self {
-        Self { pages: Turns::new(PAGES), searches: Turns::new(1) }
-    }
+/// Answers `GET /v1/conflicts?table=&key=&state=&cursor=&limit=`.
+pub(crate) async fn list(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let query = request.query();
+    let fresh = request.read_guarantees(cx)?;
+    let name = query.given("table")?.filter(|_| fresh.consistency.is_some());
+    let read = coordinator(cx, request, fresh, &[]).read(name.as_deref(), None, None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+    };
 
-    /// Answers `GET /v1/conflicts?table=&key=&state=&cursor=&limit=`.
-    pub(crate) async fn list(
-        &self,
-        api: &Api,
-        query: Query<'_>,
-        headers: &HeaderMap,
-        caller: &mut Caller<'_>,
-    ) -> Result<HttpResponse, Problem> {
-        let fresh = guarantees::check_read(query, api.promises(), || api.regions().len())?;
-        let name = query.given("table")?.filter(|_| fresh.consistency.is_some());
-        let read =
-            coordinator(api, caller, fresh, headers, &[]).read(name.as_deref(), None, None).await?;
-        let view = match read {
-            Served::Here(view) => view,
-            Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
-        };
-
-        let turn = self.pages.take().await?;
-        caller.client.session.saw(view.vector());
-        let asked = asked(&view, query)?;
-        let page = web::block(move || {
-            // The turn ends with the page, also where the asker has gone.
-            let _turn = turn;
-            page::page(&view, &asked)
-        });
-        let page = page.await.map_err(|_| Problem::Stopping)??;
-        let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
-        let conflicts = page.found.iter().map(Found::record).collect();
-        Ok(api.letterhead().show(StatusCode::OK, &List { conflicts, next }))
-    }
+    let permit = cx.conflict_page_permits.take().await?;
+    request.client.session.saw(view.vector());
+    let asked = asked(&view, query)?;
+    let page = run_blocking(permit, move || page::page(&view, &asked)).await??;
+    let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
+    let conflicts = page.found.iter().map(Found::record).collect();
+    Ok(cx.letterhead.show(StatusCode::OK, &List { conflicts, next }))
 }
 
 fn asked(view: &View, query: Query<'_>) -> Result<Asked, Problem> {

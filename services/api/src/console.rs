@@ -3,26 +3,24 @@
 //! The console renders the pages. This module bounds forms and event streams. `Host` and `Origin`
 //! of a form are checked before it gets here, as for every other admin write.
 
-mod backend;
-
 use core::convert::Infallible;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::body::{BodyStream, BoxBody};
-use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
-use actix_web::http::{Method, StatusCode, Uri};
+use actix_web::http::{Method, StatusCode};
 use actix_web::web::Bytes;
 use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
 use tombolo_actors::SubmitError;
-use tombolo_console::{Access, Body, Console, Request};
+use tombolo_console::{Access, Backend, Body, Console, Request};
 use tombolo_topology::Settings;
 
-use crate::api::Api;
 use crate::body::{self, BodyLimits};
+use crate::context::ApiContext;
 use crate::problem::Problem;
+use crate::request::ApiRequest;
 
 /// The media type of a form.
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
@@ -58,13 +56,13 @@ impl Mount {
     /// Answers `/console`, `/console.js` and every path below `/console/`.
     pub(crate) async fn answer(
         &self,
-        api: &Api,
-        (method, uri): (&Method, &Uri),
-        headers: &HeaderMap,
-        payload: &mut Payload,
+        cx: &ApiContext,
+        request: &mut ApiRequest<'_>,
+        backend: Arc<dyn Backend>,
     ) -> Result<HttpResponse, Problem> {
+        let ApiRequest { method, uri, headers, .. } = *request;
         let form = match *method {
-            Method::POST => Some(read_form(headers, payload, api.body_limits()).await?),
+            Method::POST => Some(read_form(cx, request).await?),
             _ => None,
         };
         let request = Request {
@@ -73,7 +71,7 @@ impl Mount {
             host: text(headers, &header::HOST).unwrap_or_default().to_owned(),
             form,
         };
-        let response = self.console.respond(Arc::new(api.clone()), request).await;
+        let response = self.console.respond(backend, request).await;
         let body = match response.body {
             Body::Full(bytes) => BoxBody::new(bytes),
             Body::Events(_) if method == Method::HEAD => BoxBody::new(()),
@@ -81,7 +79,7 @@ impl Mount {
         };
         let status =
             StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut reply = api.letterhead().without_body(status).set_body(body);
+        let mut reply = cx.letterhead.without_body(status).set_body(body);
         for (name, value) in response.headers {
             if let (Ok(name), Ok(value)) =
                 (HeaderName::try_from(name), HeaderValue::try_from(value))
@@ -108,18 +106,15 @@ impl Mount {
     }
 }
 
-async fn read_form(
-    headers: &HeaderMap,
-    payload: &mut Payload,
-    limits: BodyLimits,
-) -> Result<Vec<u8>, Problem> {
+async fn read_form(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<Vec<u8>, Problem> {
+    let (headers, limits) = (request.headers, cx.body_limits);
     let media = text(headers, &header::CONTENT_TYPE).and_then(|media| media.split(';').next());
     if media.is_some_and(|media| !media.trim().eq_ignore_ascii_case(FORM)) {
         return Err(Problem::MediaType { expected: FORM });
     }
     // Percent-encoding turns one byte into three at most.
     let bytes_max = 3 * limits.bytes_max + FIELDS_BYTES_MAX;
-    Ok(body::read(headers, payload, BodyLimits { bytes_max, ..limits }).await?.into())
+    Ok(body::read(headers, &mut request.payload, BodyLimits { bytes_max, ..limits }).await?.into())
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {

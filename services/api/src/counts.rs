@@ -16,7 +16,7 @@ use tombolo_actors::Region;
 use utoipa::ToSchema;
 
 use self::counter::Counter;
-use crate::api::Api;
+use crate::context::ApiContext;
 use crate::rfc3339;
 
 /// The time that a request waits for a new count. Small tables are counted within it.
@@ -70,9 +70,9 @@ impl Counts {
     }
 
     /// Answers `GET /v1/counts`.
-    pub(crate) async fn show(&self, api: &Api) -> HttpResponse {
-        let view = api.region().view();
-        let is_consistent = !api.region().is_catching_up();
+    pub(crate) async fn show(&self, cx: &ApiContext) -> HttpResponse {
+        let view = cx.region.view();
+        let is_consistent = !cx.region.is_catching_up();
         let refresh =
             async { tokio::join!(self.items.refresh(&view), self.conflicts.refresh(&view)) };
         let is_fresh = is_consistent && timeout(GRACE, refresh).await.is_ok();
@@ -86,6 +86,6 @@ impl Counts {
         let at_ms = items.iter().chain(&conflicts).map(|count| count.at_ms).min();
         let counted_at = at_ms.map(rfc3339::text);
         let body = Body { counted_at, counting: !is_fresh, tables: tables.collect() };
-        api.letterhead().show(StatusCode::OK, &body)
+        cx.letterhead.show(StatusCode::OK, &body)
     }
 }

@@ -8,8 +8,8 @@ use core::time::Duration;
 use tombolo_actors::{Coordinator, ForwardReply, ForwardRequest, Guarantees};
 use tombolo_replication::SpanContext;
 
-use crate::api::Api;
-use crate::caller::Caller;
+use crate::context::ApiContext;
+use crate::request::ApiRequest;
 use crate::{entity_tags, traces};
 
 /// The headers of a request that matter to its answer, beside its conditions.
@@ -24,14 +24,13 @@ const PASSED_ON: [&str; 6] = [
 
 /// The coordinator of a request.
 pub(crate) fn coordinator<'a>(
-    api: &'a Api,
-    caller: &'a mut Caller<'_>,
+    cx: &'a ApiContext,
+    request: &'a mut ApiRequest<'_>,
     asked: Guarantees,
-    headers: &'a HeaderMap,
     body: &'a [u8],
 ) -> Coordinator<'a, impl Fn(Duration) -> ForwardRequest + use<'a>> {
-    let (method, target): (&'a str, &'a str) = (caller.method.as_str(), caller.target);
-    let span = caller.span;
+    let (method, target): (&'a str, &'a str) = (request.method.as_str(), request.target());
+    let (headers, span): (&'a HeaderMap, _) = (request.headers, request.span);
     let to_forward = move |timeout| ForwardRequest {
         method: method.to_owned(),
         target: target.to_owned(),
@@ -39,7 +38,7 @@ pub(crate) fn coordinator<'a>(
         body: body.to_vec(),
         timeout,
     };
-    Coordinator::new(api.region(), &mut caller.client, asked, to_forward)
+    Coordinator::new(&cx.region, &mut request.client, asked, to_forward)
 }
 
 fn passed_on(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, String)> {
@@ -55,7 +54,7 @@ fn passed_on(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, Str
 }
 
 /// The peer's answer, on this region's letterhead.
-pub(crate) fn passed_back(api: &Api, reply: ForwardReply) -> HttpResponse {
+pub(crate) fn passed_back(cx: &ApiContext, reply: ForwardReply) -> HttpResponse {
     let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::BAD_GATEWAY);
     let mut response = HttpResponse::with_body(status, Bytes::from(reply.body).boxed());
     for (name, value) in reply.headers {
@@ -63,7 +62,7 @@ pub(crate) fn passed_back(api: &Api, reply: ForwardReply) -> HttpResponse {
             response.headers_mut().insert(name, value);
         }
     }
-    api.letterhead().asked(&mut response);
+    cx.letterhead.asked(&mut response);
     response
 }
 

@@ -7,10 +7,10 @@ use actix_web::http::header::{HeaderName, HeaderValue};
 use tombolo_actors::{Client, Guarantees};
 use tombolo_replication::{Consistency, Quorum};
 
-use crate::conditions;
 use crate::language::CONSISTENCIES;
 use crate::problem::{Problem, excerpt};
 use crate::query::Query;
+use crate::reply::widen_scope;
 
 /// Names a promise that the answer does not make.
 static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
@@ -107,7 +107,7 @@ pub(crate) fn warning(Quorum { n, w, r, .. }: Quorum) -> String {
 /// Adds the coordinator's remarks to an answer.
 pub(crate) fn remark(reply: &mut HttpResponse, client: &Client) {
     if client.is_decided_globally {
-        conditions::widen_scope(reply);
+        widen_scope(reply);
     }
     if let Some(Ok(text)) = client.weak_quorum.map(warning).map(HeaderValue::try_from) {
         reply.headers_mut().insert(WARNING.clone(), text);

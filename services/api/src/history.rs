@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_actors::Served;
@@ -14,17 +13,14 @@ use tombolo_replication::{
     ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, Wrote, conflicts, history,
 };
 
-use crate::api::Api;
-use crate::caller::Caller;
 use crate::conflicts::{Record, Side, raw};
+use crate::context::ApiContext;
 use crate::forwarding::{coordinator, passed_back};
-use crate::items::key_of;
 use crate::problem::Problem;
-use crate::query::Query;
 use crate::reply::tagged;
+use crate::request::ApiRequest;
 use crate::rfc3339;
-use crate::route::KeyPlace;
-use crate::{guarantees, tables};
+use crate::tables;
 
 /// How many writes are told of, and how many conflicts.
 const WRITES_MAX: usize = 1_000;
@@ -64,27 +60,23 @@ struct Write<'a> {
 
 /// Answers `GET /v1/tables/{table}/items/{key}/history`: also of a deleted item, as long as
 /// anything is remembered of it.
-pub(crate) async fn show(
-    api: &Api,
-    (table, place): (&str, KeyPlace<'_>),
-    query: Query<'_>,
-    headers: &HeaderMap,
-    caller: &mut Caller<'_>,
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let key = key_of(place, query)?;
-    let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
-    let name = tables::decoded(table)?;
-    let read =
-        coordinator(api, caller, asked, headers, &[]).read(Some(&name), Some(&key), None).await?;
+    let key = request.key()?;
+    let asked = request.read_guarantees(cx)?;
+    let name = request.name()?;
+    let read = coordinator(cx, request, asked, &[]).read(Some(&name), Some(&key), None).await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
     };
 
-    let table = tables::find(&view, table)?;
+    let table = tables::named(&view, name)?;
     let item = ItemKey { table: table.id, key };
     let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
-    caller.client.session.saw(state.context());
+    request.client.session.saw(state.context());
     let resolver = table.shape.resolver;
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);
@@ -103,7 +95,7 @@ pub(crate) async fn show(
         conflicts: records.iter().map(|record| Record::of(name, key, record)).collect(),
         replaced: replaced.collect(),
     };
-    Ok(tagged(api.letterhead().show(StatusCode::OK, &body), &version))
+    Ok(tagged(cx.letterhead.show(StatusCode::OK, &body), &version))
 }
 
 impl<'a> Write<'a> {

@@ -1,20 +1,17 @@
 //! Operators look at a table's home, and move it.
 
 use actix_web::HttpResponse;
-use actix_web::dev::Payload;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tombolo_actors::{HomeReport, StrandedWrite};
 use tombolo_replication::Takeover;
 use utoipa::ToSchema;
 
-use crate::api::Api;
-use crate::body::{Media, read_json};
+use crate::context::ApiContext;
 use crate::definition::strategy;
 use crate::problem::{Problem, excerpt};
-use crate::route::Verb;
+use crate::request::ApiRequest;
 use crate::{rfc3339, tables};
 
 /// A move of a table's home.
@@ -78,43 +75,45 @@ struct Stranded {
     value: Option<Box<RawValue>>,
 }
 
-/// Answers `GET` and `POST /v1/tables/{table}/home`.
-pub(crate) async fn answer(
-    api: &Api,
-    table: &str,
-    verb: Verb,
-    headers: &HeaderMap,
-    payload: &mut Payload,
+/// Answers `GET /v1/tables/{table}/home`.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = tables::find(&api.region().view(), table)?.clone();
-    let homes = api.region().homes();
-    if verb.is_safe() {
-        return Ok(show(api, homes.report(table).await?, false));
-    }
-    Media::check_json_or_undeclared(headers)?;
-    let text = read_json(headers, payload, api.body_limits()).await?;
+    let table = tables::named(&cx.region.view(), request.name()?)?.clone();
+    Ok(show(cx, cx.region.homes().report(table).await?, false))
+}
+
+/// Answers `POST /v1/tables/{table}/home`.
+pub(crate) async fn fail_over(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let table = tables::named(&cx.region.view(), request.name()?)?.clone();
+    let text = request.json(cx).await?;
     let bad = |detail: &str| Problem::BadHome { detail: excerpt(detail) };
     if !text.as_str().trim_start().starts_with('{') {
         return Err(bad("it is not an object"));
     }
     let asked: Asked =
         serde_json::from_str(text.as_str()).map_err(|error| bad(&error.to_string()))?;
-    let to = strategy::member(&asked.region, &api.regions())?;
+    let to = strategy::member(&asked.region, &cx.regions())?;
     let takeover = match (asked.kind, asked.force) {
         (Kind::Planned, false) => Takeover::Planned,
         (Kind::Planned, true) => return Err(bad("only an unplanned move can be forced")),
         (Kind::Unplanned, false) => Takeover::Unplanned,
         (Kind::Unplanned, true) => Takeover::Forced,
     };
+    let homes = cx.region.homes();
     let report = if asked.dry_run {
         homes.preview(table, to, takeover).await?
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(show(api, report, asked.dry_run))
+    Ok(show(cx, report, asked.dry_run))
 }
 
-fn show(api: &Api, report: HomeReport, dry_run: bool) -> HttpResponse {
+fn show(cx: &ApiContext, report: HomeReport, dry_run: bool) -> HttpResponse {
     let HomeReport { table, home, stranded, incomplete } = report;
     let body = Body {
         table: table.name.to_string(),
@@ -127,7 +126,7 @@ fn show(api: &Api, report: HomeReport, dry_run: bool) -> HttpResponse {
         stranded_complete: incomplete.is_none(),
         note: incomplete,
     };
-    api.letterhead().show(StatusCode::OK, &body)
+    cx.letterhead.show(StatusCode::OK, &body)
 }
 
 impl From<StrandedWrite> for Stranded {

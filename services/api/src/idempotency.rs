@@ -7,11 +7,11 @@
 
 use std::borrow::Cow;
 
+use actix_web::http::Method;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
 use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestIdentity, RequestName};
 
 use crate::body::Media;
-use crate::caller::Caller;
 use crate::percent::{Plus, decode, encode};
 use crate::problem::Problem;
 use crate::query::Query;
@@ -25,7 +25,8 @@ const KEY_LETTERS_MAX: usize = 255;
 
 /// Identifies a request with this body, if its client has named it.
 pub(crate) fn read(
-    caller: &Caller<'_>,
+    method: &Method,
+    target: &str,
     headers: &HeaderMap,
     body: &[u8],
 ) -> Result<Option<RequestIdentity>, Problem> {
@@ -37,7 +38,7 @@ pub(crate) fn read(
         let detail = format!("it is one text of 1 to {KEY_LETTERS_MAX} visible ASCII letters");
         return Err(Problem::BadHeader { name: "idempotency-key".to_owned(), detail });
     }
-    let method = caller.method.as_str().as_bytes();
+    let method = method.as_str().as_bytes();
     let name = |target: &str| RequestName(hash(&[method, target.as_bytes(), key]));
     let media = [u8::from(Media::declared(headers) == Media::MergePatch)];
     let hash = RequestHash(hash(&[
@@ -46,8 +47,8 @@ pub(crate) fn read(
         &joined(headers, &IF_NONE_MATCH),
         body,
     ]));
-    let path = canonical_path(caller.target)?;
-    let legacy_name = (path != caller.target).then(|| name(caller.target));
+    let path = canonical_path(target)?;
+    let legacy_name = (path != target).then(|| name(target));
     let request = NamedRequest { name: name(&path), hash };
     Ok(Some(RequestIdentity { request, legacy_name }))
 }
@@ -92,18 +93,14 @@ fn hash(parts: &[&[u8]]) -> [u8; 16] {
 
 #[cfg(test)]
 mod tests {
-    use actix_web::http::Method;
-    use tombolo_replication::read_router::Hop;
-
     use super::*;
 
     const ITEM: &str = "/v1/tables/t/items/page";
 
     fn identity(method: &Method, target: &str, key: &str, body: &[u8]) -> Option<RequestIdentity> {
-        let caller = Caller::new(method, target, Hop::First);
         let mut headers = HeaderMap::new();
         headers.insert(IDEMPOTENCY_KEY.clone(), HeaderValue::from_str(key).unwrap());
-        read(&caller, &headers, body).ok().flatten()
+        read(method, target, &headers, body).ok().flatten()
     }
 
     fn name(target: &str) -> RequestName {
@@ -195,9 +192,8 @@ mod tests {
             for line in lines {
                 headers.append(IF_MATCH, HeaderValue::from_str(line).unwrap());
             }
-            let caller = Caller::new(&Method::PUT, ITEM, Hop::First);
             let RequestHash(hash) =
-                read(&caller, &headers, b"1").ok().flatten().unwrap().request.hash;
+                read(&Method::PUT, ITEM, &headers, b"1").ok().flatten().unwrap().request.hash;
             format!("{:032x}", u128::from_be_bytes(hash))
         };
         assert_eq!(hash(&[]), "ae6e9dec8b957bb2cde89d4b7ee56877");

@@ -11,9 +11,9 @@ use tombolo_replication::clock_skew::WrongClock;
 use utoipa::ToSchema;
 
 use self::breakers::Breaker;
-use crate::api::Api;
-use crate::percent::{Plus, decode};
-use crate::problem::Problem;
+use crate::context::ApiContext;
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
 use crate::rfc3339;
 use crate::route::LinkAction;
 
@@ -95,27 +95,26 @@ impl Link {
 }
 
 /// Answers `GET /v1/links`.
-pub(crate) fn list(api: &Api) -> HttpResponse {
-    let region = api.region();
+pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
+    let region = &cx.region;
     let links = region.links().into_iter().map(|link| Link::of(region.name(), link)).collect();
-    api.letterhead().show(StatusCode::OK, &List { links })
+    cx.letterhead.show(StatusCode::OK, &List { links })
 }
 
 /// Answers `POST /v1/links/{peer}/{action}`. Repeating it changes nothing, but for a comparison,
 /// which is begun anew.
 pub(crate) async fn act(
-    api: &Api,
-    peer: &str,
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
     action: LinkAction,
 ) -> Result<HttpResponse, Problem> {
-    let name = decode(peer, Plus::Literal)
-        .map_err(|source| Problem::BadEncoding { what: "peer's name", source })?;
+    let name = request.name()?;
     let peer = RegionId::new(&name).ok();
-    let peer = peer.ok_or_else(|| Problem::NoSuchPeer { name: crate::problem::excerpt(&name) })?;
+    let peer = peer.ok_or_else(|| Problem::NoSuchPeer { name: excerpt(&name) })?;
     let link = match action {
-        LinkAction::Pause => api.region().pause_link(peer).await?,
-        LinkAction::Resume => api.region().resume_link(peer).await?,
-        LinkAction::Resync => api.region().resync(peer).await?,
+        LinkAction::Pause => cx.region.pause_link(peer).await?,
+        LinkAction::Resume => cx.region.resume_link(peer).await?,
+        LinkAction::Resync => cx.region.resync(peer).await?,
     };
-    Ok(api.letterhead().show(StatusCode::OK, &Link::of(api.region().name(), link)))
+    Ok(cx.letterhead.show(StatusCode::OK, &Link::of(cx.region.name(), link)))
 }

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
-use actix_web::dev::Payload;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tombolo_actors::{MemberAnswer, MembersNow};
@@ -14,13 +12,10 @@ use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_topology::settings::PeerAddress;
 use utoipa::ToSchema;
 
-use crate::agreement::Agreement;
-use crate::api::Api;
-use crate::body::{Media, read_json};
-use crate::percent::{Plus, decode};
+use crate::agreement::{Agreement, names};
+use crate::context::ApiContext;
 use crate::problem::{Problem, excerpt};
-use crate::query::Query;
-use crate::route::Verb;
+use crate::request::ApiRequest;
 
 /// The members, in their order.
 #[derive(Serialize, ToSchema)]
@@ -59,9 +54,9 @@ struct RemovedMember {
 }
 
 /// Answers `GET /v1/members`.
-pub(crate) fn list(api: &Api) -> HttpResponse {
-    let MembersNow { members, unconfirmed, left } = api.region().members_now();
-    let orderer = members.orderer().unwrap_or(api.region().name());
+pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
+    let MembersNow { members, unconfirmed, left } = cx.region.members_now();
+    let orderer = members.orderer().unwrap_or(cx.region.name());
     let removed = members.removed().iter().zip(left).map(|(removed, (unconfirmed, levelling))| {
         let ends = levelling.ends.into_iter();
         RemovedMember {
@@ -81,48 +76,39 @@ pub(crate) fn list(api: &Api) -> HttpResponse {
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
-        agreement: api.region().agreement().into(),
+        agreement: cx.region.agreement().into(),
     };
-    api.letterhead().show(StatusCode::OK, &body)
+    cx.letterhead.show(StatusCode::OK, &body)
 }
 
-/// Answers a call on `/v1/members`. Adding a member that is one changes nothing.
-pub(crate) async fn answer(
-    api: &Api,
-    verb: Verb,
-    headers: &HeaderMap,
-    payload: &mut Payload,
+/// Answers `POST /v1/members`. Adding a member that is one changes nothing.
+pub(crate) async fn add(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    if verb.is_safe() {
-        return Ok(list(api));
-    }
-    Media::check_json_or_undeclared(headers)?;
-    let text = read_json(headers, payload, api.body_limits()).await?;
-    let (region, address) = parse(text.as_str())?;
+    let (region, address) = parse(request.json(cx).await?.as_str())?;
     let replication = address.as_str().to_owned();
     let command = MemberCommand::Add { region, address };
-    let status = match api.region().call_members(command).await? {
+    let status = match cx.region.call_members(command).await? {
         MemberAnswer::Changed => StatusCode::CREATED,
         MemberAnswer::AsItWas => StatusCode::OK,
     };
     let region = region.to_string();
     let member = Member { region, replication, unconfirmed_by: Vec::new() };
-    Ok(api.letterhead().show(status, &member))
+    Ok(cx.letterhead.show(status, &member))
 }
 
 /// Answers `DELETE /v1/members/{region}`. Removing a region that was removed changes nothing.
 pub(crate) async fn remove(
-    api: &Api,
-    region: &str,
-    query: Query<'_>,
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let name = decode(region, Plus::Literal)
-        .map_err(|source| Problem::BadEncoding { what: "member's name", source })?;
+    let name = request.name()?;
     let region = RegionId::new(&name).ok();
     let region = region.ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
-    let command = MemberCommand::Remove { region, is_lost: query.flag("lost")? };
-    api.region().call_members(command).await?;
-    Ok(api.letterhead().no_content())
+    let command = MemberCommand::Remove { region, is_lost: request.query().flag("lost")? };
+    cx.region.call_members(command).await?;
+    Ok(cx.letterhead.no_content())
 }
 
 /// What is to be added: a name and an address, and nothing else.
@@ -143,10 +129,6 @@ fn parse(text: &str) -> Result<(RegionId, MemberAddress), Problem> {
     }
     let address = MemberAddress::new(&parsed.to_string()).map_err(|error| bad(&error.to_string()));
     Ok((region, address?))
-}
-
-pub(crate) fn names(regions: &[RegionId]) -> Vec<String> {
-    regions.iter().map(ToString::to_string).collect()
 }
 
 #[cfg(test)]

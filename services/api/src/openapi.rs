@@ -28,15 +28,9 @@ use utoipa::openapi::{
 
 use self::operations::{Body, Operation, Reply};
 use self::parameters::{Param, Place};
-use crate::api::Api;
+use crate::context::ApiContext;
+use crate::request::ApiRequest;
 use crate::route::{Door, RouteClass, Verb};
-
-/// Both documents, written when they are first asked for.
-#[derive(Debug, Default)]
-pub(crate) struct Documents {
-    api: OnceLock<Vec<u8>>,
-    admin: OnceLock<Vec<u8>>,
-}
 
 const ABOUT: &str = "A geo-replicated store with multi-leader, leader-follower and quorum tables. \
 `HEAD` is answered wherever `GET` is. \
@@ -61,17 +55,13 @@ const TAGS: [(&str, &str); 7] = [
     ("pages", "For people"),
 ];
 
-impl Documents {
-    /// Answers `GET /openapi.json` on `door`.
-    pub(crate) fn show(&self, api: &Api, door: Door) -> HttpResponse {
-        let kept = match door {
-            Door::Api => &self.api,
-            Door::Admin => &self.admin,
-        };
-        // A document of plain texts: there is nothing in it that can fail.
-        let text = kept.get_or_init(|| serde_json::to_vec(&document(door)).unwrap_or_default());
-        api.letterhead().json(StatusCode::OK, text.clone())
-    }
+/// Answers `GET /openapi.json`. Each listener's document is rendered on first use.
+pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
+    static DOCUMENTS: [OnceLock<Vec<u8>>; 2] = [const { OnceLock::new() }; 2];
+    // Serializing plain text cannot fail.
+    let render = || serde_json::to_vec(&document(request.door)).unwrap_or_default();
+    let text = DOCUMENTS[request.door as usize].get_or_init(render);
+    cx.letterhead.json(StatusCode::OK, text.clone())
 }
 
 /// The document of what is served on `door`.

@@ -16,12 +16,12 @@ use tombolo_causality::RegionId;
 use tombolo_topology::Settings;
 
 use crate::api::Api;
-use crate::caller::Sessions;
 use crate::cors::Cors;
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::reply::Letterhead;
 use crate::route::{Door, Route};
+use crate::sessions::Sessions;
 use crate::{region, unread};
 
 /// See the module. Cloning shares it.
@@ -63,18 +63,19 @@ impl Reception {
         let reception = Rc::new(self.clone());
         config.default_service(web::to(move |request: HttpRequest, payload: web::Payload| {
             let reception = Rc::clone(&reception);
-            async move { reception.answer((door, own_host), &request, payload.into_inner()).await }
+            async move { reception.answer(door, own_host, &request, payload.into_inner()).await }
         }));
     }
 
     async fn answer(
         &self,
-        (door, own_host): (Door, IpAddr),
+        door: Door,
+        own_host: IpAddr,
         request: &HttpRequest,
         payload: Payload,
     ) -> HttpResponse {
         let mut reply = match self.0.api.get() {
-            Some(api) => api.answer((door, own_host), request, payload).await,
+            Some(api) => api.answer(door, own_host, request, payload).await,
             None => unread::ending(self.put_off(door, request), payload),
         };
         if request.head().upgrade() {

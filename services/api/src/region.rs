@@ -9,7 +9,7 @@ use tombolo_causality::VersionVector;
 use tombolo_storage::View;
 use utoipa::ToSchema;
 
-use crate::api::Api;
+use crate::context::ApiContext;
 use crate::problem::Problem;
 use crate::reply::Letterhead;
 use crate::rfc3339;
@@ -84,8 +84,8 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 }
 
 /// Answers `GET /v1/region`.
-pub(crate) fn show(api: &Api) -> HttpResponse {
-    let region = api.region();
+pub(crate) fn show(cx: &ApiContext) -> HttpResponse {
+    let region = &cx.region;
     let (name, view) = (region.name(), region.view());
     let members = region.members();
     let (latitude, longitude) = region.settings().coordinates().unzip();
@@ -106,7 +106,7 @@ pub(crate) fn show(api: &Api) -> HttpResponse {
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
     };
-    api.letterhead().show(StatusCode::OK, &body)
+    cx.letterhead.show(StatusCode::OK, &body)
 }
 
 /// Answers `GET /livez`: who answers lives.
@@ -115,10 +115,10 @@ pub(crate) fn live(letterhead: &Letterhead) -> HttpResponse {
 }
 
 /// Answers `GET /readyz`: whether the region takes commands. Other regions have no say in it.
-pub(crate) fn ready(api: &Api) -> Result<HttpResponse, Problem> {
-    if api.region().is_ready() {
-        Ok(api.letterhead().show(StatusCode::OK, &Health { status: "ready" }))
+pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
+    if cx.region.is_ready() {
+        Ok(cx.letterhead.show(StatusCode::OK, &Health { status: "ready" }))
     } else {
-        Err(Problem::NotReady { region: api.region().name() })
+        Err(Problem::NotReady { region: cx.region.name() })
     }
 }

@@ -17,6 +17,8 @@ static REGION: HeaderName = HeaderName::from_static("tombolo-region");
 static SERVED_BY: HeaderName = HeaderName::from_static("tombolo-served-by");
 /// The regions that had a write durably when it was answered.
 static ACKS: HeaderName = HeaderName::from_static("tombolo-acks");
+/// How far a condition was checked.
+static SCOPE: HeaderName = HeaderName::from_static("tombolo-condition-scope");
 
 /// The media types of a PATCH.
 static ACCEPT_PATCH: HeaderName = HeaderName::from_static("accept-patch");
@@ -130,5 +132,24 @@ pub(crate) fn acknowledged_by(reply: &mut HttpResponse, holders: &[RegionId]) {
     // Names have only letters, digits and dashes, which a header takes.
     if let Ok(names) = HeaderValue::try_from(names.join(",")) {
         reply.headers_mut().insert(ACKS.clone(), names);
+    }
+}
+
+/// Adds that a condition was checked against this region's state alone.
+pub(crate) fn scoped(mut reply: HttpResponse) -> HttpResponse {
+    reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("region"));
+    reply
+}
+
+/// Adds that a condition was checked where it is decided for the whole cluster.
+pub(crate) fn scoped_globally(mut reply: HttpResponse) -> HttpResponse {
+    reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("global"));
+    reply
+}
+
+/// Says of a checked condition that it was decided for the whole cluster.
+pub(crate) fn widen_scope(reply: &mut HttpResponse) {
+    if let Some(scope) = reply.headers_mut().get_mut(&SCOPE) {
+        *scope = HeaderValue::from_static("global");
     }
 }

@@ -10,7 +10,6 @@ use actix_web::http::Method;
 
 pub(crate) use self::class::RouteClass;
 pub(crate) use self::slashes::escaped;
-use crate::pages::Page;
 
 /// The longest path that is looked at. That of an item with the longest key, all of it escaped, has a quarter.
 pub(crate) const PATH_BYTES_MAX: usize = 8_192;
@@ -44,8 +43,10 @@ pub(crate) enum Route<'a> {
     Metrics,
     /// `/openapi.json`
     OpenApi,
-    /// A page, or what belongs to one
-    Page(Page),
+    /// `/docs`
+    Docs,
+    /// `/docs.js`
+    DocsScript,
     /// `/v1/digests`
     Digests,
     /// `/v1/verify`
@@ -168,13 +169,12 @@ impl<'a> Route<'a> {
             "/readyz" => Self::Ready,
             "/metrics" => Self::Metrics,
             "/openapi.json" => Self::OpenApi,
+            "/docs" => Self::Docs,
+            "/docs.js" => Self::DocsScript,
             "/console" => Self::Console,
             "/console.js" => Self::ConsoleScript,
-            _ => match path.strip_prefix("/v1/") {
-                Some(path) => Self::parse_v1(path)?,
-                None if path.starts_with("/console/") => Self::ConsolePage,
-                None => Self::Page(Page::parse(path)?),
-            },
+            _ if path.starts_with("/console/") => Self::ConsolePage,
+            _ => Self::parse_v1(path.strip_prefix("/v1/")?)?,
         };
         (door == Door::Admin || !route.class().is_for_operators()).then_some(route)
     }
@@ -221,6 +221,20 @@ impl<'a> Route<'a> {
         segments.next().is_none().then_some(route)
     }
 
+    /// Returns the encoded name in the path, and its description for errors.
+    pub(crate) fn name(self) -> Option<(&'a str, &'static str)> {
+        match self {
+            Self::Table { table }
+            | Self::Item { table, .. }
+            | Self::Items { table }
+            | Self::History { table, .. }
+            | Self::Home { table } => Some((table, "table's name")),
+            Self::Link { peer, .. } => Some((peer, "peer's name")),
+            Self::Member { region } => Some((region, "member's name")),
+            _ => None,
+        }
+    }
+
     /// Whether its answer rests on what the region holds of tables and items.
     pub(crate) fn rests_on_state(self) -> bool {
         match self {
@@ -240,7 +254,8 @@ impl<'a> Route<'a> {
             | Self::Ready
             | Self::Metrics
             | Self::OpenApi
-            | Self::Page(_)
+            | Self::Docs
+            | Self::DocsScript
             | Self::Console
             | Self::ConsoleScript
             | Self::ConsolePage

@@ -8,21 +8,20 @@
 
 mod page;
 
+use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
-use actix_web::{HttpResponse, web};
 use tombolo_actors::Served;
 use tombolo_protocol::{ScanCursor, decode_cursor};
 use tombolo_storage::KeyRange;
 
 use self::page::{Bounds, page};
-use crate::api::Api;
-use crate::caller::Caller;
+use crate::context::ApiContext;
 use crate::forwarding::{coordinator, passed_back};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::turns::{PAGES, Turns};
-use crate::{guarantees, tables};
+use crate::request::ApiRequest;
+use crate::tables;
+use crate::turns::run_blocking;
 
 /// How many items a page has where it is not said.
 const LIMIT_DEFAULT: usize = 100;
@@ -33,53 +32,32 @@ const PAGE_BYTES_MAX: usize = 4 << 20;
 /// How many rows one call looks at, those of deleted items included.
 const ROWS_MAX: usize = 4_096;
 
-/// The turns of those who scan. See the module.
-#[derive(Debug)]
-pub(crate) struct Scans {
-    turns: Turns,
-}
-
-impl Scans {
-    pub(crate) fn new() -> Self {
-        Self { turns: Turns::new(PAGES) }
-    }
-
-    /// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&cursor=&limit=`.
-    pub(crate) async fn answer(
-        &self,
-        api: &Api,
-        table: &str,
-        query: Query<'_>,
-        headers: &HeaderMap,
-        caller: &mut Caller<'_>,
-    ) -> Result<HttpResponse, Problem> {
-        let (range, cursor) = (range(query)?, cursor(query)?);
-        let bounds = Bounds { items: limit(query)?, bytes: PAGE_BYTES_MAX, rows: ROWS_MAX };
-        let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
-        let name = tables::decoded(table)?;
-        let read =
-            coordinator(api, caller, asked, headers, &[]).read(Some(&name), None, None).await?;
-        let view = match read {
-            Served::Here(view) => view,
-            Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
-        };
-        let table = tables::named(&view, name)?.clone();
-        let turn = self.turns.take().await?;
-        // Of what is not there as well: it must not be there again.
-        caller.client.session.saw(view.vector());
-        let range = match cursor {
-            Some(cursor) if !cursor.is_of(&table.id) => return Err(Problem::ForeignCursor),
-            Some(cursor) => range.after(cursor.into_place()),
-            None => range,
-        };
-        let read = web::block(move || {
-            // The turn ends with the page, also where the asker has gone.
-            let _turn = turn;
-            page(&view, &table, &range, bounds)
-        });
-        let body = read.await.map_err(|_| Problem::Stopping)??;
-        Ok(api.letterhead().json(StatusCode::OK, body))
-    }
+/// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&cursor=&limit=`.
+pub(crate) async fn list(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let query = request.query();
+    let (range, cursor) = (range(query)?, cursor(query)?);
+    let bounds = Bounds { items: limit(query)?, bytes: PAGE_BYTES_MAX, rows: ROWS_MAX };
+    let asked = request.read_guarantees(cx)?;
+    let name = request.name()?;
+    let read = coordinator(cx, request, asked, &[]).read(Some(&name), None, None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+    };
+    let table = tables::named(&view, name)?.clone();
+    let permit = cx.scan_permits.take().await?;
+    // Of what is not there as well: it must not be there again.
+    request.client.session.saw(view.vector());
+    let range = match cursor {
+        Some(cursor) if !cursor.is_of(&table.id) => return Err(Problem::ForeignCursor),
+        Some(cursor) => range.after(cursor.into_place()),
+        None => range,
+    };
+    let body = run_blocking(permit, move || page(&view, &table, &range, bounds)).await??;
+    Ok(cx.letterhead.json(StatusCode::OK, body))
 }
 
 fn range(query: Query<'_>) -> Result<KeyRange, Problem> {

@@ -16,7 +16,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 pub(crate) use self::body::Body;
 use self::sampler::{Point, Sampler};
-use crate::api::Api;
+use crate::context::ApiContext;
+use crate::metrics::Requests;
 
 /// The time that one point covers.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -34,7 +35,7 @@ pub(crate) struct Series {
 
 impl Series {
     /// Samples until the future is dropped. Sampling a link also dates the changes of its state.
-    pub(crate) async fn run(&self, api: &Api) {
+    pub(crate) async fn run(&self, cx: &ApiContext, requests: &Requests) {
         let period = INTERVAL / SAMPLES;
         let mut ticks = interval_at(Instant::now() + period, period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -42,16 +43,16 @@ impl Series {
         loop {
             for _ in 0..SAMPLES {
                 ticks.tick().await;
-                sampler.sample(&api.region().links());
+                sampler.sample(&cx.region.links());
             }
-            self.push(sampler.finish(api.region().now_ms() / 1_000, api.requests()));
+            self.push(sampler.finish(cx.region.now_ms() / 1_000, requests));
         }
     }
 
     /// Answers `GET /v1/series`.
-    pub(crate) fn show(&self, api: &Api) -> HttpResponse {
+    pub(crate) fn show(&self, cx: &ApiContext) -> HttpResponse {
         let body = Body::of(INTERVAL, self.points().make_contiguous());
-        api.letterhead().show(StatusCode::OK, &body)
+        cx.letterhead.show(StatusCode::OK, &body)
     }
 
     fn push(&self, point: Point) {

@@ -83,8 +83,8 @@ pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<Waiting> {
     let reception = Reception::new(settings);
     let [of_api, of_admin] = connections.each_ref();
     let servers = [
-        server(listeners.api, (&reception, Door::Api), &settings.http, workers, of_api)?,
-        server(listeners.admin, (&reception, Door::Admin), &settings.http, 1, of_admin)?,
+        server(listeners.api, &reception, Door::Api, &settings.http, workers, of_api)?,
+        server(listeners.admin, &reception, Door::Admin, &settings.http, 1, of_admin)?,
     ];
     let handles = servers.each_ref().map(Server::handle);
     Ok(Waiting { handles, tasks: servers.map(tokio::spawn), reception, connections })
@@ -108,7 +108,7 @@ impl Waiting {
         let Self { handles, tasks, reception, connections } = self;
         let api = Api::new(region, connections);
         let answerer: Arc<dyn Answerer> = Arc::new(api.clone());
-        api.region().answer_forwarded_by(&answerer);
+        api.cx().region.answer_forwarded_by(&answerer);
         reception.open(api.clone());
         let statistics = tokio::spawn(api.clone().gather_statistics());
         Ok(Serving { handles, tasks, _answerer: answerer, api, statistics })
@@ -118,7 +118,8 @@ impl Waiting {
 /// Puts together what actix-web's `HttpServer` does, which takes no stream of one's own ([`Client`]).
 fn server(
     listener: TcpListener,
-    (reception, door): (&Reception, Door),
+    reception: &Reception,
+    door: Door,
     http: &Http,
     workers: usize,
     connections: &Arc<Connections>,
@@ -181,7 +182,7 @@ impl Serving {
         for task in self.tasks {
             task.await.map_err(io::Error::other)??;
         }
-        if timeout(FLUSH_TIMEOUT, self.api.flush()).await.is_err() {
+        if timeout(FLUSH_TIMEOUT, self.api.cx().tracer.flush()).await.is_err() {
             tracing::warn!("the last traces were not sent in time");
         }
         Ok(())

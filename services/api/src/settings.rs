@@ -6,7 +6,7 @@ use serde::Serialize;
 use tombolo_topology::settings::{EffectiveSetting, Origin};
 use utoipa::ToSchema;
 
-use crate::api::Api;
+use crate::context::ApiContext;
 
 /// All settings, in the order of the example file.
 #[derive(Serialize, ToSchema)]
@@ -42,7 +42,7 @@ impl From<EffectiveSetting> for Setting {
 }
 
 /// Answers `GET /v1/settings`.
-pub(crate) fn list(api: &Api) -> HttpResponse {
-    let settings = api.region().settings().effective().into_iter().map(Setting::from).collect();
-    api.letterhead().show(StatusCode::OK, &List { settings })
+pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
+    let settings = cx.region.settings().effective().into_iter().map(Setting::from).collect();
+    cx.letterhead.show(StatusCode::OK, &List { settings })
 }

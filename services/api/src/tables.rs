@@ -7,9 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
-use actix_web::dev::Payload;
-use actix_web::http::StatusCode;
-use actix_web::http::header::HeaderMap;
+use actix_web::http::{Method, StatusCode};
 use serde::Serialize;
 use tombolo_actors::{Guarantees, Reach, RequestError, Served, SubmitError, TableError};
 use tombolo_causality::{RegionId, Session};
@@ -20,18 +18,14 @@ use tombolo_storage::View;
 use utoipa::ToSchema;
 
 use self::tag::RegionsTag;
-use crate::api::Api;
-use crate::body::{Media, read_json};
-use crate::caller::Caller;
+use crate::context::ApiContext;
 use crate::definition::strategy::StrategyBody;
 use crate::forwarding::{coordinator, passed_back};
 use crate::idempotency::IDEMPOTENCY_KEY;
-use crate::percent::{Plus, decode};
 use crate::problem::Problem;
-use crate::query::Query;
-use crate::reply::{acknowledged_by, tagged};
-use crate::route::Verb;
-use crate::{conditions, definition, guarantees, idempotency};
+use crate::reply::{acknowledged_by, scoped, scoped_globally, tagged};
+use crate::request::ApiRequest;
+use crate::{conditions, definition, guarantees};
 
 /// A table's definition with its defaults filled in.
 #[derive(Serialize, ToSchema)]
@@ -93,11 +87,6 @@ impl<'a> Definition<'a> {
     }
 }
 
-/// The table that `raw`, a segment of a path, names.
-pub(crate) fn find<'v>(view: &'v View, raw: &str) -> Result<&'v Arc<TableDefinition>, Problem> {
-    named(view, decoded(raw)?)
-}
-
 /// The table of that name.
 pub(crate) fn named<'v>(
     view: &'v View,
@@ -110,80 +99,40 @@ pub(crate) fn named<'v>(
     })
 }
 
-/// The name in a segment of a path.
-pub(crate) fn decoded(raw: &str) -> Result<Cow<'_, str>, Problem> {
-    decode(raw, Plus::Literal)
-        .map_err(|source| Problem::BadEncoding { what: "table's name", source })
-}
-
 /// Answers `GET /v1/tables`: all of them, by name.
 pub(crate) async fn list(
-    api: &Api,
-    (query, headers): (Query<'_>, &HeaderMap),
-    caller: &mut Caller<'_>,
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
-    let read = coordinator(api, caller, asked, headers, &[]).read(None, None, None).await?;
+    let asked = request.read_guarantees(cx)?;
+    let read = coordinator(cx, request, asked, &[]).read(None, None, None).await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(api, reply)),
+        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
     };
 
-    let regions = api.regions();
+    let regions = cx.regions();
     let regions = names(&regions);
     let tables = view.catalog().iter().map(|table| Definition::of(table, &regions)).collect();
-    Ok(api.letterhead().show(StatusCode::OK, &List { tables }))
+    Ok(cx.letterhead.show(StatusCode::OK, &List { tables }))
 }
 
-/// Answers a call on one table.
-pub(crate) async fn answer(
-    api: &Api,
-    table: &str,
-    verb: Verb,
-    (query, headers): (Query<'_>, &HeaderMap),
-    caller: &mut Caller<'_>,
-    payload: &mut Payload,
+/// Answers `GET` of a table.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    if verb.is_safe() {
-        let asked = guarantees::check_read(query, api.promises(), || api.regions().len())?;
-        let read = coordinator(api, caller, asked, headers, &[]).read(None, None, None).await?;
-        if let Served::Elsewhere(reply) = read {
-            return Ok(passed_back(api, reply));
-        }
-
-        return read_one(api, table, headers);
+    let asked = request.read_guarantees(cx)?;
+    let read = coordinator(cx, request, asked, &[]).read(None, None, None).await?;
+    if let Served::Elsewhere(reply) = read {
+        return Ok(passed_back(cx, reply));
     }
-    let asked = guarantees::check_write(query, api.promises(), || api.regions().len())?;
-    if asked.consistency == Some(Consistency::Strong) {
-        return Err(Problem::StrongNeedsHome);
-    }
-    let (command, alteration) = read(api, table, verb, headers, caller, payload).await?;
-    let is_conditional = command.condition.is_some();
-    let reply = if command.operation == TableOperation::Drop {
-        drop_table(api, command, asked, &mut caller.client.session).await?
-    } else {
-        // Every region confirms it, so as many hold it as can be asked for.
-        let done = match alteration {
-            Some(body) => altering::alter(api, command, &body).await?,
-            None => api.region().call_table(command, Reach::Everywhere).await?,
-        };
-        caller.client.session.wrote(done.dot);
-        let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
-        let table = done.table.ok_or(TableError::Gone)?;
-        let mut reply = show(api, status, &table)?;
-        acknowledged_by(&mut reply, &api.regions());
-        reply
-    };
-    Ok(if is_conditional { conditions::scoped_globally(reply) } else { reply })
-}
 
-/// Shows a table, or not, where the reader has a condition.
-fn read_one(api: &Api, table: &str, headers: &HeaderMap) -> Result<HttpResponse, Problem> {
-    let regions = api.regions();
+    let regions = cx.regions();
     let regions = RegionsTag::of(&names(&regions));
-    let must_be = conditions::of_reader_with(headers, &|tag| regions.version(tag))?;
-    let view = api.region().view();
-    let table = find(&view, table)?;
+    let must_be = conditions::of_reader_with(request.headers, &|tag| regions.version(tag))?;
+    let view = cx.region.view();
+    let table = named(&view, request.name()?)?;
     let version = table.version();
     if let Some(Condition::Versions(versions)) = &must_be
         && !versions.contains(&version)
@@ -191,58 +140,78 @@ fn read_one(api: &Api, table: &str, headers: &HeaderMap) -> Result<HttpResponse,
         return Err(SubmitError::Refused(Refusal::VersionMismatch).into());
     }
     let tag = regions.tag(&version)?;
-    if conditions::has_already(headers, &tag) {
-        return Ok(conditions::scoped(tagged(api.letterhead().not_modified(), &tag)));
+    if conditions::has_already(request.headers, &tag) {
+        return Ok(scoped(tagged(cx.letterhead.not_modified(), &tag)));
     }
-    let shown = show(api, StatusCode::OK, table)?;
-    Ok(if must_be.is_some() { conditions::scoped(shown) } else { shown })
+    let shown = show(cx, StatusCode::OK, table)?;
+    Ok(if must_be.is_some() { scoped(shown) } else { shown })
+}
+
+/// Answers `PUT`, `PATCH` and `DELETE` of a table.
+pub(crate) async fn write(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let asked = request.write_guarantees(cx)?;
+    if asked.consistency == Some(Consistency::Strong) {
+        return Err(Problem::StrongNeedsHome);
+    }
+    let (command, alteration) = read_command(cx, request).await?;
+    let is_conditional = command.condition.is_some();
+    let reply = if command.operation == TableOperation::Drop {
+        drop_table(cx, command, asked, &mut request.client.session).await?
+    } else {
+        // Every region confirms it, so as many hold it as can be asked for.
+        let done = match alteration {
+            Some(body) => altering::alter(cx, command, &body).await?,
+            None => cx.region.call_table(command, Reach::Everywhere).await?,
+        };
+        request.client.session.wrote(done.dot);
+        let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
+        let table = done.table.ok_or(TableError::Gone)?;
+        let mut reply = show(cx, status, &table)?;
+        acknowledged_by(&mut reply, &cx.regions());
+        reply
+    };
+    Ok(if is_conditional { scoped_globally(reply) } else { reply })
 }
 
 /// Reads a call on a table. The body of a PATCH is returned beside it: its meaning depends on the table.
-async fn read(
-    api: &Api,
-    table: &str,
-    verb: Verb,
-    headers: &HeaderMap,
-    caller: &Caller<'_>,
-    payload: &mut Payload,
+async fn read_command(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
 ) -> Result<(TableCommand, Option<JsonText>), Problem> {
-    let regions = api.regions();
+    let ApiRequest { method, headers, .. } = *request;
+    let regions = cx.regions();
     let regions = RegionsTag::of(&names(&regions));
     let condition = conditions::read_with(headers, &|tag| regions.version(tag))?;
     // Of a named request the table may be gone since it was done.
-    if verb == Verb::Patch && !headers.contains_key(&IDEMPOTENCY_KEY) {
-        find(&api.region().view(), table)?;
+    if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
+        named(&cx.region.view(), request.name()?)?;
     }
-    let name = TableName::new(&decoded(table)?)?;
-    let sent = match verb {
-        Verb::Put | Verb::Patch => {
-            Media::check_json_or_undeclared(headers)?;
-            Some(read_json(headers, payload, api.body_limits()).await?)
-        }
-        _ => None,
-    };
+    let name = TableName::new(&request.name()?)?;
+    let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
-    let request = idempotency::read(caller, headers, body)?;
-    let (operation, alteration) = match (verb, sent) {
-        (Verb::Put, Some(text)) => {
-            (TableOperation::Define(definition::parse(&text, &api.regions())?), None)
+    let identity = request.identity(body)?;
+    let (operation, alteration) = match (method, sent) {
+        (&Method::PUT, Some(text)) => {
+            (TableOperation::Define(definition::parse(&text, &cx.regions())?), None)
         }
-        (Verb::Patch, Some(text)) => (TableOperation::Alter(None), Some(text)),
+        (&Method::PATCH, Some(text)) => (TableOperation::Alter(None), Some(text)),
         _ => (TableOperation::Drop, None),
     };
-    Ok((TableCommand { name, operation, condition, request }, alteration))
+    Ok((TableCommand { name, operation, condition, request: identity }, alteration))
 }
 
 /// An end is answered when the table is gone here and in as many regions as were asked for; without
 /// that, it is waited for a while whether it is gone in all of them.
 async fn drop_table(
-    api: &Api,
+    cx: &ApiContext,
     command: TableCommand,
     asked: Guarantees,
     session: &mut Session,
 ) -> Result<HttpResponse, Problem> {
-    let (region, w) = (api.region(), asked.w.unwrap_or(1));
+    let (region, w) = (&cx.region, asked.w.unwrap_or(1));
     let is_named = command.request.is_some();
     let holders = if w == 1 {
         let done = region.call_table(command, Reach::AtLeastHere).await?;
@@ -259,16 +228,20 @@ async fn drop_table(
             is_named,
         })?
     };
-    let mut reply = api.letterhead().no_content();
+    let mut reply = cx.letterhead.no_content();
     acknowledged_by(&mut reply, &holders);
     Ok(reply)
 }
 
-fn show(api: &Api, status: StatusCode, table: &TableDefinition) -> Result<HttpResponse, Problem> {
-    let regions = api.regions();
+fn show(
+    cx: &ApiContext,
+    status: StatusCode,
+    table: &TableDefinition,
+) -> Result<HttpResponse, Problem> {
+    let regions = cx.regions();
     let regions = names(&regions);
     let tag = RegionsTag::of(&regions).tag(&table.version())?;
-    let shown = api.letterhead().show(status, &Definition::of(table, &regions));
+    let shown = cx.letterhead.show(status, &Definition::of(table, &regions));
     Ok(tagged(shown, &tag))
 }
 

@@ -4,6 +4,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
+use actix_web::web;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tombolo_actors::SubmitError;
@@ -36,6 +37,18 @@ impl Turns {
             Err(_) => Err(SubmitError::Overloaded.into()),
         }
     }
+}
+
+/// Runs `work` on a blocking thread. The permit is held until it ends, even if the client leaves.
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    permit: OwnedSemaphorePermit,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let done = web::block(move || {
+        let _permit = permit;
+        work()
+    });
+    done.await.map_err(|_| Problem::Stopping)
 }
 
 #[cfg(test)]

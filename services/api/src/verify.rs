@@ -11,7 +11,7 @@ use serde::Serialize;
 use tombolo_actors::{Verification, Verified};
 use utoipa::ToSchema;
 
-use crate::api::Api;
+use crate::context::ApiContext;
 use crate::problem::Problem;
 use crate::region::vector_object;
 use crate::rfc3339;
@@ -100,15 +100,15 @@ impl From<Verified> for Peer {
 }
 
 /// Answers `POST /v1/verify`.
-pub(crate) async fn run(api: &Api) -> Result<HttpResponse, Problem> {
-    let regions = api.region().verify().await?.into_iter().map(Peer::from).collect();
-    Ok(api.letterhead().show(StatusCode::OK, &Body { regions }))
+pub(crate) async fn run(cx: &ApiContext) -> Result<HttpResponse, Problem> {
+    let regions = cx.region.verify().await?.into_iter().map(Peer::from).collect();
+    Ok(cx.letterhead.show(StatusCode::OK, &Body { regions }))
 }
 
 /// Answers `GET /v1/verifications`.
-pub(crate) fn history(api: &Api) -> HttpResponse {
+pub(crate) fn history(cx: &ApiContext) -> HttpResponse {
     // This is read first, so that a comparison which no longer runs is in the list.
-    let running = api.region().is_verifying();
-    let verifications = api.region().verifications().into_iter().map(Into::into).collect();
-    api.letterhead().show(StatusCode::OK, &History { running, verifications })
+    let running = cx.region.is_verifying();
+    let verifications = cx.region.verifications().into_iter().map(Into::into).collect();
+    cx.letterhead.show(StatusCode::OK, &History { running, verifications })
 }

@@ -10,13 +10,14 @@ use actix_web::dev::Payload;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, Uri};
 use actix_web::web::Bytes;
-use tombolo_actors::{Answerer, ForwardAnswer, ForwardReply, ForwardRequest};
-use tombolo_causality::RegionId;
+use tombolo_actors::{Answerer, Client, ForwardAnswer, ForwardReply, ForwardRequest};
+use tombolo_causality::{RegionId, Session};
 use tombolo_replication::read_router::Hop;
 
-use super::{Api, Asked};
+use super::Api;
 use crate::forwarding::to_be_passed_back;
 use crate::problem::Problem;
+use crate::request::ApiRequest;
 use crate::route::{Door, Route, Verb};
 use crate::traces::RequestSpan;
 
@@ -39,10 +40,8 @@ impl Api {
         let ForwardRequest { method, target, headers: sent, body, .. } = request;
         let method = Method::from_bytes(method.as_bytes());
         let (Ok(method), Ok(uri)) = (method, target.parse::<Uri>()) else {
-            return to_be_passed_back(
-                Problem::NoSuchRoute { escaped: None }.reply(self.letterhead()),
-            )
-            .await;
+            let problem = Problem::NoSuchRoute { escaped: None };
+            return to_be_passed_back(problem.reply(&self.cx().letterhead)).await;
         };
         let is_open = |route: &Route<'_>| {
             door == Door::Admin || route.class().is_open_to_peers(Verb::of(&method))
@@ -56,26 +55,27 @@ impl Api {
             }
         }
         let route = Route::parse(uri.path(), Door::Admin).filter(is_open);
-        let span = self.0.tracer.begin(route.map(Route::class), Verb::of(&method), &headers, began);
-        let asked = Asked {
+        let span =
+            self.cx().tracer.begin(route.map(Route::class), Verb::of(&method), &headers, began);
+        let mut request = ApiRequest {
             door,
             method: &method,
             uri: &uri,
             headers: &headers,
-            hop,
+            payload: Payload::from(Bytes::from(body)),
+            client: Client::new(hop, Session::new()),
+            times: None,
             route,
             span: span.as_ref().map(RequestSpan::context),
         };
-        let own_host = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let mut payload = Payload::from(Bytes::from(body));
-        let (reply, times) = self.reply(&asked, own_host, &mut payload).await;
-        if let Some(times) = times {
+        let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
+        if let Some(times) = request.times {
             // A request is counted by the region that was asked, the steps of a write where it is
             // done.
-            self.requests().wrote(began, times, Instant::now());
+            self.0.requests.wrote(began, times, Instant::now());
         }
         if let Some(span) = span {
-            span.end(reply.status(), times, Instant::now());
+            span.end(reply.status(), request.times, Instant::now());
         }
         to_be_passed_back(reply).await
     }

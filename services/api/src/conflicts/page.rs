@@ -49,7 +49,7 @@ pub(super) fn page(view: &View, asked: &Asked) -> Result<Page, StorageError> {
     let mut page = Page::default();
     let from = asked.start.as_ref().map(|cursor| &cursor.item);
     let items: Items<'_> = match &asked.key {
-        Some(key) => Box::new(with_key(view, asked.table.as_ref(), (key, from))),
+        Some(key) => Box::new(with_key(view, asked.table.as_ref(), key, from)),
         None => Box::new(view.contested(asked.table.as_ref(), from)?),
     };
     for (at, item) in items.enumerate() {
@@ -72,7 +72,8 @@ type Items<'a> = Box<dyn Iterator<Item = Result<ContestedItem, StorageError>> + 
 fn with_key<'a>(
     view: &'a View,
     table: Option<&'a Arc<TableDefinition>>,
-    (key, from): (&'a Key, Option<&'a ItemKey>),
+    key: &'a Key,
+    from: Option<&'a ItemKey>,
 ) -> impl Iterator<Item = Result<ContestedItem, StorageError>> + 'a {
     let is_asked_for = |of: &&Arc<TableDefinition>| {
         table.is_none_or(|table| table.id == of.id) && from.is_none_or(|from| from.table <= of.id)
@@ -94,7 +95,7 @@ pub(super) fn find(
     key: Option<&Key>,
 ) -> Result<Option<Found>, StorageError> {
     let items: Items<'_> = match key {
-        Some(key) => Box::new(with_key(view, table, (key, None))),
+        Some(key) => Box::new(with_key(view, table, key, None)),
         None => Box::new(view.contested(table, None)?),
     };
     for item in items {

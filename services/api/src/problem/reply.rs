@@ -12,8 +12,7 @@ use utoipa::ToSchema;
 
 use super::Problem;
 use super::table::{Entry, Retry};
-use crate::conditions::{scoped, scoped_globally};
-use crate::reply::{Letterhead, acknowledged_by};
+use crate::reply::{Letterhead, acknowledged_by, scoped, scoped_globally};
 
 /// How soon a refused request may be repeated, where nothing says that it takes longer.
 const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");

@@ -1,7 +1,6 @@
 //! Routes without their variable parts: what requests are counted by, and documented under.
 
 use super::{ConflictAction, Door, KeyPlace, LinkAction, Route, Verb};
-use crate::pages::Page;
 
 /// A route, whatever table, key or peer it names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,8 +118,8 @@ impl RouteClass {
             Self::Verifications => "/v1/verifications",
             Self::Metrics => "/metrics",
             Self::OpenApi => "/openapi.json",
-            Self::Docs => Page::Docs.path(),
-            Self::DocsScript => Page::DocsScript.path(),
+            Self::Docs => "/docs",
+            Self::DocsScript => "/docs.js",
             Self::Console => "/console",
             Self::ConsoleScript => "/console.js",
             Self::ConsolePage => "/console/{page}",
@@ -238,8 +237,8 @@ impl Route<'_> {
             Self::Member { .. } => RouteClass::Member,
             Self::Metrics => RouteClass::Metrics,
             Self::OpenApi => RouteClass::OpenApi,
-            Self::Page(Page::Docs) => RouteClass::Docs,
-            Self::Page(Page::DocsScript) => RouteClass::DocsScript,
+            Self::Docs => RouteClass::Docs,
+            Self::DocsScript => RouteClass::DocsScript,
             Self::Console => RouteClass::Console,
             Self::ConsoleScript => RouteClass::ConsoleScript,
             Self::ConsolePage => RouteClass::ConsolePage,

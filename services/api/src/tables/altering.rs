@@ -8,7 +8,7 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::TableDefinition;
 use tombolo_replication::leader::{Condition, Refusal, TableCommand, TableOperation};
 
-use crate::api::Api;
+use crate::context::ApiContext;
 use crate::definition::alteration;
 use crate::problem::Problem;
 
@@ -17,15 +17,15 @@ const ATTEMPTS_MAX: usize = 8;
 
 /// Alters the table as `body` says. `asked` gives the table's name, the condition and the request's name.
 pub(super) async fn alter(
-    api: &Api,
+    cx: &ApiContext,
     asked: TableCommand,
     body: &JsonText,
 ) -> Result<TableAnswer, Problem> {
-    let region = api.region();
+    let region = &cx.region;
     for _ in 0..ATTEMPTS_MAX {
         let table = region.view().catalog().by_name(asked.name.as_str()).cloned();
         let present = table.as_ref().map(|table| table.shape.strategy).unwrap_or_default();
-        let operation = alteration::parse(body, present, &api.regions())?;
+        let operation = alteration::parse(body, present, &cx.regions())?;
         let mut command = TableCommand { operation, ..asked.clone() };
         if !matches!(command.operation, TableOperation::Reconfigure(_)) {
             return Ok(region.call_table(command, Reach::Everywhere).await?);

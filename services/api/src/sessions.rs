@@ -4,14 +4,10 @@
 //! latest. A token that is damaged or forged is refused, and the answer begins a new session.
 
 use actix_web::HttpResponse;
-use actix_web::http::Method;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use tombolo_actors::meters::WriteTimes;
 use tombolo_actors::{Client, Region};
 use tombolo_causality::{Session, VersionVector};
 use tombolo_protocol::{SessionKey, SessionToken, decode_session, encode_session};
-use tombolo_replication::SpanContext;
-use tombolo_replication::read_router::Hop;
 use tombolo_topology::settings::Cluster;
 
 use crate::problem::Problem;
@@ -22,27 +18,6 @@ pub(crate) static SESSION: HeaderName = HeaderName::from_static("tombolo-session
 /// Of how many replicas the session has seen more than the token says: that was lost with them, or
 /// found no room.
 static SESSION_LOST: HeaderName = HeaderName::from_static("tombolo-session-lost");
-
-/// What one request is asked with, and by whom.
-#[derive(Debug)]
-pub(crate) struct Caller<'a> {
-    pub(crate) method: &'a Method,
-    /// Path and query, as they were sent.
-    pub(crate) target: &'a str,
-    /// The session, and the remarks for the answer.
-    pub(crate) client: Client,
-    /// The span in which the request is answered, where it is traced.
-    pub(crate) span: Option<SpanContext>,
-    /// How far the write came when, once there was one.
-    pub(crate) times: Option<WriteTimes>,
-}
-
-impl<'a> Caller<'a> {
-    /// One who has seen nothing.
-    pub(crate) fn new(method: &'a Method, target: &'a str, hop: Hop) -> Self {
-        Self { method, target, client: Client::new(hop, Session::new()), span: None, times: None }
-    }
-}
 
 /// Reads tokens and writes them.
 #[derive(Debug)]
@@ -90,14 +65,9 @@ impl Sessions {
         reply.headers_mut().insert(SESSION.clone(), token.unwrap_or_else(|| self.empty.clone()));
     }
 
-    /// Adds the token of `session`, of which so much was `lost` before, unless the region that
-    /// answered has.
-    pub(crate) fn sign(
-        &self,
-        reply: &mut HttpResponse,
-        (session, lost): (&Session, usize),
-        region: &Region,
-    ) {
+    /// Adds the client's token, unless the region that served the request has added one.
+    pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &Client, region: &Region) {
+        let (session, lost) = (&client.session, client.lost.len());
         let headers = reply.headers_mut();
         if headers.contains_key(&SESSION) {
             return;

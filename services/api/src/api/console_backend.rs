@@ -8,7 +8,7 @@ use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Region};
 use tombolo_causality::RegionId;
 use tombolo_console::{Backend, Call, Reply};
 
-use crate::api::Api;
+use super::Api;
 use crate::route::{Door, Route};
 
 /// The reason why a call has no answer.
@@ -47,9 +47,9 @@ async fn perform(api: Api, call: Call) -> Result<Reply, CallError> {
     }
     let headers = headers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     let request = ForwardRequest { method: method.to_owned(), target, headers, body, timeout };
-    let peer = peer.filter(|peer| peer != api.region().name().as_str());
+    let peer = peer.filter(|peer| peer != api.cx().region.name().as_str());
     let ForwardReply { status, headers, body } = match peer {
-        Some(peer) => call_peer(api.region(), &peer, request).await?,
+        Some(peer) => call_peer(&api.cx().region, &peer, request).await?,
         None => call_here(api, request).await?,
     };
     let etag = headers.into_iter().find(|(name, _)| name == header::ETAG.as_str());
@@ -61,7 +61,7 @@ async fn call_here(api: Api, request: ForwardRequest) -> Result<ForwardReply, Ca
     if request.method == "GET" || is_dry_run(&request) {
         return timeout(wait, api.answer_console(request)).await.map_err(|_| CallError::Unanswered);
     }
-    if api.region().settings().admin.console_read_only {
+    if api.cx().region.settings().admin.console_read_only {
         return Err(CallError::ReadOnly);
     }
     // A change runs to its end, even if the browser leaves.

@@ -1,0 +1,54 @@
+//! The context holds the state that all handlers share. It knows no handler.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+use tombolo_actors::Region;
+use tombolo_causality::RegionId;
+
+use crate::body::BodyLimits;
+use crate::connections::Connections;
+use crate::guarantees::Promises;
+use crate::reply::Letterhead;
+use crate::traces::Tracer;
+use crate::turns::{PAGES, Turns};
+
+/// The region, and the limits under which it is served.
+#[derive(Debug)]
+pub(crate) struct ApiContext {
+    pub(crate) region: Region,
+    pub(crate) letterhead: Letterhead,
+    pub(crate) body_limits: BodyLimits,
+    pub(crate) wait_limits: Promises,
+    /// The connections of the API listener and of the admin listener.
+    pub(crate) connections: [Arc<Connections>; 2],
+    pub(crate) tracer: Tracer,
+    pub(crate) scan_permits: Turns,
+    pub(crate) conflict_page_permits: Turns,
+    /// Unlike a page, a search may read all conflicts.
+    pub(crate) conflict_search_permits: Turns,
+    pub(crate) digest_permits: Arc<Semaphore>,
+}
+
+impl ApiContext {
+    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
+        let http = &region.settings().http;
+        Self {
+            letterhead: Letterhead::of(region.name()),
+            body_limits: BodyLimits { bytes_max: http.value_bytes_max, timeout: http.body_timeout },
+            wait_limits: Promises { wait_max: http.wait_max, timeout_max: http.timeout_max },
+            connections,
+            tracer: Tracer::start(&region),
+            scan_permits: Turns::new(PAGES),
+            conflict_page_permits: Turns::new(PAGES),
+            conflict_search_permits: Turns::new(1),
+            digest_permits: Arc::new(Semaphore::new(1)),
+            region,
+        }
+    }
+
+    /// Returns the cluster's members in their order.
+    pub(crate) fn regions(&self) -> Vec<RegionId> {
+        self.region.members().members().iter().map(|member| member.region).collect()
+    }
+}

@@ -1,0 +1,86 @@
+//! A request gives its handler the path's variables, the guarantees and the body.
+
+use std::borrow::Cow;
+
+use actix_web::dev::Payload;
+use actix_web::http::header::HeaderMap;
+use actix_web::http::uri::PathAndQuery;
+use actix_web::http::{Method, Uri};
+use tombolo_actors::meters::WriteTimes;
+use tombolo_actors::{Client, Guarantees};
+use tombolo_datatypes::JsonText;
+use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::{Key, SpanContext};
+
+use crate::body::{Media, read_json};
+use crate::context::ApiContext;
+use crate::percent::{Plus, decode};
+use crate::problem::Problem;
+use crate::query::Query;
+use crate::route::{Door, KeyPlace, Route};
+use crate::{guarantees, idempotency};
+
+/// A request from a client, a peer or the console.
+pub(crate) struct ApiRequest<'a> {
+    pub(crate) door: Door,
+    pub(crate) method: &'a Method,
+    pub(crate) uri: &'a Uri,
+    pub(crate) route: Option<Route<'a>>,
+    pub(crate) headers: &'a HeaderMap,
+    pub(crate) payload: Payload,
+    /// The session, and the coordinator's remarks for the response.
+    pub(crate) client: Client,
+    /// The request's span, if it is traced.
+    pub(crate) span: Option<SpanContext>,
+    /// The times of a write's steps. The handler sets them.
+    pub(crate) times: Option<WriteTimes>,
+}
+
+impl<'a> ApiRequest<'a> {
+    /// Returns the path and the query as they were sent.
+    pub(crate) fn target(&self) -> &'a str {
+        self.uri.path_and_query().map_or("/", PathAndQuery::as_str)
+    }
+
+    pub(crate) fn query(&self) -> Query<'a> {
+        Query(self.uri.query().unwrap_or_default())
+    }
+
+    /// Decodes the name of the table, peer or member in the path.
+    pub(crate) fn name(&self) -> Result<Cow<'a, str>, Problem> {
+        let (raw, what) =
+            self.route.and_then(Route::name).ok_or(Problem::NoSuchRoute { escaped: None })?;
+        decode(raw, Plus::Literal).map_err(|source| Problem::BadEncoding { what, source })
+    }
+
+    /// Decodes the item's key from the path or the query.
+    pub(crate) fn key(&self) -> Result<Key, Problem> {
+        let text = match self.route {
+            Some(
+                Route::Item { key: KeyPlace::Path(raw), .. }
+                | Route::History { key: KeyPlace::Path(raw), .. },
+            ) => decode(raw, Plus::Literal).map_err(Problem::UnreadableKey)?,
+            _ => self.query().key()?.ok_or(Problem::NoKey)?,
+        };
+        Ok(Key::new(&text)?)
+    }
+
+    pub(crate) fn read_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
+        guarantees::check_read(self.query(), cx.wait_limits, || cx.regions().len())
+    }
+
+    pub(crate) fn write_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
+        guarantees::check_write(self.query(), cx.wait_limits, || cx.regions().len())
+    }
+
+    /// Identifies the request, if it has an idempotency key.
+    pub(crate) fn identity(&self, body: &[u8]) -> Result<Option<RequestIdentity>, Problem> {
+        idempotency::read(self.method, self.target(), self.headers, body)
+    }
+
+    /// Reads a JSON body. Refuses a body that is declared as another media type.
+    pub(crate) async fn json(&mut self, cx: &ApiContext) -> Result<JsonText, Problem> {
+        Media::check_json_or_undeclared(self.headers)?;
+        read_json(self.headers, &mut self.payload, cx.body_limits).await
+    }
+}
