@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::openapi::check;
-use crate::support::{Running, call, refused};
+use crate::support::{Running, call, refused, reserved_address};
 
 const MEMBERS: &str = "/v1/members";
 const MEMBER: &str = "/v1/members/{region}";
@@ -36,14 +36,17 @@ async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says(
     assert_eq!(first["members"].as_array().unwrap().len(), 2);
 
     // Who was a member before has to confirm it.
-    let south = r#"{"region":"ap-south","replication":"127.0.0.1:9"}"#;
+    let address = reserved_address().to_string();
+    let south = &*json!({"region": "ap-south", "replication": address}).to_string();
+    let moved = json!({"region": "ap-south", "replication": reserved_address()}).to_string();
+    let unknown = json!({"region": "x", "replication": address, "y": 1}).to_string();
     let pending = ask("POST", MEMBERS, south).await;
     check(&document, ("POST", MEMBERS), &pending);
     assert_eq!(pending.refusal(), refused(503, "membership_pending"));
     assert_eq!(pending.problem()["regions"], json!(["eu-west"]));
     assert_eq!(pending.problem()["outcome"], "applied_locally");
     let under_way = ask("GET", MEMBERS, "").await.json();
-    assert_eq!(listed(&under_way)[2], ("ap-south", "127.0.0.1:9"));
+    assert_eq!(listed(&under_way)[2], ("ap-south", &*address));
     assert_eq!(under_way["members"][2]["unconfirmed_by"], json!(["eu-west"]));
 
     for (method, path, of, body, status) in [
@@ -53,10 +56,10 @@ async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says(
         ("DELETE", "/v1/members/ap-south", MEMBER, "", 204),
         ("POST", MEMBERS, MEMBERS, south, 201),
         ("POST", MEMBERS, MEMBERS, south, 200),
-        ("POST", MEMBERS, MEMBERS, r#"{"region":"ap-south","replication":"b:9"}"#, 409),
+        ("POST", MEMBERS, MEMBERS, &*moved, 409),
         ("POST", MEMBERS, MEMBERS, r#"{"region":"x"}"#, 400),
         ("POST", MEMBERS, MEMBERS, "{", 400),
-        ("POST", MEMBERS, MEMBERS, r#"{"region":"x","replication":"a:1","y":1}"#, 422),
+        ("POST", MEMBERS, MEMBERS, &*unknown, 422),
         ("DELETE", "/v1/members/ap-south", MEMBER, "", 204),
         ("DELETE", "/v1/members/us-east", MEMBER, "", 409),
         ("DELETE", "/v1/members/mars", MEMBER, "", 404),
@@ -81,7 +84,7 @@ async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says(
 async fn a_page_of_another_site_changes_no_members() {
     let running = Running::start().await;
     let foreign = format!("{JSON}Origin: http://evil.example\r\n");
-    let body = r#"{"region":"mars","replication":"a:1"}"#;
+    let body = &json!({"region": "mars", "replication": reserved_address()}).to_string();
     let reply = call(running.admin, "POST", MEMBERS, &foreign, body).await;
     assert_eq!(reply.refusal(), refused(403, "foreign_origin"));
     let reply = call(running.admin, "DELETE", "/v1/members/us-east", &foreign, "").await;

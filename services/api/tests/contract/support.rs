@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tombolo_actors::Region;
 use tombolo_api::{Listeners, Serving, serve};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
@@ -96,6 +96,7 @@ impl Running {
         let name = RegionId::new(name).unwrap();
         let mut settings = Settings::for_region(name, directory.path());
         settings.listen.replication = "127.0.0.1:0".parse().unwrap();
+        settings.cluster.regions = vec![absent(name.as_str())];
         settings.http.workers = 1;
         settings.journal.segment_bytes = 1 << 20;
         set(&mut settings);
@@ -175,16 +176,25 @@ fn move_files(from: &Path, to: &Path) {
     }
 }
 
+/// Returns an address that refuses connections. The process holds its port until it exits.
+pub(crate) fn reserved_address() -> SocketAddr {
+    let socket = TcpSocket::new_v4().unwrap();
+    // The test itself may still listen on the port.
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    Box::leak(Box::new(socket)).local_addr().unwrap()
+}
+
 /// A member of the cluster whose address nobody answers.
 pub(crate) fn absent(name: &str) -> Member {
     let name = RegionId::new(name).unwrap();
-    Member { name, replication: "127.0.0.1:1".parse().unwrap() }
+    Member { name, replication: reserved_address().into() }
 }
 
 /// A member that tells the first who asks that it knows nothing which is not there, and is gone then.
 fn gone_once_it_has_confirmed(name: &str) -> Member {
     let name = RegionId::new(name).unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = TcpListener::bind(reserved_address()).unwrap();
     let replication = listener.local_addr().unwrap().into();
     let welcome = encode_frame(&Frame::Welcome(Welcome {
         replica: ReplicaId::new(name, Incarnation(1)),
