@@ -99,6 +99,8 @@ impl<'a> Regions<'a> {
                     }
                     say(&format!("{name} ended: its process {how}"))?;
                     if self.plan.restart {
+                        // A region that cannot start must not keep a processor busy.
+                        tokio::time::sleep(Duration::from_millis(200)).await;
                         self.spawn(nth)?;
                     } else if self.pids.iter().all(Option::is_none) {
                         bail!("no region is left");
