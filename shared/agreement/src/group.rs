@@ -1,6 +1,6 @@
-//! One node's Raft instance in one group. Only this module knows the `raft` crate.
+//! This module wraps the `raft` crate and hides it from the rest of the node.
 //!
-//! Raft advances as if every write were durable at once. The caller holds all effects back until it is.
+//! Raft advances as if every write were durable at once. The caller withholds all effects until the sync.
 
 mod mapping;
 mod store;
@@ -16,16 +16,16 @@ use crate::packet::{Message, MessageKind};
 use crate::state::{Command, Entry, Log, Role, Snapshot, VoterId};
 use crate::{Fault, Options};
 
-/// See the module.
+/// One node's Raft instance in one group.
 pub(crate) struct Group {
     id: VoterId,
     node: RawNode<Store>,
 }
 
-/// The effects of some inputs.
+/// The effects accumulated since the last poll.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
-    /// Whether term, vote, entries or seats have changed.
+    /// True if the term, vote, entries or seats have changed.
     pub(crate) must_sync: bool,
     pub(crate) messages: Vec<Message>,
     /// Confirmed reads: context and commit index.
@@ -62,7 +62,7 @@ impl Group {
         Ok(Self { id, node: RawNode::new(&config, store, &logger)? })
     }
 
-    /// Takes the first term without an election: nobody else knows the group yet.
+    /// Leads the first term without an election, because no other node knows the group yet.
     pub(crate) fn lead_as_founder(&mut self) {
         self.node.raft.become_candidate();
         self.node.raft.become_leader();
@@ -95,14 +95,14 @@ impl Group {
         self.node.raft.state == StateRole::Leader
     }
 
-    /// Whether it leads, has applied its whole log, and is not handing leadership on.
+    /// True if this node leads, has applied its whole log, and is not transferring leadership.
     pub(crate) fn is_idle_leader(&self) -> bool {
         self.leads()
             && self.last_index() == self.snapshot().index
             && self.node.raft.lead_transferee.is_none()
     }
 
-    /// Whether the leader knows that `id` holds every applied entry.
+    /// True if the leader knows that `id` holds every applied entry.
     pub(crate) fn is_caught_up(&self, id: VoterId) -> bool {
         let progress = self.node.raft.prs().get(id.0.get());
         progress.is_some_and(|progress| progress.matched >= self.snapshot().index)
@@ -112,13 +112,13 @@ impl Group {
         self.node.raft.raft_log.last_index()
     }
 
-    /// The timeout replaces the library's random one, so that the same inputs give the same run.
+    /// Advances one tick. The timeout replaces the library's random one, which keeps runs deterministic.
     pub(crate) fn tick(&mut self, timeout_ticks: usize) {
         self.node.raft.set_randomized_election_timeout(timeout_ticks);
         self.node.tick();
     }
 
-    /// Asks for pre-votes now, if this voter knows no leader.
+    /// Requests pre-votes now if this voter knows no leader.
     pub(crate) fn campaign(&mut self) -> Result<(), Fault> {
         let is_free = matches!(self.node.raft.state, StateRole::Follower | StateRole::PreCandidate);
         if is_free && self.leader().is_none() && self.snapshot().is_voter(self.id) {
@@ -127,7 +127,7 @@ impl Group {
         Ok(())
     }
 
-    /// The process of `id` has ended. If it led, votes need not wait for its lease.
+    /// Handles the end of `id`'s process. If it was the leader, votes need not wait for its lease.
     pub(crate) fn forget_leader(&mut self, id: VoterId) {
         if self.leader() == Some(id) {
             let term = self.term();
@@ -135,7 +135,7 @@ impl Group {
         }
     }
 
-    /// Sends heartbeats now, if it leads.
+    /// Sends heartbeats now if this node leads.
     pub(crate) fn ping(&mut self) {
         self.node.ping();
     }
@@ -148,7 +148,7 @@ impl Group {
         self.node.read_index(context);
     }
 
-    /// Appends a command, if it leads and has room. Proposers repeat dropped commands.
+    /// Appends a command if this node leads and has capacity. Proposers retry dropped commands.
     pub(crate) fn append(&mut self, command: Command) -> Result<(), Fault> {
         if !self.leads() || self.last_index() - self.snapshot().index >= UNCOMMITTED_MAX {
             return Ok(());
@@ -158,7 +158,7 @@ impl Group {
         self.step_raft(pb::Message { msg_type, from, entries, ..pb::Message::default() })
     }
 
-    /// Whether a message proves that this log has lost entries that it had acknowledged.
+    /// True if the message proves that this log has lost acknowledged entries.
     pub(crate) fn is_disproved_by(&self, message: &Message) -> bool {
         let applied = self.snapshot();
         message.term >= self.term()
@@ -174,7 +174,7 @@ impl Group {
             }
     }
 
-    /// The same of the applied state of a peer in `term`.
+    /// True if the applied state of a peer in `term` proves that this log has lost entries.
     pub(crate) fn contradicts(&self, theirs: &Snapshot, term: u64) -> bool {
         let ours = self.snapshot();
         let differs = theirs.index == ours.index
@@ -184,7 +184,7 @@ impl Group {
     }
 
     pub(crate) fn step(&mut self, from: VoterId, message: Message) -> Result<(), Fault> {
-        // A read that was passed on would lose its origin.
+        // A forwarded read would lose its origin.
         if message.kind == MessageKind::ReadIndex && !self.leads() {
             return Ok(());
         }
@@ -193,13 +193,13 @@ impl Group {
 
     fn step_raft(&mut self, message: pb::Message) -> Result<(), Fault> {
         match self.node.step(message) {
-            // Both are lost messages, which their senders repeat.
+            // Both count as lost messages, which their senders retry.
             Err(raft::Error::ProposalDropped | raft::Error::StepPeerNotFound) => Ok(()),
             result => Ok(result?),
         }
     }
 
-    /// Stores and applies all that is ready.
+    /// Stores and applies everything that Raft has ready.
     pub(crate) fn advance(&mut self, effects: &mut Effects) -> Result<(), Fault> {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
@@ -224,7 +224,7 @@ impl Group {
             self.node.advance_apply();
             for message in &messages {
                 if message.msg_type == MessageType::MsgSnapshot {
-                    // The next heartbeat finds out whether it has arrived.
+                    // The next heartbeat reveals whether the snapshot arrived.
                     self.node.report_snapshot(message.to, SnapshotStatus::Finish);
                 }
                 effects.messages.extend(mapping::message(message)?);
@@ -259,9 +259,9 @@ impl Group {
         };
         let change = ConfChange { change_type, node_id: id.0.get(), ..ConfChange::default() };
         self.node.apply_conf_change(&change)?;
-        // A newcomer is sent its snapshot when it answers a heartbeat.
+        // A new node gets its snapshot when it answers a heartbeat.
         self.ping();
-        // The library would let a leader without a vote go on, and panic later.
+        // The library would keep a leader that has lost its vote, and panic later.
         if self.leads() && !self.snapshot().is_voter(self.id) {
             let term = self.term();
             self.node.raft.become_follower(term, INVALID_ID);

@@ -1,14 +1,14 @@
-//! Agreement by a majority of regions on one order of catalog changes.
+//! A majority of regions agrees on one order of catalog changes.
 //!
 //! ```text
 //!  tick, packet, proposal, read, facts ─▶ Node ─▶ Step::Persist ─ fdatasync ─▶ Node::synced
 //!                                           └───▶ Step::Proceed: packets, status
 //! ```
 //!
-//! Raft (Ongaro and Ousterhout, 2014) elects the leader and orders the entries. This crate founds the
-//! group, keeps its voters in step with the members, routes around cuts, and retires voters that have
-//! lost their memory. It never looks into a change. The `raft` crate's protobuf parser sees no byte from
-//! outside: messages are mapped field by field.
+//! Raft (Ongaro and Ousterhout, 2014) elects the leader and orders the entries. This crate founds the group,
+//! matches its voters to the members, routes around cut links, and retires voters that have lost their state.
+//! It treats changes as opaque. Messages are mapped field by field, so no outside byte reaches the `raft`
+//! crate's protobuf parser.
 
 mod group;
 mod limits;
@@ -27,10 +27,10 @@ pub use status::{Confirmed, Leadership, Status};
 /// A broken invariant. The region must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
-    /// Raft has refused a configuration.
+    /// Raft rejected a configuration.
     #[error("the agreement cannot go on: {0}")]
     Raft(#[from] raft::Error),
-    /// An entry or a snapshot that this process has encoded is unreadable.
+    /// This process cannot decode an entry or snapshot that it encoded.
     #[error("the agreement cannot read its own log: {0}")]
     Encoding(#[from] postcard::Error),
 }

@@ -1,6 +1,6 @@
-//! The bounds of the agreement.
+//! These limits bound the agreement's state and packets.
 
-/// Members and witnesses that one node keeps track of.
+/// The most members and witnesses that one node tracks.
 pub const REGIONS_MAX: usize = 160;
 
 /// The longest catalog change.
@@ -9,19 +9,19 @@ pub const CHANGE_BYTES_MAX: usize = 128 << 10;
 /// The longest packet.
 pub const PACKET_BYTES_MAX: usize = 4 << 20;
 
-/// Agreed changes that a snapshot keeps. Regions get older ones from each other's journals.
+/// The most agreed changes in a snapshot. Regions get older ones from each other's journals.
 pub(crate) const RECENT_CHANGES_MAX: usize = 64;
 
-/// The same in bytes. The latest change is always kept.
+/// The most bytes of agreed changes in a snapshot. The latest change is always kept.
 pub(crate) const RECENT_BYTES_MAX: usize = 64 << 10;
 
-/// Uncommitted entries at which a leader drops proposals.
+/// A leader with this many uncommitted entries drops proposals.
 pub(crate) const UNCOMMITTED_MAX: u64 = 8;
 
-/// Raft messages in one packet.
+/// The most Raft messages in one packet.
 pub(crate) const PACKET_MESSAGES_MAX: usize = 4;
 
-/// Terms fit 32 bits and indexes never overflow.
+/// True if the term fits in 32 bits and the index is far from overflow.
 pub(crate) fn is_in_range(term: u64, index: u64) -> bool {
     term < u64::from(u32::MAX) && index < u64::MAX / 2
 }

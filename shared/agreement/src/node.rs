@@ -1,7 +1,7 @@
-//! One region's part in the agreement.
+//! A node plays one region's part in the agreement.
 //!
-//! The caller hands in any number of inputs, then calls [`Node::poll`]. No packet and no status leaves
-//! the node before the record on which it rests is durable.
+//! The caller feeds it any number of inputs, then calls [`Node::poll`]. The node releases a packet or status
+//! only after the record behind it is durable.
 
 mod founding;
 mod peers;
@@ -24,39 +24,39 @@ use crate::packet::{Packet, Report, Sender};
 use crate::state::{Proposal, Snapshot, Stored, VoterId};
 use crate::status::{Leadership, Status};
 
-/// The constants of one process.
+/// Settings that are fixed for one process.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Its region.
+    /// The node's region.
     pub region: RegionId,
-    /// The stream that names changes while it leads. A witness has none.
+    /// The stream that issues dots while this node leads. `None` for a witness.
     pub stream: Option<ReplicaId>,
     /// The regions that vote and hold no data.
     pub witnesses: Vec<RegionId>,
-    /// Ticks of silence after which a peer counts as away; at least 3.
+    /// Ticks of silence after which a peer counts as unreachable; at least 3.
     pub election_ticks: usize,
     /// Random bits, new for every process.
     pub nonce: u64,
     /// A term above all earlier ones, for a cluster that has lost every record but not its data.
     pub recovery_term: u32,
-    /// Whether every member has confirmed at this start that the directory is no old copy.
+    /// True if every member confirmed at this startup that the directory is not a stale copy.
     pub is_confirmed: bool,
 }
 
-/// The region around the node. A witness knows only its connections.
+/// The state of the region that hosts the node. A witness knows only its connections.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Facts {
-    /// The members in their order, each with the change that added it.
+    /// The members in order, each with the change that added it.
     pub members: Vec<(RegionId, Option<Dot>)>,
-    /// All changes that the region shows.
+    /// All changes that the region has applied.
     pub shown: VersionVector,
-    /// The catalog changes among them.
+    /// The applied catalog changes.
     pub catalog: VersionVector,
-    /// Equal in two regions if their catalogs are.
+    /// A digest of the catalog.
     pub digest: u64,
-    /// Whether it is a member that takes writes, and no sequencer is deciding there.
+    /// True if the region is a member, accepts writes, and has no sequencer decision in progress.
     pub is_ready: bool,
-    /// The regions with which it has a connection.
+    /// The directly connected regions.
     pub connected: BTreeSet<RegionId>,
 }
 
@@ -69,14 +69,14 @@ pub enum Step {
     Proceed(Vec<(RegionId, Packet)>, Box<Status>),
 }
 
-/// See the module.
+/// The agreement's state machine for one region.
 #[derive(Debug)]
 pub struct Node {
     options: Options,
     facts: Facts,
     own: Sender,
     group: Option<Group>,
-    /// The highest term outside the present group.
+    /// The highest term outside the current group.
     term_floor: u64,
     ticks: usize,
     peers: BTreeMap<RegionId, Peer>,
@@ -87,11 +87,11 @@ pub struct Node {
     defunct_since: Option<usize>,
     reads: Reads,
     effects: Effects,
-    /// A proposal on its way to the leader.
+    /// A proposal to forward to the leader.
     proposal: Option<Proposal>,
     relayed: Vec<(RegionId, Packet)>,
     last_report: Option<Report>,
-    /// The regions that were sent that report since the last heartbeat.
+    /// The regions that were sent `last_report` since the last heartbeat.
     informed: BTreeSet<RegionId>,
 }
 
@@ -106,7 +106,7 @@ fn voter_of(nonce: u64) -> VoterId {
 }
 
 impl Node {
-    /// Starts from a valid record. Without a log in it the node takes a new id.
+    /// Starts from a valid record. If the record has no log, the node takes a new id.
     pub fn new(options: Options, stored: Stored) -> Result<Self, Fault> {
         let Stored { revision, term, log } = stored;
         let own = Sender {
@@ -138,7 +138,7 @@ impl Node {
         })
     }
 
-    /// Gives up its id and log, because it may have forgotten a vote or an entry. It rejoins as a learner.
+    /// Discards the id and log, because a vote or entry may be lost. The node rejoins as a learner.
     fn retire(&mut self) {
         self.replace_group(None);
         self.own.process = self.own.process.wrapping_add(1);
@@ -153,12 +153,12 @@ impl Node {
         self.reads.restart();
     }
 
-    /// Takes in the region's present situation.
+    /// Records the region's current state.
     pub fn observe(&mut self, facts: Facts) {
         self.facts = facts;
     }
 
-    /// One tick has passed.
+    /// Advances time by one tick.
     pub fn tick(&mut self) {
         self.ticks += 1;
         if self.ticks.is_multiple_of(self.options.heartbeat_ticks()) {
@@ -171,22 +171,22 @@ impl Node {
         }
     }
 
-    /// Each voter has a timeout of its own, so that votes are seldom split. Two can still tie while their
-    /// lists of members differ, so each term adds another bit of the voter's id.
+    /// Staggers election timeouts by rank, so that votes seldom split. Two voters can still tie while their
+    /// member lists differ, so each term adds a different bit of the voter's id.
     fn timeout_ticks(&self) -> usize {
         let election_ticks = self.options.election_ticks;
         let bit = usize::from((self.own.id.0.get() >> (self.term() % 64)) & 1 == 1);
         election_ticks + 1 + self.rank() * (election_ticks / 5).max(2) + bit
     }
 
-    /// Its place among the members. Witnesses come last.
+    /// Returns this node's position among the members. Witnesses come last.
     fn rank(&self) -> usize {
         let place = self.participants().position(|it| it == self.own.region).unwrap_or_default();
         let voters = self.snapshot().map_or(0, |snapshot| snapshot.voters().count());
         if self.is_witness() { voters + place } else { place }
     }
 
-    /// Proposes a change. It may be dropped; the status shows it once it is agreed.
+    /// Proposes a change, which may be dropped. The status lists it once it is agreed.
     pub fn propose(&mut self, proposal: Proposal) -> Result<(), Fault> {
         if self.group.as_ref().is_some_and(Group::leads) {
             return self.append(proposal);
@@ -195,13 +195,13 @@ impl Node {
         Ok(())
     }
 
-    /// The record of the last [`Step::Persist`] is durable.
+    /// Reports that the record of the last [`Step::Persist`] is durable.
     pub fn synced(&mut self) {
         self.own.revision += 1;
         self.effects.must_sync = false;
     }
 
-    /// Acts on all inputs so far.
+    /// Processes all inputs so far.
     pub fn poll(&mut self) -> Result<Step, Fault> {
         self.review_peers();
         self.advance()?;
@@ -267,7 +267,7 @@ impl Node {
         if leader == self.own.id {
             return self.options.stream;
         }
-        // A learner holds no elections, so Raft lets it believe in a silent leader for ever.
+        // A learner holds no elections, so Raft would let it follow a silent leader forever.
         let peer = self.peers.values().find(|peer| peer.sender.id == leader)?;
         self.fresh_report(peer.sender.region)?.stream
     }
@@ -277,14 +277,15 @@ impl Node {
         Some(Leadership { leader: self.leaders_stream()?.region, term })
     }
 
-    /// A sole voter has no majority to expose an old copy of its record, or a promotion in its absence.
-    /// So it hears all members before its first change.
+    /// True if this node is the sole voter and must hear from all members before its first change. It has no
+    /// majority to expose a stale record or a promotion in its absence.
     fn awaits_members(&self) -> bool {
         let is_alone = |it: &Arc<Snapshot>| it.voters().all(|(id, _)| id == self.own.id);
         !self.has_heard_all && self.snapshot().is_some_and(is_alone)
     }
 
-    /// The next agreed change that the region can apply. A newcomer takes a member's state first.
+    /// Returns the next agreed change that the region can apply. A joining region needs a state transfer
+    /// first.
     fn due(&self) -> Option<&Proposal> {
         let (snapshot, shown) = (self.snapshot()?, &self.facts.shown);
         let seat = snapshot.seats.get(&self.own.id)?;

@@ -1,6 +1,6 @@
-//! The packets that nodes exchange. Any of them may be lost, repeated or late.
+//! Nodes exchange packets, which may be lost, duplicated or delayed.
 //!
-//! These types are encoded as they stand: fields keep their order, and new variants go to the end.
+//! These types define the wire format: keep the field order, and add new variants at the end.
 
 use std::collections::BTreeSet;
 
@@ -10,18 +10,18 @@ use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use crate::limits::{PACKET_MESSAGES_MAX, REGIONS_MAX, is_in_range};
 use crate::state::{Entry, GroupId, Proposal, Snapshot, VoterId, are_valid};
 
-/// One node's words to another. A third region may pass them on.
+/// A packet from one node to another. A third region may relay it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Packet {
     /// The origin.
     pub from: Sender,
     /// The destination.
     pub to: RegionId,
-    /// The destination's process, if that has started from an old copy of its record.
+    /// The destination's process, if it started from a stale copy of its record.
     pub outdated: Option<u64>,
-    /// The sender's group, to which messages and proposal belong.
+    /// The sender's group, to which the messages and the proposal belong.
     pub group: Option<GroupId>,
-    /// The sender's situation: sent when it changes, and with every heartbeat.
+    /// The sender's state, sent when it changes and with every heartbeat.
     pub report: Option<Report>,
     /// Raft's messages.
     pub messages: Vec<Message>,
@@ -32,62 +32,62 @@ pub struct Packet {
 /// The origin of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sender {
-    /// Its region.
+    /// The sender's region.
     pub region: RegionId,
-    /// Its voter.
+    /// The sender's voter id.
     pub id: VoterId,
-    /// The random name of its process.
+    /// The random id of the sending process.
     pub process: u64,
-    /// Rises with each packet of that process.
+    /// The packet's sequence number within that process.
     pub sequence: u64,
     /// The revision of the record from which that process started.
     pub first_revision: u64,
-    /// The revision that is durable now.
+    /// The latest durable revision.
     pub revision: u64,
 }
 
-/// A node's situation.
+/// The state that a node reports to its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// The highest term it has seen.
+    /// The highest term seen.
     pub term: u64,
-    /// Its applied state, without the recent changes.
+    /// The applied state, without the recent changes.
     pub snapshot: Option<Snapshot>,
-    /// The stream that names changes while it leads. A witness has none.
+    /// The stream that issues dots while the node leads. `None` for a witness.
     pub stream: Option<ReplicaId>,
-    /// The catalog changes that it shows.
+    /// The applied catalog changes.
     #[serde(with = "crate::vector")]
     pub catalog: VersionVector,
-    /// A digest of its catalog.
+    /// A digest of the catalog.
     pub digest: u64,
-    /// Whether it takes writes, and shows every agreed change that it can apply.
+    /// True if the region accepts writes and has applied every agreed change that it can.
     pub is_settled: bool,
-    /// The regions to which it can pass packets on.
+    /// The regions to which the node can relay packets.
     pub connected: BTreeSet<RegionId>,
-    /// The regions that an operator has declared lost there.
+    /// The regions that an operator has declared lost at this node.
     pub lost: BTreeSet<RegionId>,
 }
 
 /// A Raft message. The fields are those of the `raft` crate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Its kind.
+    /// The message type.
     pub kind: MessageKind,
-    /// The voter that it is meant for.
+    /// The recipient.
     pub to: VoterId,
     /// The sender's term.
     pub term: u64,
-    /// A place in the log.
+    /// A log index.
     pub index: u64,
-    /// The term at that place.
+    /// The term at that index.
     pub log_term: u64,
     /// The commit index.
     pub commit: u64,
     /// The term at the commit index.
     pub commit_term: u64,
-    /// A refusal, with the index to try next.
+    /// The index to try next, if this is a rejection.
     pub rejected: Option<u64>,
-    /// Names a read, or marks a transfer of leadership.
+    /// Identifies a read, or marks a leadership transfer.
     pub context: Vec<u8>,
 }
 
@@ -96,35 +96,35 @@ pub struct Message {
 pub enum MessageKind {
     /// The entries after the message's index.
     Append(Vec<Entry>),
-    /// Its answer.
+    /// The response to an append.
     Appended,
     /// Asks whether an election could be won.
     PreVote,
-    /// Its answer.
+    /// The response to a pre-vote request.
     PreVoted,
-    /// Asks for a vote.
+    /// Requests a vote.
     Vote,
-    /// Its answer.
+    /// The response to a vote request.
     Voted,
     /// The leader is alive.
     Heartbeat,
-    /// Its answer.
+    /// The response to a heartbeat.
     Heard,
     /// Replaces a log that is too far behind.
     Snapshot(Box<Snapshot>),
-    /// Hands leadership on.
+    /// Transfers leadership.
     TimeoutNow,
-    /// Asks for a confirmed commit index.
+    /// Requests a confirmed commit index.
     ReadIndex,
-    /// Its answer.
+    /// The response to a read index request.
     ReadIndexed,
 }
 
-/// The context of a read: three numbers.
+/// The size of a read's context: three numbers.
 pub(crate) const CONTEXT_BYTES: usize = 24;
 
 impl Packet {
-    /// Whether a node may be given it. Raft panics on some messages that no peer would send.
+    /// True if a node can safely receive the packet. Raft panics on some messages that no peer would send.
     pub fn is_valid(&self) -> bool {
         self.messages.len() <= PACKET_MESSAGES_MAX
             && self.messages.iter().all(|message| message.is_valid(self.group))

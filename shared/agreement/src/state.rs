@@ -1,6 +1,6 @@
-//! The replicated state, its log, and a voter's durable record.
+//! These types hold the replicated state, its log, and a voter's durable record.
 //!
-//! These types are encoded as they stand: fields keep their order, and new variants go to the end.
+//! They define the encoding: keep the field order, and add new variants at the end.
 
 use core::num::NonZeroU64;
 use std::collections::BTreeMap;
@@ -12,25 +12,25 @@ use crate::limits::{
     CHANGE_BYTES_MAX, RECENT_BYTES_MAX, RECENT_CHANGES_MAX, REGIONS_MAX, is_in_range,
 };
 
-/// A voter's random name. It lasts as long as the memory of its votes.
+/// A voter's random id. It is valid only while the voter remembers its votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct VoterId(pub NonZeroU64);
 
-/// One founding of the group. A later one supersedes an earlier one.
+/// The id of one founding of the group. A later group supersedes an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct GroupId {
-    /// Above every term that the founder knew of.
+    /// A term above all that the founder knew.
     pub term: u64,
     /// The founder.
     pub founder: VoterId,
 }
 
-/// Whether a seat counts towards a majority.
+/// A seat's role. Only voters count towards a majority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
-    /// It follows the log.
+    /// Replicates the log without voting.
     Learner,
-    /// It also votes.
+    /// Replicates the log and votes.
     Voter,
 }
 
@@ -39,23 +39,23 @@ pub enum Role {
 pub struct Seat {
     /// The region.
     pub region: RegionId,
-    /// The change that added it, unless it is a founding member or a witness.
+    /// The change that added the region. `None` for a founding member or a witness.
     pub since: Option<Dot>,
-    /// Its role.
+    /// The region's role.
     pub role: Role,
 }
 
-/// A catalog change. It counts only if it was decided on all changes agreed before it.
+/// A proposed catalog change. It takes effect only if its basis includes every change agreed before it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// The random name of the call, by which the proposer recognizes it.
+    /// A random id by which the proposer recognizes its call.
     pub call: u64,
-    /// The change's name, in the leader's stream of agreed changes.
+    /// The change's dot, in the leader's stream of agreed changes.
     pub dot: Dot,
-    /// The catalog changes on which it was decided.
+    /// The catalog changes on which the proposal is based.
     #[serde(with = "crate::vector")]
     pub basis: VersionVector,
-    /// The running hash of the stream before it.
+    /// The stream's running hash before this change.
     pub hash_before: [u8; 16],
     /// The sealed change.
     pub change: Vec<u8>,
@@ -68,16 +68,16 @@ pub enum Command {
     Nothing,
     /// A catalog change.
     Change(Proposal),
-    /// Gives, changes or takes away a seat.
+    /// Adds, changes or removes a seat.
     Seat(VoterId, Option<Seat>),
 }
 
-/// A log entry. Its index follows from its place.
+/// A log entry. Its position implies its index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The term in which it was appended.
     pub term: u64,
-    /// Its content.
+    /// The command to apply.
     pub command: Command,
 }
 
@@ -88,40 +88,40 @@ pub struct Snapshot {
     pub group: GroupId,
     /// The index of the last entry.
     pub index: u64,
-    /// Its term.
+    /// The term of the last entry.
     pub term: u64,
     /// Voters and learners.
     pub seats: BTreeMap<VoterId, Seat>,
     /// All agreed catalog changes, including those from before the founding.
     #[serde(with = "crate::vector")]
     pub frontier: VersionVector,
-    /// How many changes this group has agreed on.
+    /// The number of changes that this group has agreed on.
     pub changes: u64,
-    /// The latest of them, oldest first.
+    /// The most recent agreed changes, oldest first.
     pub recent: Vec<Proposal>,
 }
 
-/// A node's part in a group.
+/// A node's durable state within one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
-    /// Its name.
+    /// The node's voter id.
     pub id: VoterId,
-    /// Its vote in the present term.
+    /// The node's vote in the current term.
     pub vote: Option<VoterId>,
     /// The applied entries.
     pub snapshot: Snapshot,
-    /// The entries after them.
+    /// The entries after the snapshot.
     pub entries: Vec<Entry>,
 }
 
-/// All that a node keeps on disk.
+/// Everything that a node keeps on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Stored {
-    /// Rises with every write, so that peers recognize an old copy.
+    /// Increases with every write, so that peers can detect a stale copy.
     pub revision: u64,
     /// The highest term seen, in any group.
     pub term: u64,
-    /// Nothing before it has joined a group, and after its id was retired.
+    /// `None` until the node joins a group, and after it retires its id.
     pub log: Option<Log>,
 }
 
@@ -132,7 +132,7 @@ impl Proposal {
     }
 }
 
-/// Whether terms rise from `first` to at most `last`, and all proposals are valid.
+/// True if the terms ascend from `first` to at most `last`, and all proposals are valid.
 pub(crate) fn are_valid(entries: &[Entry], first: u64, last: u64) -> bool {
     let terms = entries.iter().map(|entry| entry.term);
     let is_invalid =
@@ -141,7 +141,7 @@ pub(crate) fn are_valid(entries: &[Entry], first: u64, last: u64) -> bool {
 }
 
 impl Snapshot {
-    /// The seats that vote.
+    /// Returns the seats that vote.
     pub fn voters(&self) -> impl Iterator<Item = (VoterId, RegionId)> + '_ {
         let voters = self.seats.iter().filter(|(_, seat)| seat.role == Role::Voter);
         voters.map(|(id, seat)| (*id, seat.region))
@@ -151,7 +151,7 @@ impl Snapshot {
         self.seats.get(&id).is_some_and(|seat| seat.role == Role::Voter)
     }
 
-    /// The same without the recent changes.
+    /// Returns a copy without the recent changes.
     pub(crate) fn summary(&self) -> Self {
         let (seats, frontier) = (self.seats.clone(), self.frontier.clone());
         Self { seats, frontier, recent: Vec::new(), ..*self }
@@ -174,7 +174,7 @@ impl Snapshot {
         }
     }
 
-    /// Applies a change of seats. Refuses one that leaves no voter or too many seats.
+    /// Applies a seat change. Returns false if it would leave no voter or too many seats.
     pub(crate) fn reseat(&mut self, id: VoterId, seat: Option<Seat>) -> bool {
         let leaves_a_voter = seat.is_some_and(|seat| seat.role == Role::Voter)
             || self.voters().any(|(voter, _)| voter != id);
@@ -189,7 +189,7 @@ impl Snapshot {
         true
     }
 
-    /// Whether a node in `term` can hold it.
+    /// True if a node in `term` can hold this snapshot.
     pub(crate) fn is_valid(&self, term: u64) -> bool {
         is_in_range(term, self.index)
             && [1, self.group.term, self.term, term].is_sorted()
@@ -202,7 +202,7 @@ impl Snapshot {
 }
 
 impl Stored {
-    /// Whether a node can start from it.
+    /// True if a node can start from this record.
     pub fn is_valid(&self) -> bool {
         is_in_range(self.term, self.revision)
             && self.log.as_ref().is_none_or(|Log { snapshot, entries, .. }| {

@@ -1,4 +1,4 @@
-//! A node's durable knowledge, as its region may use it.
+//! The status exposes a node's durable state to its region.
 
 use std::sync::Arc;
 
@@ -9,16 +9,16 @@ use crate::state::{Proposal, Role, Snapshot};
 /// The leader of the agreement, and its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leadership {
-    /// The region that leads. It holds data.
+    /// The leading region, which is never a witness.
     pub leader: RegionId,
-    /// Terms never go back.
+    /// The leader's term. Terms never decrease.
     pub term: u32,
 }
 
-/// A majority has confirmed the leader.
+/// A majority's confirmation of the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Confirmed {
-    /// It did so after all reads up to this one had begun.
+    /// All reads up to this one began before the confirmation.
     pub read: u64,
     /// The leader.
     pub leadership: Leadership,
@@ -26,36 +26,36 @@ pub struct Confirmed {
     pub frontier: VersionVector,
 }
 
-/// See the module.
+/// A node's view of the agreement.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Status {
     /// The highest term known here; 0 until agreement has begun.
     pub term: u64,
     /// The applied state, once this node is in a group.
     pub snapshot: Option<Arc<Snapshot>>,
-    /// The leader as this node believes. It may have been deposed.
+    /// The leader known to this node. It may have been deposed.
     pub leadership: Option<Leadership>,
-    /// The stream that names the next change, while a leader takes proposals.
+    /// The stream that issues the next dot, while a leader accepts proposals.
     pub stream: Option<ReplicaId>,
     /// The last leader that this process has known.
     pub last_leader: Option<RegionId>,
-    /// Members and witnesses that are not heard, and not declared lost.
+    /// The members and witnesses that are unreachable but not declared lost.
     pub silent: Vec<RegionId>,
-    /// Whether every member has reported to this process, or is declared lost.
+    /// True once every member has reported to this process or been declared lost.
     pub has_heard_all: bool,
     /// The latest confirmed read.
     pub confirmed: Option<Confirmed>,
-    /// The agreed change that the region is to apply next.
+    /// The agreed change that the region must apply next.
     pub due: Option<Proposal>,
 }
 
 impl Status {
-    /// The regions that vote, by name.
+    /// Returns the voting regions, sorted by name.
     pub fn voters(&self) -> Vec<RegionId> {
         self.seated_as(Role::Voter)
     }
 
-    /// The regions that have `role`, by name.
+    /// Returns the regions with `role`, sorted by name.
     pub fn seated_as(&self, role: Role) -> Vec<RegionId> {
         let seats = self.snapshot.iter().flat_map(|snapshot| snapshot.seats.values());
         let mut regions: Vec<_> = seats.filter(|it| it.role == role).map(|it| it.region).collect();

@@ -1,4 +1,4 @@
-//! A version vector as a list of pairs in ascending order.
+//! This adapter serializes a version vector as an ascending list of pairs.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serializer};

@@ -1,4 +1,4 @@
-//! Raft's types to ours and back.
+//! These functions convert between the `raft` crate's types and ours.
 //!
 //! A command travels in an entry's context. The entry's data stays empty, because Raft parses it.
 
@@ -91,7 +91,7 @@ pub(super) fn raft_message(from: VoterId, message: Message) -> Result<pb::Messag
     Ok(mapped)
 }
 
-/// Nothing for the kinds that never leave a node.
+/// Converts an outgoing message. Returns `None` for kinds that never leave a node.
 pub(super) fn message(message: &pb::Message) -> Result<Option<Message>, Fault> {
     let kind = match message.msg_type {
         MessageType::MsgAppend => {

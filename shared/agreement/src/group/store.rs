@@ -1,7 +1,7 @@
-//! Raft's storage, in memory.
+//! The store keeps Raft's log in memory.
 //!
-//! Each applied entry moves into the snapshot at once. So the snapshot always names the present seats,
-//! which a newcomer and a restart both rely on, and the log holds only unapplied entries.
+//! Each applied entry moves into the snapshot at once, so the log holds only unapplied entries. The snapshot
+//! always lists the current seats, which new and restarted nodes rely on.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use super::mapping::{conf_state, raft_snapshot};
 use crate::state::Snapshot;
 
-/// See the module.
+/// The applied state and the unapplied entries.
 pub(super) struct Store {
-    /// The term, vote and commit index at the start.
+    /// The term, vote and commit index at startup.
     pub(super) initial: HardState,
     pub(super) snapshot: Arc<Snapshot>,
     pub(super) entries: Vec<pb::Entry>,
 }
 
 impl Store {
-    /// Appends entries in place of those that they contradict.
+    /// Appends entries, overwriting any conflicting suffix.
     pub(super) fn append(&mut self, entries: Vec<pb::Entry>) {
         if let Some(first) = entries.first() {
             self.entries.retain(|entry| entry.index < first.index);

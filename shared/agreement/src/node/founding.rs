@@ -1,7 +1,7 @@
-//! Founding a group: the first one, or one in place of a group that can never agree again.
+//! A node founds the first group, or replaces a group that can never agree again.
 //!
-//! The first member founds it once every member is heard and shows the same catalog. Only an operator
-//! can excuse a member from that, by declaring it lost.
+//! The first member founds it once every member is reachable and has the same catalog. Only an operator can
+//! exempt a member, by declaring it lost.
 
 use tombolo_causality::RegionId;
 
@@ -11,7 +11,7 @@ use crate::Fault;
 use crate::group::Group;
 use crate::state::{GroupId, Log, Role, Snapshot, VoterId};
 
-/// Terms that a new group skips: voters that are gone may have used some that nobody has heard of.
+/// A new group skips this many terms, because departed voters may have used terms that no survivor saw.
 const SKIPPED_TERMS: u64 = 100;
 
 impl Node {
@@ -21,7 +21,7 @@ impl Node {
             self.defunct_since = None;
             return Ok(());
         }
-        // The last packets of the old group may still be on their way.
+        // The old group's last packets may still be in flight.
         let since = *self.defunct_since.get_or_insert(self.ticks);
         let has_waited = self.ticks - since > self.options.election_ticks;
         if self.group.is_some() && !has_waited && !self.participants().any(|it| self.is_lost(it)) {
@@ -36,7 +36,7 @@ impl Node {
         Ok(())
     }
 
-    /// Whether there is no group, half of its voters are gone, or this region cannot get its changes.
+    /// True if no group exists, half of its voters are gone, or this region cannot get its changes.
     fn is_defunct(&self) -> bool {
         let own = self.snapshot().map(|snapshot| &**snapshot);
         let reports = self.participants().filter_map(|region| self.report_of(region));
@@ -49,7 +49,7 @@ impl Node {
         2 * gone >= latest.voters().count() || lacks_changes
     }
 
-    /// A removed region counts as gone even while it is heard: it may be unable to hand its vote over.
+    /// A removed region counts as gone even while reachable: it may be unable to hand over its vote.
     fn is_gone(&self, id: VoterId, region: RegionId) -> bool {
         let is_replaced = self.id_of(region).is_some_and(|present| present != id);
         is_replaced || self.is_lost(region) || !self.participates(region)

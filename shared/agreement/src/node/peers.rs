@@ -1,4 +1,4 @@
-//! The other nodes: which of them are heard, and by which route.
+//! A node tracks which peers are reachable, and by which route.
 
 use tombolo_causality::RegionId;
 
@@ -6,23 +6,23 @@ use super::Node;
 use crate::packet::{Report, Sender};
 use crate::state::VoterId;
 
-/// The latest news of another node.
+/// The last known state of another node.
 #[derive(Debug)]
 pub(super) struct Peer {
     pub(super) sender: Sender,
     pub(super) report: Option<Report>,
     pub(super) heard_at_tick: usize,
-    /// A process of it that has started from an old record.
+    /// A process of this peer that started from a stale record.
     pub(super) outdated: Option<u64>,
 }
 
 impl Node {
-    /// An operator says that `region` is gone for good. That holds until it is heard again.
+    /// Records an operator's declaration that `region` is gone for good. A packet from the region cancels it.
     pub fn declare_lost(&mut self, region: RegionId) {
         self.lost.insert(region);
     }
 
-    /// Takes such a declaration back.
+    /// Withdraws the declaration that `region` is lost.
     pub fn withdraw_loss(&mut self, region: RegionId) {
         self.lost.remove(&region);
     }
@@ -31,7 +31,7 @@ impl Node {
         self.facts.members.iter().map(|(region, _)| *region)
     }
 
-    /// The members, then the witnesses.
+    /// Returns the members, then the witnesses.
     pub(super) fn participants(&self) -> impl Iterator<Item = RegionId> + '_ {
         let witnesses = self.options.witnesses.iter().copied();
         self.members().chain(witnesses.filter(|it| !self.members().any(|member| member == *it)))
@@ -41,13 +41,13 @@ impl Node {
         self.participants().any(|it| it == region)
     }
 
-    /// Whether packets of `region` count. A removed member takes part until it has lost its seat.
+    /// True if packets from `region` count. A removed member takes part until it loses its seat.
     pub(super) fn knows(&self, region: RegionId) -> bool {
         let mut seats = self.snapshot().into_iter().flat_map(|it| it.seats.values());
         self.is_witness() || self.participates(region) || seats.any(|seat| seat.region == region)
     }
 
-    /// The connection for a packet to `region`: its own, or that of a region that sees both ends.
+    /// Returns the next hop to `region`: the region itself, or a relay connected to both ends.
     pub(super) fn route(&self, region: RegionId) -> Option<RegionId> {
         if self.facts.connected.contains(&region) {
             return Some(region);
@@ -63,7 +63,7 @@ impl Node {
         peer.report.as_ref().filter(|_| is_fresh)
     }
 
-    /// The report of a peer that is heard now.
+    /// Returns the report of a currently reachable peer.
     pub(super) fn report_of(&self, region: RegionId) -> Option<&Report> {
         self.fresh_report(region).filter(|_| self.route(region).is_some())
     }
@@ -72,7 +72,7 @@ impl Node {
         self.peers.keys().filter_map(|region| self.report_of(*region))
     }
 
-    /// The present id of a region that is heard, or of this one.
+    /// Returns the current id of this region or a reachable one.
     pub(super) fn id_of(&self, region: RegionId) -> Option<VoterId> {
         if region == self.own.region {
             return Some(self.own.id);
@@ -89,7 +89,7 @@ impl Node {
             && (self.lost.contains(&region) || self.reports().any(|it| it.lost.contains(&region)))
     }
 
-    /// Drops knowledge that no longer holds.
+    /// Drops obsolete loss declarations, and notes when all members have reported.
     pub(super) fn review_peers(&mut self) {
         self.lost = self.lost.iter().copied().filter(|it| self.participates(*it)).collect();
         let has_reported = |region| {

@@ -1,12 +1,12 @@
-//! Linearizable reads by Raft's read index (Ongaro's dissertation, section 6.4).
+//! Raft's read index makes reads linearizable (Ongaro's dissertation, section 6.4).
 //!
-//! The caller numbers its reads. One round confirms all reads up to a number. Every round has a context
-//! of its own, so that a late answer confirms no later read.
+//! The caller numbers its reads. One round confirms all reads up to a number. Each round has a unique
+//! context, so a late response cannot confirm a later read.
 
 use super::Node;
 use crate::status::{Confirmed, Leadership};
 
-/// See the module.
+/// The progress of read confirmation.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     wanted: u64,
@@ -19,12 +19,12 @@ pub(super) struct Reads {
 }
 
 impl Reads {
-    /// The last round may have been lost.
+    /// Schedules a new round, because the last one may be lost.
     pub(super) fn repeat(&mut self) {
         self.requested = None;
     }
 
-    /// Indexes of another group mean nothing.
+    /// Discards pending rounds, whose indexes mean nothing in another group.
     pub(super) fn restart(&mut self) {
         (self.requested, self.unapplied) = (None, None);
     }
@@ -43,7 +43,7 @@ impl Node {
     pub(super) fn request_read(&mut self) {
         let (Some(leadership), Some(group)) = (self.leadership(), &mut self.group) else { return };
         let reads = &mut self.reads;
-        // A leader drops reads until it has committed in its term, so a new applied term asks again.
+        // A leader drops reads until it has committed in its term, so retry when the applied term changes.
         let round = Some((reads.wanted, leadership, group.snapshot().term));
         if reads.is_open(reads.wanted) && reads.requested != round {
             reads.requested = round;

@@ -1,8 +1,8 @@
-//! Incoming packets.
+//! A node handles incoming packets and detects peers that have lost state.
 //!
-//! A node that has forgotten a vote or an entry could help to elect a second leader. So each packet
-//! names the revision from which its process started. A peer that has seen a later revision ignores that
-//! process, and tells it to retire its id.
+//! A node that lost a vote or an entry could help elect a second leader. So each packet carries the revision
+//! from which its process started. A peer that has seen a later revision ignores that process and tells it to
+//! retire its id.
 
 use tombolo_causality::RegionId;
 
@@ -15,14 +15,14 @@ use crate::packet::{Message, Packet, Report, Sender};
 use crate::state::{Command, Log, Proposal, VoterId};
 
 impl Node {
-    /// Takes in a valid packet that came on the connection with `via`.
+    /// Handles a valid packet that arrived on the connection with `via`.
     pub fn receive(&mut self, via: RegionId, packet: Packet) -> Result<(), Fault> {
         let from = packet.from;
         if !self.knows(via) || from.region == self.own.region || from.id == self.own.id {
             return Ok(());
         }
         if packet.to != self.own.region {
-            // One hop only, so that no packet circles.
+            // Relay one hop only, so that packets cannot loop.
             if from.region == via && self.facts.connected.contains(&packet.to) {
                 self.relayed.push((packet.to, packet));
             }
@@ -55,7 +55,7 @@ impl Node {
         packet.proposal.map_or(Ok(()), |proposal| self.append(proposal))
     }
 
-    /// Notes a sender. Refuses repeated packets, late ones, and those of an outdated process.
+    /// Records a sender. Returns false if the packet is a duplicate, late, or from an outdated process.
     fn admit(&mut self, from: Sender) -> bool {
         let mut report = None;
         if let Some(peer) = self.peers.get_mut(&from.region) {
@@ -82,7 +82,7 @@ impl Node {
         true
     }
 
-    /// Spares a peer that has just appeared the wait for a heartbeat or an election timeout.
+    /// Contacts a newly seen peer without waiting for a heartbeat or an election timeout.
     fn greet(&mut self, region: RegionId) -> Result<(), Fault> {
         if self.hears(region) {
             self.informed.remove(&region);
@@ -93,7 +93,7 @@ impl Node {
         if is_first { group.campaign() } else { Ok(()) }
     }
 
-    /// Joins the peer's group, if that is a later one.
+    /// Records a peer's report, and joins its group if that is newer.
     fn take_report(&mut self, region: RegionId, report: Report) -> Result<(), Fault> {
         if let Some(theirs) = report.snapshot.as_ref().filter(|_| self.knows(region)) {
             if self.group.as_ref().is_some_and(|group| group.contradicts(theirs, report.term)) {
@@ -121,10 +121,10 @@ impl Node {
         self.advance()
     }
 
-    /// Appends a proposal that continues this leader's stream, and lacks no change known to be agreed.
+    /// Appends a proposal if it continues this leader's stream and builds on every known agreed change.
     ///
-    /// Each leader names changes in a stream of its own. So even a promotion beside a living leader gives
-    /// no name to two changes.
+    /// Each leader issues dots from its own stream. So two changes never share a dot, even after a promotion
+    /// while the old leader still runs.
     pub(super) fn append(&mut self, proposal: Proposal) -> Result<(), Fault> {
         let catalogs = self.reports().map(|report| &report.catalog);
         let is_taken = catalogs.chain([&self.facts.shown]).any(|it| it.contains(&proposal.dot));

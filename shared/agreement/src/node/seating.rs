@@ -1,7 +1,7 @@
-//! The leader keeps the seats in step with members and witnesses, one change at a time.
+//! The leader matches the seats to the members and witnesses, one change at a time.
 //!
-//! Every new id begins as a learner, and votes once it has caught up. Of fewer than three regions only
-//! the first votes: two voters would stop whenever either is away.
+//! Every new id starts as a learner and votes once it has caught up. With fewer than three regions only the
+//! first votes: two voters would stall whenever either is down.
 
 use tombolo_causality::RegionId;
 
@@ -38,7 +38,7 @@ impl Node {
     fn next_move(&self, group: &Group) -> Option<Move> {
         let snapshot = group.snapshot();
         let has_left = !self.participates(self.own.region);
-        // Only a region that shows every agreed change knows the members.
+        // A region knows the members only if it has applied every agreed change.
         let knows_members = self.facts.shown.descends(&snapshot.frontier)
             && (self.facts.is_ready || has_left)
             && !self.is_witness();
@@ -56,7 +56,7 @@ impl Node {
         let changes = snapshot.seats.iter().filter_map(|(id, seat)| {
             let role = if voters.contains(id) { Role::Voter } else { Role::Learner };
             let wanted = self.is_current(*id, seat).then(|| self.seat_for(seat.region, role));
-            // Absent voters go first and the leader last, so that each step keeps a majority.
+            // Change absent voters first and the leader last, so that each step keeps a majority.
             let is_present = self.id_of(seat.region) == Some(*id);
             let order = (is_present, *id == self.own.id, role != Role::Voter);
             let is_possible = *id == self.own.id || self.keeps_majority(group, *id, role);
@@ -69,7 +69,7 @@ impl Node {
         Some(Move::Seat(id, seat))
     }
 
-    /// Whether most voters are heard once `id` has `role`.
+    /// True if a majority of voters is reachable once `id` has `role`.
     fn keeps_majority(&self, group: &Group, id: VoterId, role: Role) -> bool {
         let seats = group.snapshot().seats.iter();
         let voters =
@@ -97,12 +97,12 @@ impl Node {
         }
     }
 
-    /// Whether the seat's region still takes part, and is not known to have another id.
+    /// True if the seat's region still takes part and is not known to have another id.
     fn is_current(&self, id: VoterId, seat: &Seat) -> bool {
         self.participates(seat.region) && self.id_of(seat.region).is_none_or(|it| it == id)
     }
 
-    /// Whether a peer is heard, holds the log, and is a witness or a working member.
+    /// True if the peer is reachable, holds the log, and is a witness or a working member.
     fn is_fit(&self, group: &Group, id: VoterId) -> bool {
         let Some(seat) = group.snapshot().seats.get(&id) else { return false };
         let works = self.report_of(seat.region).is_some_and(|report| {
@@ -112,7 +112,7 @@ impl Node {
         works && self.id_of(seat.region) == Some(id) && group.is_caught_up(id)
     }
 
-    /// The first other voter that holds data and shows every agreed change.
+    /// Returns the first other voter that holds data and has applied every agreed change.
     fn successor(&self, group: &Group) -> Option<VoterId> {
         let snapshot = group.snapshot();
         let agreed = snapshot.frontier.iter().filter(|(replica, _)| replica.is_agreed()).collect();

@@ -1,4 +1,4 @@
-//! Outgoing packets. A packet without a route is dropped.
+//! A node builds outgoing packets and drops those without a route.
 
 use core::mem::take;
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ impl Node {
         packets
     }
 
-    /// Includes a leader that has joined while this region was away.
+    /// Returns the regions to send to, including a leader that joined while this region was away.
     fn destinations(&self) -> BTreeSet<RegionId> {
         let leader = self.leadership().map(|it| it.leader);
         let met = self.facts.connected.iter().chain(self.peers.keys()).copied();

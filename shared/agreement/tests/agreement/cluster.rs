@@ -1,4 +1,4 @@
-//! Nodes in one thread, with disks, cuts and a record of all that was agreed.
+//! The test cluster runs nodes in one thread, simulates disks and cut links, and records every agreed change.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,7 +21,7 @@ pub(crate) struct Region {
     pub(crate) disk: Stored,
     pub(crate) shown: VersionVector,
     pub(crate) status: Status,
-    /// Its disk completes no sync.
+    /// True if the disk completes no sync.
     pub(crate) is_stalled: bool,
 }
 
@@ -31,16 +31,16 @@ pub(crate) struct Cluster {
     pub(crate) members: Vec<usize>,
     witnesses: Vec<usize>,
     pub(crate) cuts: BTreeSet<(usize, usize)>,
-    /// From, to, and the packet.
+    /// Packets with their sender and recipient.
     pub(crate) under_way: VecDeque<(usize, usize, Packet)>,
     nonces: u64,
-    /// By the group and the change's number: its call.
+    /// The call id of each agreed change, by group and change number.
     history: BTreeMap<(GroupId, u64), u64>,
     leaders: BTreeMap<u32, RegionId>,
 }
 
 impl Cluster {
-    /// The members come first, then the witnesses.
+    /// Starts the members, then the witnesses.
     pub(crate) fn new(members: usize, witnesses: usize) -> Self {
         let all = members + witnesses;
         let mut cluster = Self {
@@ -90,7 +90,7 @@ impl Cluster {
         })
     }
 
-    /// Gives a running node an input, and performs what follows.
+    /// Feeds an input to a running node and performs the resulting steps.
     pub(crate) fn with(&mut self, at: usize, input: impl FnOnce(&mut Node)) {
         let mut facts = Facts { connected: self.peers(at).map(name).collect(), ..Facts::default() };
         let region = &mut self.regions[at];
@@ -144,7 +144,7 @@ impl Cluster {
         }
     }
 
-    /// Delivers all packets while no time passes.
+    /// Delivers all packets without advancing time.
     pub(crate) fn settle(&mut self) {
         (0..self.regions.len()).for_each(|at| self.with(at, |_| {}));
         for _ in 0..100_000 {
@@ -154,7 +154,7 @@ impl Cluster {
         unreachable!("the nodes never fall silent");
     }
 
-    /// One tick for all. Members also ship each other what they show.
+    /// Ticks every node. Members also replicate their applied changes.
     pub(crate) fn tick(&mut self) {
         for at in 0..self.regions.len() {
             if self.members.contains(&at) && self.regions[at].node.is_some() {
@@ -167,7 +167,7 @@ impl Cluster {
         }
     }
 
-    /// Lets so many election timeouts pass.
+    /// Runs for this many election timeouts.
     pub(crate) fn run(&mut self, timeouts: usize) {
         for _ in 0..timeouts * ELECTION_TICKS {
             self.tick();
@@ -175,7 +175,7 @@ impl Cluster {
         }
     }
 
-    /// Proposes a change, if the region knows a leader; answers the call.
+    /// Proposes a change if the region knows a leader. Returns the call id.
     pub(crate) fn propose(&mut self, at: usize) -> u64 {
         let (call, basis) = (self.nonce(), self.regions[at].shown.clone());
         if let Some(stream) = self.regions[at].status.stream {

@@ -95,7 +95,7 @@ fn the_second_of_two_leads_only_once_the_first_is_declared_lost() {
     cluster.with(1, |node| node.declare_lost(name(0)));
     assert!(cluster.agrees(1) && cluster.regions[1].status.term > term);
 
-    // The first returns. It changes nothing before it has heard of the promotion.
+    // The first member returns. It must change nothing before it learns of the promotion.
     cluster.isolate(0);
     cluster.start(0);
     cluster.run(2);

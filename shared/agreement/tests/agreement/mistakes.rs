@@ -1,5 +1,5 @@
-//! Three known ways to misuse Raft: answering before the sync, voting after a loss of memory, and
-//! trusting a local belief in the leader.
+//! These tests rule out three known misuses of Raft: responding before the sync, voting after losing state,
+//! and trusting the locally known leader.
 
 use tombolo_agreement::{MessageKind, Stored, VoterId};
 
@@ -21,7 +21,7 @@ fn no_entry_is_acknowledged_before_its_sync() {
     cluster.settle();
     assert!(cluster.knows(0, call));
 
-    // The follower's record alone brings the change back.
+    // The follower's record alone recovers the change.
     cluster.kill(0);
     cluster.start(1);
     cluster.start(2);
@@ -81,7 +81,7 @@ fn a_deposed_leader_believes_in_itself_and_confirms_no_read() {
     let mut cluster = Cluster::new(3, 0);
     cluster.with(0, |node| node.read(1));
     cluster.settle();
-    // Its process stands still while the others go on.
+    // Pause the leader while the others continue.
     let paused = cluster.regions[0].node.take();
     cluster.run(2);
     assert!(cluster.agrees(1));

@@ -1,4 +1,4 @@
-//! Seeded runs with crashes, cuts, lost records, and packets that are lost, repeated or late.
+//! Seeded runs inject crashes, cut links, lost records, and lost, duplicated or delayed packets.
 
 use tombolo_agreement::Stored;
 
