@@ -1,12 +1,11 @@
-//! The hybrid logical clock: wall time where it can be trusted, a counter where it cannot.
+//! The hybrid logical clock combines wall time with a counter.
 //!
-//! The clock follows the stamps that it observes, as in "Logical Physical Clocks" (Kulkarni et al.,
-//! 2014), but never further ahead of the wall clock than its bound. One wrong clock therefore moves no
-//! other by more than that, and is forgotten once it is right again.
+//! The clock follows the stamps that it observes, as in "Logical Physical Clocks" (Kulkarni et al., 2014),
+//! but stays within a bound of the wall clock. So a wrong clock skews others by at most that bound, and the
+//! effect fades once it is corrected.
 //!
-//! The bound has a price: a later stamp of the same clock can be smaller. Order within an item comes
-//! from [`HybridClock::stamp`], which exceeds what it is told to exceed. Order between items comes
-//! from `deps`, never from stamps.
+//! The price is that one clock's stamps can decrease. Order within an item comes from [`HybridClock::stamp`],
+//! which exceeds the stamp passed to it. Order between items comes from `deps`, never from stamps.
 
 use core::fmt;
 
@@ -35,24 +34,24 @@ const COUNTER_BITS: u32 = 16;
 const MILLIS_MAX: u64 = (1 << 48) - 1;
 
 impl HybridTimestamp {
-    /// Before all others.
+    /// The smallest stamp.
     pub const ZERO: Self = Self::from_bits(0);
 
-    /// After all others.
+    /// The largest stamp.
     pub const MAX: Self = Self::from_wide_bits(u128::MAX);
 
-    /// The stamp at `millis` since 1970 (at most 48 bits are kept) with `counter`.
+    /// Creates a stamp from `millis` since 1970, clamped to 48 bits, and `counter`.
     pub const fn new(millis: u64, counter: u16) -> Self {
         let millis = if millis > MILLIS_MAX { MILLIS_MAX } else { millis };
         Self::from_bits(millis << COUNTER_BITS | counter as u64)
     }
 
-    /// Milliseconds since 1970.
+    /// Returns the milliseconds since 1970.
     pub const fn millis(self) -> u64 {
         self.time >> COUNTER_BITS
     }
 
-    /// The time as one number, without the epoch.
+    /// Returns the time as one number, without the epoch.
     pub const fn to_bits(self) -> u64 {
         self.time
     }
@@ -62,7 +61,8 @@ impl HybridTimestamp {
         Self { epoch: Epoch::NONE, time: bits }
     }
 
-    /// Epoch and time as one number, ordered as stamps are. Without an epoch it equals [`Self::to_bits`].
+    /// Packs epoch and time into one number that sorts like the stamp. Without an epoch it equals
+    /// [`Self::to_bits`].
     pub const fn to_wide_bits(self) -> u128 {
         (self.epoch.reign as u128) << 96 | (self.epoch.claim as u128) << 64 | self.time as u128
     }
@@ -74,25 +74,24 @@ impl HybridTimestamp {
         Self { epoch, time: bits as u64 }
     }
 
-    /// Its epoch.
+    /// Returns the epoch.
     pub const fn epoch(self) -> Epoch {
         self.epoch
     }
 
-    /// The same time in `epoch`, unless the stamp's own epoch is later.
+    /// Moves the stamp to `epoch`, unless its own epoch is later.
     #[must_use]
     pub fn in_epoch(self, epoch: Epoch) -> Self {
         Self { epoch: self.epoch.max(epoch), ..self }
     }
 
-    /// The same time without an epoch. Epochs order the writes of one item and nothing else.
+    /// Strips the epoch. Epochs order only the writes of one item.
     #[must_use]
     pub const fn time(self) -> Self {
         Self::from_bits(self.time)
     }
 
-    /// The next larger stamp. A full counter runs over into the milliseconds, which keeps the order.
-    /// The largest stamp of all is followed by itself.
+    /// Returns the next stamp, saturating at the largest time. A full counter carries into the milliseconds.
     const fn next(self) -> Self {
         Self { time: self.time.saturating_add(1), ..self }
     }
@@ -115,34 +114,34 @@ pub struct HybridClock {
 }
 
 impl HybridClock {
-    /// How far a clock may run ahead of the wall clock unless it is told otherwise.
+    /// The default limit on the clock's lead over the wall clock.
     pub const AHEAD_MS_MAX_DEFAULT: u64 = 1_000;
 
-    /// A clock that has already seen `floor`: the largest stamp in the recovered log.
+    /// Resumes a clock from `floor`, the largest stamp in the recovered log.
     pub const fn resume(floor: HybridTimestamp) -> Self {
         Self { last: floor, ahead_ms_max: Self::AHEAD_MS_MAX_DEFAULT }
     }
 
-    /// The same clock with another bound on how far it may run ahead of the wall clock.
+    /// Sets the limit on the clock's lead over the wall clock.
     #[must_use]
     pub const fn with_ahead_max(self, ahead_ms_max: u64) -> Self {
         Self { ahead_ms_max, ..self }
     }
 
-    /// A new stamp at wall time `now_ms`, larger than the clock and than `seen`.
+    /// Issues a stamp at wall time `now_ms` that exceeds both the clock and `seen`.
     ///
-    /// The clock itself does not follow `seen`: what one item knows of a wrong clock stays there.
+    /// The clock does not follow `seen`, so a wrong stamp stays confined to its item.
     pub fn stamp(&mut self, now_ms: u64, seen: Option<HybridTimestamp>) -> HybridTimestamp {
         self.last = self.at(now_ms).next().max(HybridTimestamp::new(now_ms, 0));
         seen.map_or(self.last, |seen| seen.next().max(self.last.in_epoch(seen.epoch)))
     }
 
-    /// Takes in the stamp of another region's change.
+    /// Observes the stamp of another region's change.
     pub fn observe(&mut self, stamp: HybridTimestamp) {
         self.last = self.last.max(stamp.time());
     }
 
-    /// Where the clock stands at wall time `now_ms`.
+    /// Returns the clock's reading, clamped to its bound at wall time `now_ms`.
     fn at(&self, now_ms: u64) -> HybridTimestamp {
         let latest_ms = now_ms.saturating_add(self.ahead_ms_max);
         if self.last.millis() > latest_ms { HybridTimestamp::new(latest_ms, 0) } else { self.last }

@@ -1,4 +1,4 @@
-//! A dot: the name of one change, for ever.
+//! A dot identifies one change forever.
 
 use core::fmt;
 
@@ -6,19 +6,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::ReplicaId;
 
-/// (replica, sequence number). Sequences begin at 1 and have no gaps.
+/// A replica and a sequence number. Sequences start at 1 and have no gaps.
 ///
 /// "Dotted Version Vectors: Logical Clocks for Optimistic Replication", Preguiça et al., 2010.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot {
-    /// Who wrote.
+    /// The change's author.
     pub replica: ReplicaId,
-    /// Its how-manieth change.
+    /// The change's position in the author's stream.
     pub seq: u64,
 }
 
 impl Dot {
-    /// The `seq`th change of `replica`.
+    /// Identifies change number `seq` of `replica`.
     pub fn new(replica: ReplicaId, seq: u64) -> Self {
         Self { replica, seq }
     }

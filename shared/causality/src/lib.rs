@@ -1,8 +1,7 @@
-//! Who wrote what, when, and knowing what.
+//! This crate tracks the author, time and causal history of changes.
 //!
-//! Identities (`RegionId`, `ReplicaId`, `Dot`), knowledge (`VersionVector`, `Session`) and time
-//! (`HybridTimestamp`, `HybridClock`). Everything here is plain data: the present time and every
-//! random number are handed in by the caller.
+//! It defines identities (`RegionId`, `ReplicaId`, `Dot`), histories (`VersionVector`, `Session`) and time
+//! (`HybridTimestamp`, `HybridClock`). All are plain data: the caller supplies wall time and randomness.
 
 mod clock;
 mod dot;

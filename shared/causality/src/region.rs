@@ -1,4 +1,4 @@
-//! The name of a region: short, fixed in size, cheap to copy and to compare.
+//! A region's name has a small fixed size, so it is cheap to copy and compare.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -6,24 +6,23 @@ use core::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// One datacenter by name, such as `us-east`: 1 to 24 bytes of `[a-z][a-z0-9-]*`.
+/// A datacenter's name, such as `us-east`: 1 to 24 bytes of `[a-z][a-z0-9-]*`.
 ///
-/// Held inline and zero-padded, so that ids of millions of items cost no allocation. Ordered as
-/// its text is.
+/// It is stored inline and zero-padded, so it never allocates. It sorts like its text.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RegionId([u8; RegionId::BYTES_MAX]);
 
-/// Why a text is not a region's name.
+/// An invalid region name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RegionIdError {
-    /// Nothing, or more than [`RegionId::BYTES_MAX`] bytes.
+    /// The name is empty or exceeds [`RegionId::BYTES_MAX`] bytes.
     #[error("a region's name has 1 to {max} bytes, this one {actual}", max = RegionId::BYTES_MAX)]
     Length {
-        /// How many bytes it had.
+        /// The name's length in bytes.
         actual: usize,
     },
-    /// Something else than `[a-z][a-z0-9-]*`.
+    /// The name does not match `[a-z][a-z0-9-]*`.
     #[error("a region's name is made of a-z, 0-9 and -, and begins with a letter")]
     Alphabet,
 }
@@ -32,7 +31,7 @@ impl RegionId {
     /// The longest name, in bytes.
     pub const BYTES_MAX: usize = 24;
 
-    /// Checks `name` and takes it.
+    /// Validates `name`.
     pub fn new(name: &str) -> Result<Self, RegionIdError> {
         Self::of_bytes(name.as_bytes())
     }
@@ -50,7 +49,7 @@ impl RegionId {
         Ok(Self(padded))
     }
 
-    /// The name as three numbers, for hashing.
+    /// Returns the name as three words, for hashing.
     #[inline]
     pub fn to_words(self) -> [u64; Self::BYTES_MAX / 8] {
         const {
@@ -61,9 +60,9 @@ impl RegionId {
         [word(0), word(1), word(2)]
     }
 
-    /// The name.
+    /// Returns the name.
     pub fn as_str(&self) -> &str {
-        // Always ASCII by construction; the fallback is unreachable and harmless.
+        // The name is ASCII by construction, so the fallback is unreachable.
         core::str::from_utf8(self.as_bytes()).unwrap_or_default()
     }
 
@@ -73,7 +72,7 @@ impl RegionId {
     }
 }
 
-/// By words: three comparisons in registers, where bytes would take a call.
+/// Compares three words in registers. Comparing bytes would cost a function call.
 impl Ord for RegionId {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
@@ -109,8 +108,8 @@ impl fmt::Debug for RegionId {
     }
 }
 
-/// A text to people, and bytes otherwise: every change names regions, and their alphabet is checked
-/// anyway. In the formats of `tombolo-protocol` the two are written alike.
+/// Binary formats use bytes rather than text: every change names regions, and the alphabet check makes UTF-8
+/// validation redundant. `tombolo-protocol` encodes both alike.
 impl Serialize for RegionId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {

@@ -1,4 +1,4 @@
-//! A replica: one life of one partition of one region's data.
+//! A replica is one incarnation of one partition of a region's data.
 
 use core::fmt;
 use core::str::FromStr;
@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{RegionId, RegionIdError};
 
-/// The random nonce of one life of a region's data directory.
+/// The random nonce that identifies an incarnation of a region's data directory.
 ///
-/// A new one is minted whenever the directory may have forgotten something that others have seen,
-/// so that one (replica, sequence) never names two payloads.
+/// A new one is minted whenever the directory may have lost changes that peers have seen, so that one dot
+/// never names two payloads.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation(pub u64);
 
-/// One of the leaders among which a region's keys are divided; 0 where there is one.
+/// A share of a region's keys with its own leader; 0 in an unpartitioned region.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -28,33 +28,33 @@ impl Partition {
 /// A writer in a version vector: (region, incarnation, partition).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ReplicaId {
-    /// Where it writes.
+    /// The writer's region.
     pub region: RegionId,
-    /// Which life of that region's data.
+    /// The incarnation of the region's data.
     pub incarnation: Incarnation,
-    /// Which of the region's leaders.
+    /// The partition within the region.
     pub partition: Partition,
 }
 
-/// Why a text does not name a replica.
+/// An invalid replica id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ParseReplicaError {
-    /// Not of the form `region:incarnation:partition`.
+    /// The text does not have the form `region:incarnation:partition`.
     #[error("a replica is written region:incarnation:partition, the incarnation in 16 hex digits")]
     Form,
-    /// The region's name is none.
+    /// The region name is invalid.
     #[error(transparent)]
     Region(#[from] RegionIdError),
 }
 
 impl ReplicaId {
-    /// The replica of partition 0.
+    /// Returns the replica of partition 0.
     pub fn new(region: RegionId, incarnation: Incarnation) -> Self {
         Self { region, incarnation, partition: Partition::default() }
     }
 
-    /// Whether it names the stream of agreed catalog changes.
+    /// True if this is a stream of agreed catalog changes.
     pub fn is_agreed(&self) -> bool {
         self.partition == Partition::AGREED
     }
@@ -72,7 +72,7 @@ impl fmt::Debug for Incarnation {
     }
 }
 
-/// `us-east:0123456789abcdef:0`
+/// Formats as `us-east:0123456789abcdef:0`.
 impl fmt::Display for ReplicaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.region, self.incarnation, self.partition.0)

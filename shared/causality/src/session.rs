@@ -1,17 +1,17 @@
-//! A session: what one client has written and read, as far as later reads must not fall behind it.
+//! A session records a client's writes and reads, so that later reads do not fall behind them.
 //!
-//! "Session Guarantees for Weakly Consistent Replicated Data", Terry et al., 1994. Of an item that
-//! was read its context is enough: a region shows a change only together with everything that its
-//! author had applied, so one that shows the item's latest writes shows all that they rest on.
+//! A read needs to record only the item's context. Regions apply changes in causal order, so a region that
+//! has the item's latest writes also has their dependencies.
+//!
+//! "Session Guarantees for Weakly Consistent Replicated Data", Terry et al., 1994.
 
 use std::collections::BTreeMap;
 
 use crate::{Dot, ReplicaId, VersionVector};
 
-/// What a client has written and read, in whichever region.
+/// The changes that a client has written and read, in any region.
 ///
-/// Only grows, but for what is lost or held everywhere. A session that knows nothing demands
-/// nothing.
+/// A session drops only changes that are lost or held everywhere. An empty session demands nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Session {
     written: VersionVector,
@@ -19,37 +19,37 @@ pub struct Session {
 }
 
 impl Session {
-    /// Has neither written nor read.
+    /// Creates an empty session.
     pub const fn new() -> Self {
         Self { written: VersionVector::new(), read: VersionVector::new() }
     }
 
-    /// A session that has written and read so much.
+    /// Creates a session from its two vectors.
     pub fn of(written: VersionVector, read: VersionVector) -> Self {
         Self { written, read }
     }
 
-    /// What it has written.
+    /// Returns the changes written.
     pub fn written(&self) -> &VersionVector {
         &self.written
     }
 
-    /// What it has read.
+    /// Returns the changes read.
     pub fn read(&self) -> &VersionVector {
         &self.read
     }
 
-    /// Whether nothing was written or read.
+    /// True if the session records no write or read.
     pub fn is_empty(&self) -> bool {
         self.written.is_empty() && self.read.is_empty()
     }
 
-    /// It has written `dot`.
+    /// Records the write of `dot`.
     pub fn wrote(&mut self, dot: Dot) {
         self.written.learn(dot);
     }
 
-    /// It was shown `context`: that of an item, or a whole view.
+    /// Records a read of `context`, which belongs to an item or a whole view.
     pub fn saw(&mut self, context: &VersionVector) {
         if self.read.is_empty() {
             self.read.clone_from(context);
@@ -58,13 +58,13 @@ impl Session {
         }
     }
 
-    /// Counts what was written as read: demands the same of every read, in half the room.
+    /// Folds the writes into the reads. The session demands the same of every read in half the space.
     pub fn merge(&mut self) {
         self.read.join(&self.written);
         self.written = VersionVector::new();
     }
 
-    /// Forgets what `everywhere` contains, since no region can fall behind it.
+    /// Drops the entries that `everywhere` covers, since no region can fall behind them.
     pub fn forget(&mut self, everywhere: &VersionVector) {
         for vector in [&mut self.written, &mut self.read] {
             let left = vector.iter().filter(|(replica, seq)| *seq > everywhere.get(replica));
@@ -72,8 +72,8 @@ impl Session {
         }
     }
 
-    /// Forgets what lies beyond `ends`, since there is no more of those streams; answers of how
-    /// many of them it had written or read more.
+    /// Truncates the session to `ends`, the final sequences of ended streams. Returns how many streams it
+    /// shortened.
     pub fn end_at(&mut self, ends: &BTreeMap<ReplicaId, u64>) -> usize {
         let knows_more = |(replica, end): &(&ReplicaId, &u64)| {
             self.written.get(replica).max(self.read.get(replica)) > **end

@@ -1,4 +1,4 @@
-//! A version vector: what is known, per replica.
+//! A version vector summarizes the known changes of each replica.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Dot, ReplicaId};
 
-/// The highest sequence known, per replica; a replica that is absent is known up to 0.
+/// The highest known sequence per replica. An absent replica counts as 0.
 ///
-/// Kept sorted and without zeros, so equal knowledge has equal bytes. Vectors are a few entries
-/// long: a sorted slice beats a tree.
+/// Entries are sorted and nonzero, so equal vectors have equal bytes. Vectors are short, so a sorted slice
+/// beats a tree.
 ///
 /// "Detection of Mutual Inconsistency in Distributed Systems", Parker et al., 1983.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
@@ -18,32 +18,32 @@ use crate::{Dot, ReplicaId};
 pub struct VersionVector(Vec<(ReplicaId, u64)>);
 
 impl VersionVector {
-    /// Knows nothing.
+    /// Creates an empty vector.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// The highest sequence known of `replica`.
+    /// Returns the highest known sequence of `replica`.
     pub fn get(&self, replica: &ReplicaId) -> u64 {
         self.position(replica).map_or(0, |at| self.0[at].1)
     }
 
-    /// Whether `dot` is known.
+    /// True if the vector covers `dot`.
     pub fn contains(&self, dot: &Dot) -> bool {
         dot.seq <= self.get(&dot.replica)
     }
 
-    /// Whether nothing is known.
+    /// True if the vector has no entries.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many replicas are known.
+    /// Returns the number of replicas.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Raises what is known of `replica` to `seq`; never lowers it.
+    /// Raises the entry of `replica` to at least `seq`.
     pub fn raise(&mut self, replica: ReplicaId, seq: u64) {
         if seq == 0 {
             return;
@@ -54,14 +54,14 @@ impl VersionVector {
         }
     }
 
-    /// Learns `dot`. That nothing before it is missing is the caller's to know.
+    /// Advances the vector to cover `dot`. The caller must rule out gaps.
     pub fn learn(&mut self, dot: Dot) {
         self.raise(dot.replica, dot.seq);
     }
 
-    /// Learns all that `other` knows: the least upper bound.
+    /// Takes the pointwise maximum with `other`: the least upper bound.
     pub fn join(&mut self, other: &Self) {
-        // Both are in order, and mostly of the same replicas: one pass, and a search where not.
+        // Both vectors are sorted, so one pass merges them.
         let mut at = 0;
         for (replica, seq) in other.iter() {
             while self.0.get(at).is_some_and(|(here, _)| *here < replica) {
@@ -74,7 +74,7 @@ impl VersionVector {
         }
     }
 
-    /// Whether all that `other` knows is known here too (equal vectors descend each other).
+    /// True if this vector covers all of `other`. Equal vectors descend each other.
     pub fn descends(&self, other: &Self) -> bool {
         let mut here = self.0.iter();
         other.iter().all(|(replica, seq)| {
@@ -83,7 +83,7 @@ impl VersionVector {
         })
     }
 
-    /// What both know: the greatest lower bound.
+    /// Takes the pointwise minimum with `other`: the greatest lower bound.
     pub fn meet(&mut self, other: &Self) {
         self.0.retain_mut(|(replica, seq)| {
             *seq = other.get(replica).min(*seq);
@@ -91,7 +91,7 @@ impl VersionVector {
         });
     }
 
-    /// Forgets what lies beyond `ends`, each of which is that of a stream.
+    /// Caps each stream listed in `ends` at its final sequence.
     pub fn end_at(&mut self, ends: &BTreeMap<ReplicaId, u64>) {
         self.0.retain_mut(|(replica, seq)| {
             *seq = ends.get(replica).map_or(*seq, |end| (*seq).min(*end));
@@ -99,17 +99,17 @@ impl VersionVector {
         });
     }
 
-    /// Whether this one knows all that `other` does, and more.
+    /// True if this vector covers all of `other`, and more.
     pub fn strictly_descends(&self, other: &Self) -> bool {
         self.descends(other) && self != other
     }
 
-    /// Whether each knows what the other does not.
+    /// True if neither vector descends the other.
     pub fn is_concurrent_with(&self, other: &Self) -> bool {
         !self.descends(other) && !other.descends(self)
     }
 
-    /// The entries, by replica.
+    /// Returns the entries, sorted by replica.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (ReplicaId, u64)> + '_ {
         self.0.iter().copied()
     }
@@ -129,8 +129,7 @@ impl FromIterator<(ReplicaId, u64)> for VersionVector {
     }
 }
 
-/// Entries from outside may come in any order, twice or with zeros; what the type promises is
-/// restored.
+/// Normalizes external entries, which may be unsorted, duplicated or zero.
 impl From<Vec<(ReplicaId, u64)>> for VersionVector {
     fn from(entries: Vec<(ReplicaId, u64)>) -> Self {
         let in_order = entries.is_sorted_by(|(before, _), (after, _)| before < after);
