@@ -1,13 +1,12 @@
-//! The counter: an integer that regions add to at the same time without losing any of it.
+//! A counter is an integer that regions increment concurrently without losing updates.
 //!
-//! Per replica it keeps monotone totals of what was added and taken away, and the totals up to
-//! which a DELETE saw them. The value is Σ (up − up₀) − (down − down₀). Joined by maximum.
-//! A PN-counter with resets: "A comprehensive study of Convergent and Commutative Replicated Data
-//! Types" (Shapiro et al., 2011), section 3.1.3.
+//! Per replica it keeps monotone totals of increments and decrements, and the totals that a DELETE observed.
+//! The value is Σ (up − up₀) − (down − down₀), and the join takes maxima. This is a PN-counter with resets:
+//! "A comprehensive study of Convergent and Commutative Replicated Data Types" (Shapiro et al., 2011),
+//! section 3.1.3.
 //!
-//! Of a tally of which nothing is left some regions may have forgotten everything, others not.
-//! So who adds to one begins it anew, and says by which change: a later beginning stands over
-//! an earlier one, whatever the numbers.
+//! Some regions may have collected a fully reset tally while others still hold it. So the next increment
+//! restarts the tally and records its own sequence. A later restart wins, whatever the totals.
 
 use core::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -17,36 +16,36 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use crate::delta::Incoming;
 use crate::{DataType, Live, Operation, OperationError};
 
-/// How much one replica has added and taken away since the tally began.
+/// One replica's increments and decrements since the tally last restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Tally {
     /// The sum of its increments.
     pub up: u128,
     /// The sum of its decrements.
     pub down: u128,
-    /// The sequence of the replica's change with which it began anew; 0 where it never has.
+    /// The sequence of the replica's change that restarted the tally; 0 if none has.
     pub begun: u64,
 }
 
-/// Totals and reset bases per replica, and the changes by which the item exists.
+/// A counter's totals and reset bases per replica, and the changes that keep it alive.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct CounterState {
-    /// What each replica has added and taken away.
+    /// Each replica's tally.
     pub totals: BTreeMap<ReplicaId, Tally>,
-    /// How much of it a DELETE has seen; no zero entries.
+    /// The part of each tally that a DELETE has observed. Has no zero entries.
     pub bases: BTreeMap<ReplicaId, Tally>,
-    /// The item exists while any of these lives.
+    /// The item exists while any of these changes is live.
     pub live: Live<()>,
 }
 
-/// What one change did to a counter.
+/// One change's effect on a counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CounterDelta {
     /// The author's new total.
     Adjusted(Tally),
-    /// The total with which the author begins anew by this very change.
+    /// The author's total, restarted by this change.
     Begun(Tally),
-    /// A DELETE: what it saw of every replica.
+    /// A DELETE, with the tallies that it observed.
     Reset(BTreeMap<ReplicaId, Tally>),
 }
 
@@ -62,19 +61,18 @@ impl Tally {
         }
     }
 
-    /// Whether nothing was added or taken away.
+    /// True if both totals are zero.
     pub fn is_nothing(self) -> bool {
         (self.up, self.down) == (0, 0)
     }
 
-    /// `up - down`, saturated to what the caller can clamp.
+    /// Returns `up - down`, saturating.
     pub fn net(self) -> i128 {
         let up = i128::try_from(self.up).unwrap_or(i128::MAX);
         up.saturating_sub(i128::try_from(self.down).unwrap_or(i128::MAX))
     }
 
-    /// What was added and taken away beyond `base`: all of it where that is of an earlier
-    /// beginning.
+    /// Returns the part of the tally beyond `base`, or all of it if `base` predates its restart.
     #[must_use]
     pub fn since(self, base: Self) -> Self {
         match base.begun.cmp(&self.begun) {
@@ -90,28 +88,28 @@ impl Tally {
 }
 
 impl CounterState {
-    /// The largest value shown: what every JSON client reads exactly.
+    /// The largest visible value. Every JSON client reads it exactly.
     pub const VALUE_MAX: i64 = (1 << 53) - 1;
 
-    /// The exact sum.
+    /// Returns the exact sum.
     pub fn sum(&self) -> i128 {
         let parts = self.totals.keys().map(|replica| self.left(replica).net());
         parts.fold(0, i128::saturating_add)
     }
 
-    /// What `replica` has added and taken away that no DELETE has seen.
+    /// Returns the part of `replica`'s tally that no DELETE has observed.
     pub(crate) fn left(&self, replica: &ReplicaId) -> Tally {
         let total = self.totals.get(replica).copied().unwrap_or_default();
         total.since(self.bases.get(replica).copied().unwrap_or_default())
     }
 
-    /// The sum as it is shown: clamped to ± [`Self::VALUE_MAX`], while the state stays exact.
+    /// Returns the sum clamped to ± [`Self::VALUE_MAX`]. The state stays exact.
     pub fn value(&self) -> i64 {
         let max = i128::from(Self::VALUE_MAX);
         i64::try_from(self.sum().clamp(-max, max)).unwrap_or_default()
     }
 
-    /// Whether merging has taken the sum out of the range that is shown.
+    /// True if merging has pushed the sum out of the visible range.
     pub fn is_clamped(&self) -> bool {
         self.sum() != i128::from(self.value())
     }
@@ -124,7 +122,7 @@ impl CounterState {
         match *operation {
             Operation::Increment(by) => {
                 let (before, after) = (self.sum(), self.sum().saturating_add(i128::from(by)));
-                // Where merging has left the range, a step back towards it is taken.
+                // If merging has pushed the sum out of range, accept a step back towards it.
                 let is_back = before.signum() == after.signum()
                     && after.unsigned_abs() <= before.unsigned_abs();
                 let max = u128::from(Self::VALUE_MAX.unsigned_abs());
@@ -146,7 +144,7 @@ impl CounterState {
             }
             Operation::Delete if self.live.is_empty() => Err(OperationError::NoSuchItem),
             Operation::Delete => {
-                // What an earlier DELETE has seen is known to whoever applies this one.
+                // Omit fully reset tallies: causal delivery applies the earlier DELETE first.
                 let seen =
                     self.totals.iter().filter(|(replica, _)| !self.left(replica).is_nothing());
                 Ok(CounterDelta::Reset(seen.map(|(replica, total)| (*replica, *total)).collect()))
@@ -177,7 +175,7 @@ impl CounterState {
         self.live.join(seen, &other.live, other_seen);
     }
 
-    /// What a DELETE saw of a tally that has begun anew since says nothing any more.
+    /// Drops the bases of tallies that have since restarted.
     fn drop_earlier_bases(&mut self) {
         let totals = &self.totals;
         self.bases.retain(|replica, base| {
@@ -186,7 +184,7 @@ impl CounterState {
     }
 }
 
-/// Tallies of nothing leave no entry, so that equal states are equal however they came about.
+/// Joins tallies, skipping zeros so that each state has one representation.
 fn join_tallies<'a>(
     into: &mut BTreeMap<ReplicaId, Tally>,
     from: impl IntoIterator<Item = (&'a ReplicaId, &'a Tally)>,

@@ -1,4 +1,4 @@
-//! A delta: what one change did to one item, and what it built upon.
+//! A delta describes one change's effect on one item, and the writes that it replaces.
 
 use std::collections::BTreeMap;
 
@@ -9,21 +9,21 @@ use crate::{
     Settling, Written,
 };
 
-/// What a replaced dot takes in a delta, at most.
+/// The largest encoded size of a replaced dot.
 pub(crate) const DOT_BYTES: usize = 12;
 
-/// What one change did to one item.
+/// One change's effect on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delta {
-    /// The exact dots that it replaces, sorted. Decides what is superseded, never delivery.
+    /// The exact dots that the delta replaces, sorted. They never affect delivery order.
     pub ctx: Vec<Dot>,
-    /// What it did, by data type.
+    /// The effect, by data type.
     pub body: DeltaBody,
-    /// What it decided about writes that had lost, where it settles a conflict.
+    /// The decisions about lost writes, if the delta settles a conflict.
     pub settling: Option<Box<Settling>>,
 }
 
-/// What a delta did, by data type.
+/// A delta's effect, by data type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeltaBody {
     /// A write to a register.
@@ -32,16 +32,16 @@ pub enum DeltaBody {
     Counter(CounterDelta),
     /// Elements added to and removed from a set.
     Set(SetDelta),
-    /// A switching of a flag.
+    /// A write to a flag.
     Flag(FlagDelta),
 }
 
 impl Delta {
-    /// Writes that one may name in one place, as replaced or as settled.
+    /// The most writes that a delta may replace or settle, per item or set element.
     pub const REPLACED_MAX: usize = 4096;
 
-    /// One that writes nothing: it only ends what [`Self::end`] then names. Nothing where the data
-    /// type has no writes that could lose.
+    /// Creates a delta that writes nothing, to be filled by [`Self::end`]. Returns `None` for a counter,
+    /// whose writes never lose.
     pub fn ending(data_type: DataType) -> Option<Self> {
         let body = match data_type {
             DataType::Register => DeltaBody::Register(RegisterDelta(None)),
@@ -52,12 +52,12 @@ impl Delta {
         Some(Self::new(Vec::new(), body))
     }
 
-    /// One that settles nothing.
+    /// Creates a delta that settles no conflict.
     pub fn new(ctx: Vec<Dot>, body: DeltaBody) -> Self {
         Self { ctx, body, settling: None }
     }
 
-    /// Ends the write of `dot` as well: of the item itself, or of an element of a set.
+    /// Marks the write `dot` as replaced, in the item or in a set element.
     pub fn end(&mut self, element: Option<&Element>, dot: Dot) {
         let replaced = match (element, &mut self.body) {
             (Some(element), DeltaBody::Set(delta)) => {
@@ -70,9 +70,8 @@ impl Delta {
         }
     }
 
-    /// Whether `has_seen` holds of every write that it names: of what it replaces, of the deletion
-    /// whose generation it writes in, of what it settles, and of the one with which each
-    /// tally began that it resets.
+    /// True if `has_seen` holds for every referenced write: replaced and settled writes, the deletion that
+    /// opened the generation, and the start of each reset tally.
     pub fn names_only(&self, has_seen: impl Fn(&Dot) -> bool) -> bool {
         let in_body = match &self.body {
             DeltaBody::Register(RegisterDelta(write)) => {
@@ -92,7 +91,7 @@ impl Delta {
         in_body && self.ctx.iter().chain(settled).all(has_seen)
     }
 
-    /// The dots that it ends of the item itself, or of an element of a set.
+    /// Returns the dots that the delta replaces in the item or in a set element.
     pub fn ended(&self, element: Option<&Element>) -> &[Dot] {
         match (element, &self.body) {
             (Some(element), DeltaBody::Set(delta)) => {
@@ -102,8 +101,8 @@ impl Delta {
         }
     }
 
-    /// Decides about the write of `dot`, which is then not ended. All that one delta decides is
-    /// about one place.
+    /// Settles the write `dot` instead of replacing it. All decisions of one delta must concern the same
+    /// `element`.
     pub fn settle(&mut self, element: Option<&Element>, dot: Dot, outcome: Outcome) {
         match (element, &mut self.body) {
             (Some(element), DeltaBody::Set(delta)) => {
@@ -118,7 +117,7 @@ impl Delta {
         settling.outcomes.insert(dot, outcome);
     }
 
-    /// The most writes that it names in one place: of the item, or of one element of a set.
+    /// Returns the length of the longest list of replaced or settled writes.
     pub fn most_named(&self) -> usize {
         let touched = match &self.body {
             DeltaBody::Set(set) => Some(set.touched.values()),
@@ -129,7 +128,7 @@ impl Delta {
         replaced.chain(settled).fold(self.ctx.len(), usize::max)
     }
 
-    /// About how long it is, and no shorter than its encoding; a counter's aside, which is short.
+    /// Estimates the encoded size from above, ignoring a counter's short body.
     pub fn bytes(&self) -> usize {
         let body = match &self.body {
             DeltaBody::Register(RegisterDelta(write)) => {
@@ -146,14 +145,14 @@ impl Delta {
         body + settling + DOT_BYTES * self.ctx.len()
     }
 
-    /// How much longer [`Self::end`] makes it, at most.
+    /// Returns the most bytes that [`Self::end`] adds.
     pub fn end_bytes(element: Option<&Element>) -> usize {
         DOT_BYTES + element.map_or(0, crate::set::weight)
     }
 }
 
 impl DeltaBody {
-    /// The data type it belongs to.
+    /// Returns the data type.
     pub fn data_type(&self) -> DataType {
         match self {
             Self::Register(_) => DataType::Register,
@@ -164,23 +163,23 @@ impl DeltaBody {
     }
 }
 
-/// What the resolver says of the item that an operation builds upon.
+/// The resolver's view of the item on which an operation builds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Basis {
     /// The dots that a write replaces, sorted.
     pub ctx: Vec<Dot>,
-    /// Whether there is a value to show.
+    /// True if the item has a visible value.
     pub is_shown: bool,
-    /// The deletion whose generation a write belongs to, where the resolver counts them.
+    /// The deletion that opened the current generation, if the resolver uses generations.
     pub generation: Option<Written>,
-    /// Which side prevails in a set.
+    /// The side that wins in a set.
     pub wins: Presence,
-    /// The version that the client names, where it does: in a set, of each element that is touched
-    /// what lies within it is replaced, whether it stands or not.
+    /// The client's version, if given. In each touched set element the operation replaces all writes within
+    /// this version, winning or not.
     pub version: Option<VersionVector>,
 }
 
-/// A delta with the name and the time of its change.
+/// The dot, stamp and `ctx` of a delta being applied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Incoming<'a> {
     pub(crate) dot: Dot,
@@ -189,7 +188,7 @@ pub(crate) struct Incoming<'a> {
 }
 
 impl Incoming<'_> {
-    /// What the change wrote, as a live entry.
+    /// Wraps `value` in a live entry of this change.
     pub(crate) fn entry<T>(&self, value: T) -> Entry<T> {
         Entry::new(Written { stamp: self.stamp, dot: self.dot }, value)
     }

@@ -1,33 +1,33 @@
-//! The flag: a boolean that regions may switch at the same time.
+//! A flag is a boolean that regions may switch concurrently.
 //!
-//! Its state is every live switching. Which side wins is the resolver's to say. The flag exists
-//! while anything lives; a DELETE ends all that its author has and leaves nothing.
+//! Its state holds every live write, and the resolver picks the winning side. The flag exists while any write
+//! is live. A DELETE removes all writes that its author holds and adds no entry.
 
 use tombolo_causality::VersionVector;
 
 use crate::delta::{Basis, Incoming};
 use crate::{DataType, Delta, DeltaBody, Live, Operation, OperationError};
 
-/// Every live switching.
+/// A flag's live writes.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct FlagState {
-    /// The switchings that no other has replaced.
+    /// The writes that no other has replaced.
     pub live: Live<bool>,
 }
 
-/// To where one change switched it; nothing where it only ends what its context names.
+/// A flag's new value, or `None` if the change only removes the writes in its `ctx`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FlagDelta(pub Option<bool>);
 
 impl FlagState {
-    /// What it shows where `wins` prevails; nothing where it does not exist.
+    /// Returns the value given that `wins` wins conflicts, or `None` if the flag does not exist.
     pub fn value(&self, wins: bool) -> Option<bool> {
         let is_there = self.live.iter().any(|entry| entry.value == wins);
         let value = if is_there { wins } else { !wins };
         (!self.live.is_empty()).then_some(value)
     }
 
-    /// Whether both sides live, or did when a conflict was settled.
+    /// True if both values are live, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
         if self.live.has_aside() {
             return true;

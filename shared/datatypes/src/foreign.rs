@@ -1,12 +1,11 @@
-//! What must be seen to before another region's whole state of an item is joined.
+//! This module repairs contradictions between two regions' states of an item before they are joined.
 //!
-//! Joining takes for granted that a change says the same wherever it is told of. Damage can make
-//! that untrue; of two states that tell differently of one write each would keep its own for ever.
-//! So they are first made to tell the same: what the write's author says, where one of the sides
-//! can speak for it. Nobody else can know.
+//! The join assumes that a dot has the same content everywhere. Corruption can break that, and each state
+//! would then keep its own version forever. So both first adopt the version of the side that has authority
+//! for the write's author.
 //!
-//! A write that only one side tells of needs nothing: the join decides by the contexts, unless these prove
-//! that the other side has lost it.
+//! A write that only one side holds needs no repair: the join decides by the contexts, unless they prove that
+//! the other side has lost it.
 
 mod losses;
 
@@ -14,24 +13,24 @@ use tombolo_causality::{HybridTimestamp, ReplicaId};
 
 use crate::{Entry, ItemState, Live, TypeState, Written};
 
-/// One of two states.
+/// One of the two states in a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// This region's.
+    /// This region's state.
     Ours,
-    /// The other region's.
+    /// The other region's state.
     Theirs,
 }
 
-/// Two states still tell differently of some write, and neither side speaks for its author.
+/// Two states disagree about a write, and neither side has authority for its author.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Disputed;
 
 impl ItemState {
-    /// Makes both states tell the same of what both tell of. `speaks` says which side is right about
-    /// the writes of a replica; nothing where neither can know.
+    /// Makes both states agree on the writes that both hold. `speaks` returns the side that is right about a
+    /// replica's writes, or `None` if neither can know.
     ///
-    /// Where it answers an error, some of it may have been done all the same.
+    /// On error, the states may be partly repaired.
     pub fn agree(
         &mut self,
         other: &mut Self,
@@ -42,15 +41,15 @@ impl ItemState {
         let (context, other_context) = (self.context.clone(), other.context.clone());
         match (&mut self.value, &mut other.value) {
             (TypeState::Register(ours), TypeState::Register(theirs)) => {
-                // What lives on one side may be kept on the other.
+                // A write may be live on one side and kept on the other.
                 let kept = [ours.kept.as_deref_mut(), theirs.kept.as_deref_mut()];
                 agree_live(&mut ours.live, &mut theirs.live, kept, &speaks)?;
             }
             (TypeState::Counter(ours), TypeState::Counter(theirs)) => {
                 agree_live(&mut ours.live, &mut theirs.live, [None, None], &speaks)?;
                 for (replica, total) in &mut ours.totals {
-                    // What a replica added is a function of how much of it was seen. Where one side
-                    // has nothing of it, the join takes the other's.
+                    // Totals must match only if both sides have seen the same changes of the replica. If one
+                    // side has no total, the join takes the other's.
                     let alike = context.get(replica) == other_context.get(replica);
                     let Some(of_theirs) = theirs.totals.get_mut(replica).filter(|_| alike) else {
                         continue;
@@ -74,20 +73,19 @@ impl ItemState {
         Ok(())
     }
 
-    /// The largest stamp that it tells of, of writes and of what was decided about them.
+    /// Returns the largest stamp of any write or decision in the state.
     pub fn latest_stamp(&self) -> Option<HybridTimestamp> {
         let mut latest = None;
         self.for_each_told(|written| latest = latest.max(Some(written.stamp)));
         latest
     }
 
-    /// A state has seen what it tells of. Where one has lost that, a join would tell of it twice.
+    /// Extends the context to cover the state's own entries. Otherwise a join would duplicate them.
     fn learn_own_dots(&mut self) {
         self.told().into_iter().for_each(|written| self.context.learn(written.dot));
     }
 
-    /// The changes that it tells of, in no order: those that wrote, and those that decided about
-    /// what was written.
+    /// Returns the changes behind the state's writes and decisions, in no order.
     pub(crate) fn told(&self) -> Vec<Written> {
         let mut told = Vec::new();
         self.for_each_told(|written| told.push(written));
@@ -116,7 +114,7 @@ impl ItemState {
     }
 }
 
-/// The same of what lives in one place, and of what is kept there.
+/// Reconciles the live and kept entries of an item or set element.
 fn agree_live<T: Clone + PartialEq>(
     ours: &mut Live<T>,
     theirs: &mut Live<T>,
@@ -134,7 +132,7 @@ fn agree_live<T: Clone + PartialEq>(
         of_theirs.iter_mut().chain(their_kept).collect(),
         speaks,
     );
-    // What an entry is sorted by may have changed.
+    // The sort keys may have changed.
     *ours = Live::from_entries(of_ours);
     *theirs = Live::from_entries(of_theirs);
     agreed
@@ -156,7 +154,7 @@ fn agree_entries<'a, T: Clone + PartialEq + 'a>(
     Ok(())
 }
 
-/// The write, and what was decided about it, are told of by two changes: each has its own author.
+/// Reconciles a write and its decision separately, because each has its own author.
 fn agree_entry<T: Clone + PartialEq>(
     ours: &mut Entry<T>,
     theirs: &mut Entry<T>,
@@ -166,7 +164,7 @@ fn agree_entry<T: Clone + PartialEq>(
     agree_on(&mut ours.stamp, &mut theirs.stamp, || speaks(&author))?;
     agree_on(&mut ours.value, &mut theirs.value, || speaks(&author))?;
     match (&mut ours.settled, &mut theirs.settled) {
-        // Of decisions of two changes the join takes the later.
+        // If two different changes decided, the join takes the later.
         (Some(ours), Some(theirs)) if ours.by.dot == theirs.by.dot => {
             let author = ours.by.dot.replica;
             agree_on(ours, theirs, || speaks(&author))

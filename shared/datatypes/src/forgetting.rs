@@ -1,23 +1,20 @@
-//! Forgetting removals that every region has applied.
+//! Garbage collection drops the tombstones that every region has applied.
 //!
-//! A **cut** is a vector with this promise: whatever arrives from now on was written by
-//! somebody who had applied all that lies within it. A removal within it then decides nothing
-//! any more, since nobody can write what it would have to remove. What is left of an item of
-//! which only such removals are remembered is as one that was never heard of.
+//! The **collection horizon** is a vector with a guarantee: the author of every future arrival had applied
+//! all changes within it. No write can then be concurrent with a tombstone inside the horizon, so the
+//! tombstone decides nothing. An item with only such tombstones equals one that never existed.
 //!
-//! Forgetting is a function of state and cut alone: twice is as once, a smaller cut before is
-//! without effect, and whether it comes before or after a join makes no difference to anything
-//! shown or decided. So each region may do it when it likes, as long as it has before it joins
-//! or decides.
+//! Collection depends only on the state and the horizon. It is idempotent and subsumes any smaller horizon.
+//! Running it before or after a join changes no read or decision. So each region may collect at any time
+//! before it joins or decides.
 //!
-//! Deliberately left out are registers whose writes belong to generations: whoever had forgotten the
-//! deletion that opened one would write as if there had been none, and beside the state of a region
-//! that had not yet, nobody could tell the two apart. For them the caller hands in no cut.
+//! Registers with generations are exempt, and the caller passes no horizon for them. A region that had
+//! collected the deletion that opened a generation would write as if it never happened. Other regions could
+//! not tell such a write from an older one.
 //!
-//! Deliberately left alone are the contexts of items that stay: they are the items' versions.
-//! So two regions may hold different contexts for the same item, of which one was forgotten and
-//! written anew before the other had heard of the cut; [`ItemState::compared`] and
-//! [`ItemState::has_version`] see to that. Conflicts stay, and what they tell of with them.
+//! Surviving items keep their conflicts and their contexts, which are their versions. So two regions may hold
+//! different contexts for an item, if one collected and rewrote it before the other learned the horizon.
+//! [`ItemState::compared`] and [`ItemState::has_version`] allow for that.
 
 mod comparing;
 #[cfg(test)]
@@ -33,7 +30,7 @@ use crate::{
 };
 
 impl ItemState {
-    /// Whether a cut may let go of something in it. A quick look, which may be mistaken for yes.
+    /// True if collection might drop something. This quick check allows false positives.
     pub fn remembers_removals(&self) -> bool {
         match &self.value {
             TypeState::Register(register) => {
@@ -45,12 +42,12 @@ impl ItemState {
         }
     }
 
-    /// Forgets the removals within `cut`; answers whether anything is left.
+    /// Collects the tombstones within `cut`. Returns true if the item survives.
     pub fn forget(&mut self, cut: &VersionVector) -> bool {
         if cut.is_empty() || !self.remembers_removals() {
             return true;
         }
-        // All that ever touched it lies within the cut.
+        // Every change that touched the item lies within the horizon.
         let is_at_rest = cut.descends(&self.context);
         let is_gone = match &mut self.value {
             TypeState::Register(register) => {
@@ -71,10 +68,11 @@ impl ItemState {
         !is_gone
     }
 
-    /// The same before a join with `other`, which may have forgotten less. Of a set single elements go
-    /// while its context stays, so a removal that the other state still tells of is kept: beside it may
-    /// stand what was written at the same time, and is not known here. Where that is not known because
-    /// the item was set back, such a removal may be forgotten already, and is taken back.
+    /// Collects before a join with `other`, which may have collected less.
+    ///
+    /// A set drops single elements but keeps its context. So a tombstone that `other` still holds is kept: it
+    /// may conflict with a concurrent write unknown here. If the item was rolled back, the tombstone may
+    /// already be collected, and is recovered from `other`.
     pub fn forget_beside(&mut self, other: &Self, cut: &VersionVector) -> bool {
         self.take_back(other, cut);
         let (TypeState::Set(set), TypeState::Set(theirs)) = (&mut self.value, &other.value) else {
@@ -94,8 +92,8 @@ impl ItemState {
         true
     }
 
-    /// Takes back the removings within `cut` that `other` holds beside addings, where it has seen all
-    /// that this state has, and more: nothing can have replaced them, so they were forgotten.
+    /// Recovers the tombstones within `cut` that `other` holds beside adds, if `other` has seen strictly
+    /// more. Nothing can have replaced them here, so they were collected.
     fn take_back(&mut self, other: &Self, cut: &VersionVector) {
         let seen = &self.context;
         let (TypeState::Set(set), TypeState::Set(theirs)) = (&mut self.value, &other.value) else {
@@ -115,7 +113,7 @@ impl ItemState {
         }
     }
 
-    /// The state without the removals within `cut`; nothing where nothing is left of it.
+    /// Returns the state without the tombstones within `cut`, or `None` if nothing survives.
     pub fn forgotten(self: Arc<Self>, cut: &VersionVector) -> Option<Arc<Self>> {
         if !self.remembers_removals() {
             return Some(self);
@@ -124,10 +122,10 @@ impl ItemState {
         state.forget(cut).then(|| Arc::new(state))
     }
 
-    /// Gives up the writes within `cut` that are not in `theirs`, the state of a region that has
-    /// applied all of the cut: there they were removed, and perhaps that is forgotten. For a region
-    /// that has not applied all of it, and so cannot know. What was written here beyond the
-    /// cut stays.
+    /// Drops the writes within `cut` that `theirs` lacks, and keeps those beyond it.
+    ///
+    /// This serves a region that is behind the horizon. `theirs` comes from a region that has reached it, so
+    /// the missing writes were removed there, and their tombstones may be collected.
     pub fn give_up(&mut self, theirs: Option<&Self>, cut: &VersionVector) {
         let told = theirs.map(Self::told).unwrap_or_default();
         let stays = |written: Written| {
@@ -158,7 +156,7 @@ impl ItemState {
                     _ => None,
                 });
                 for (element, live) in &mut set.elements {
-                    // One write may have added several, of which some were removed since.
+                    // One write may have added several elements, only some of which were removed since.
                     let there = theirs.and_then(|theirs| theirs.get(element));
                     let is_there = |dot| there.is_some_and(|t| t.all().any(|e| e.dot == dot));
                     live.retain(|entry| !cut.contains(&entry.dot) || is_there(entry.dot));
@@ -171,14 +169,14 @@ impl ItemState {
     }
 }
 
-/// Whether of an element only removings are left, and no conflict: one that is covered comes forth by
-/// itself where nothing is left that covers it.
+/// True if an element holds only tombstones and no conflict. A covered tombstone counts, because it takes
+/// effect again once nothing covers it.
 fn is_removed(live: &Live<Presence>) -> bool {
     let tells_nothing = |outcome| matches!(outcome, Outcome::Open | Outcome::Covered);
     live.all().all(|entry| entry.value == Presence::Removed && tells_nothing(entry.outcome()))
 }
 
-/// Whether all that an element holds lies within `cut`, and what was last decided about it.
+/// True if all of an element's writes and their latest decisions lie within `cut`.
 fn is_within(live: &Live<Presence>, cut: &VersionVector) -> bool {
     let is_decided = |entry: &Entry<Presence>| {
         entry.settled.as_ref().is_none_or(|settled| cut.contains(&settled.by.dot))
@@ -187,8 +185,8 @@ fn is_within(live: &Live<Presence>, cut: &VersionVector) -> bool {
 }
 
 impl Delta {
-    /// Has an increment begin a tally anew of which `state` knows nothing. For an `author` that may
-    /// have forgotten one which others still know.
+    /// Makes an increment restart its tally if `state` has none for `author`. The author may have collected a
+    /// tally that other regions still hold.
     pub fn begin_anew(&mut self, state: &ItemState, author: &ReplicaId) {
         if let (DeltaBody::Counter(delta), TypeState::Counter(counter)) =
             (&mut self.body, &state.value)

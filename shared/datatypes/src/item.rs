@@ -1,4 +1,4 @@
-//! An item: its own causal context, and the state of its data type.
+//! An item pairs a causal context with the state of its data type.
 
 use core::fmt;
 use core::str::FromStr;
@@ -11,12 +11,12 @@ use crate::{
     OperationError, Outcome, RegisterState, SetState, Settled, Write, Written,
 };
 
-/// The data types, by the names that a table's definition uses.
+/// The data type of a table's items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DataType {
     /// Any JSON, replaced whole.
     Register,
-    /// An integer that is added to.
+    /// An integer that is incremented and decremented.
     Counter,
     /// Scalars that are added and removed.
     Set,
@@ -25,10 +25,10 @@ pub enum DataType {
 }
 
 impl DataType {
-    /// All of them, in the order of the documentation.
+    /// All data types, in documentation order.
     pub const ALL: [Self; 4] = [Self::Register, Self::Counter, Self::Set, Self::Flag];
 
-    /// Its name in a table's definition.
+    /// Returns the name used in table definitions.
     pub fn name(self) -> &'static str {
         match self {
             Self::Register => "register",
@@ -38,7 +38,7 @@ impl DataType {
         }
     }
 
-    /// What it takes as a whole value, in words.
+    /// Describes the accepted values, for error messages.
     pub(crate) fn holds(self) -> &'static str {
         match self {
             Self::Register => "any JSON",
@@ -63,7 +63,7 @@ impl FromStr for DataType {
     }
 }
 
-/// An item as a region knows it. A missing item is "never heard of", never "deleted".
+/// One region's state of an item. A missing item means "unknown", never "deleted".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemState {
     pub(crate) context: VersionVector,
@@ -73,18 +73,18 @@ pub struct ItemState {
 /// The state of an item's data type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TypeState {
-    /// Of a register.
+    /// A register's state.
     Register(RegisterState),
-    /// Of a counter.
+    /// A counter's state.
     Counter(CounterState),
-    /// Of a set.
+    /// A set's state.
     Set(SetState),
-    /// Of a flag.
+    /// A flag's state.
     Flag(FlagState),
 }
 
 impl ItemState {
-    /// An item that nobody has touched.
+    /// Creates an item that no change has touched.
     pub fn new(data_type: DataType) -> Self {
         let value = match data_type {
             DataType::Register => TypeState::Register(RegisterState::default()),
@@ -95,22 +95,22 @@ impl ItemState {
         Self { context: VersionVector::new(), value }
     }
 
-    /// From its stored parts.
+    /// Rebuilds an item from its stored parts.
     pub fn from_parts(context: VersionVector, value: TypeState) -> Self {
         Self { context, value }
     }
 
-    /// Per replica, the highest sequence that touched this item: the item's version.
+    /// Returns the item's version: per replica, the highest sequence that touched it.
     pub fn context(&self) -> &VersionVector {
         &self.context
     }
 
-    /// The state of its data type.
+    /// Returns the type-specific state.
     pub fn value(&self) -> &TypeState {
         &self.value
     }
 
-    /// Its data type.
+    /// Returns the data type.
     pub fn data_type(&self) -> DataType {
         match self.value {
             TypeState::Register(_) => DataType::Register,
@@ -120,7 +120,7 @@ impl ItemState {
         }
     }
 
-    /// The register, for a resolver that keeps in it what must stand.
+    /// Returns the register, so that a resolver can keep its winning write there.
     pub fn register_mut(&mut self) -> Option<&mut RegisterState> {
         match &mut self.value {
             TypeState::Register(register) => Some(register),
@@ -128,8 +128,7 @@ impl ItemState {
         }
     }
 
-    /// Whether writes live beside each other of which some may have lost, or were settled, under
-    /// whatever resolver.
+    /// True if the item has concurrent or settled writes that may be conflicts under some resolver.
     pub fn is_contested(&self) -> bool {
         match &self.value {
             TypeState::Register(register) => register.is_contested(),
@@ -139,7 +138,7 @@ impl ItemState {
         }
     }
 
-    /// What `operation` by `author` does to this item as it stands, which `basis` describes.
+    /// Computes the delta for `operation` by `author`. `basis` is the resolver's view of this item.
     pub fn operate(
         &self,
         author: ReplicaId,
@@ -158,10 +157,10 @@ impl ItemState {
         Ok(Delta::new(basis.ctx, body))
     }
 
-    /// Joins the delta of change `dot`; answers whether it told anything new.
+    /// Applies the delta of change `dot`. Returns true if it was new.
     ///
-    /// A dot that has touched this item before is without effect. A delta of another data type is
-    /// without effect either: a table's type never changes, the caller has checked it.
+    /// A dot already in the context is ignored. So is a delta of another data type, which the caller must
+    /// rule out: a table's type never changes.
     pub fn apply(&mut self, dot: Dot, stamp: HybridTimestamp, delta: &Delta) -> bool {
         if self.context.contains(&dot) {
             return false;
@@ -184,7 +183,7 @@ impl ItemState {
         true
     }
 
-    /// What was decided about writes that are still there: element by element, earliest first.
+    /// Returns the decisions about live writes, by element and then earliest first.
     pub fn marks(&self) -> Vec<Mark<'_>> {
         match &self.value {
             TypeState::Register(register) => {
@@ -200,8 +199,8 @@ impl ItemState {
         }
     }
 
-    /// Takes in what [`Self::marks`] tells of a state with the same writes, of which nothing is
-    /// settled here; answers whether `marks` are of writes that are there, and in that order.
+    /// Loads the output of [`Self::marks`] into a state with the same writes and no decisions. Returns false
+    /// if a decision is out of order or its write is missing.
     pub fn note(&mut self, marks: impl IntoIterator<Item = Noted>) -> bool {
         let mut marks = marks.into_iter().peekable();
         match &mut self.value {
@@ -217,8 +216,8 @@ impl ItemState {
         marks.next().is_none()
     }
 
-    /// Notes what was decided about the write of `dot`, unless something later is known; answers
-    /// whether there is such a write.
+    /// Records a decision about the write `dot`, unless a later one is known. Returns true if the write
+    /// exists.
     pub fn settle(&mut self, element: Option<&Element>, dot: &Dot, settled: Settled) -> bool {
         match (&mut self.value, element) {
             (TypeState::Register(register), None) => register.live.settle(dot, settled),
@@ -230,8 +229,7 @@ impl ItemState {
         }
     }
 
-    /// What was decided about the write of `dot`, of the item itself or of an element; nothing where
-    /// there is no such write.
+    /// Returns the outcome of the write `dot` in the item or a set element, or `None` if it does not exist.
     pub fn outcome(&self, element: Option<&Element>, dot: &Dot) -> Option<Outcome> {
         match (&self.value, element) {
             (TypeState::Register(register), None) => register.live.outcome(dot),

@@ -1,9 +1,8 @@
-//! A JSON value as the text in which it was sent.
+//! A JSON value keeps the text in which it was sent.
 //!
-//! Numbers keep their digits and members their order, because nothing is parsed into another form
-//! and printed again; only white space between tokens is dropped. Stricter than RFC 8259 where two
-//! readers could disagree: a member name may not appear twice in one object, surrogates come in
-//! pairs (RFC 7493, I-JSON), and depth is bounded.
+//! Only white space between tokens is dropped, so numbers keep their digits and members their order.
+//! Validation is stricter than RFC 8259 on points where parsers disagree: member names are unique within an
+//! object, surrogates come in pairs (RFC 7493, I-JSON), and depth is bounded.
 
 mod escapes;
 mod number;
@@ -15,21 +14,21 @@ use core::cmp::Ordering;
 use core::fmt;
 use std::sync::Arc;
 
-/// A checked, compact JSON text. Cloning it shares the text.
+/// A validated, compact JSON text. Clones share the text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JsonText(Arc<str>);
 
-/// Why a text is not a JSON value, and where.
+/// A JSON syntax error and its position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{fault} at byte {offset}")]
 pub struct JsonError {
-    /// How many bytes came before what is wrong.
+    /// The byte offset of the error.
     pub offset: usize,
-    /// What is wrong.
+    /// The kind of error.
     pub fault: JsonFault,
 }
 
-/// What can be wrong with a JSON text.
+/// A kind of JSON syntax error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum JsonFault {
@@ -39,7 +38,7 @@ pub enum JsonFault {
     /// The text ends within a value.
     #[error("the text ends too early")]
     EndsEarly,
-    /// Something that cannot stand there.
+    /// A character that is not allowed at this position.
     #[error("unexpected character")]
     Unexpected,
     /// Something follows the value.
@@ -54,7 +53,7 @@ pub enum JsonFault {
     /// Arrays and objects nested deeper than [`JsonText::DEPTH_MAX`].
     #[error("nested deeper than {max}", max = JsonText::DEPTH_MAX)]
     TooDeep,
-    /// A member name that stands twice in one object.
+    /// A member name that appears twice in one object.
     #[error("member name {name:?} stands twice in one object")]
     DuplicateName {
         /// The name, unescaped.
@@ -63,12 +62,12 @@ pub enum JsonFault {
 }
 
 impl JsonText {
-    /// How deep arrays and objects may be nested; a scalar has depth 0.
+    /// The deepest nesting of arrays and objects. A scalar has depth 0.
     pub const DEPTH_MAX: usize = 64;
 
-    /// Checks `bytes` and keeps them, without the white space between tokens.
+    /// Validates `bytes` and drops the white space between tokens.
     ///
-    /// Takes time linear in the text (n log n in the number of members of one object) and one copy.
+    /// Takes one copy and linear time, or n log n in the number of members of one object.
     pub fn parse(bytes: &[u8]) -> Result<Self, JsonError> {
         let text = core::str::from_utf8(bytes).map_err(|error| JsonError {
             offset: error.valid_up_to(),
@@ -78,51 +77,49 @@ impl JsonText {
         if spaces == 0 { Ok(Self(text.into())) } else { Ok(Self(scan::compact(text).into())) }
     }
 
-    /// Takes a text that was checked before it was stored: the inverse of [`Self::as_str`].
+    /// Wraps a text that was validated before it was stored: the inverse of [`Self::as_str`].
     ///
-    /// The caller vouches for it by a checksum or a running hash.
+    /// The caller must have verified a checksum or running hash.
     pub fn from_checked(text: &str) -> Self {
         Self(text.into())
     }
 
-    /// The text.
+    /// Returns the text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Where this value stands to `other` in the one order of all JSON values:
-    /// null < boolean < number < string < array < object, and within each by what it means.
+    /// Compares in the total order of JSON values: null < boolean < number < string < array < object, then by
+    /// value.
     ///
-    /// Values that mean the same and are written otherwise (1 and 1.0) are ordered by their bytes,
-    /// so that only equal texts are equal. Takes time n log n in the text, however large an
-    /// exponent it writes.
+    /// Equivalent texts such as 1 and 1.0 are ordered by their bytes, so only identical texts are equal.
+    /// Takes n log n time in the text, however large its exponents.
     pub fn cmp_value(&self, other: &Self) -> Ordering {
         order::compare(&self.0, &other.0)
     }
 
-    /// Whether both mean the same value, however they are written: numbers by their exact value,
-    /// strings by their characters, objects whatever the order of their members.
+    /// True if both texts denote the same value. Numbers compare exactly, strings by their characters, and
+    /// objects regardless of member order.
     pub fn means(&self, other: &Self) -> bool {
         order::compare_meanings(&self.0, &other.0).is_eq()
     }
 
-    /// Whether it is a number.
+    /// True if the value is a number.
     pub fn is_number(&self) -> bool {
         order::is_number(&self.0)
     }
 
-    /// The elements of an array; nothing where it is none.
+    /// Returns an array's elements, or `None` for other values.
     pub fn elements(&self) -> Option<Vec<Self>> {
         Some(tree::elements(&self.0)?.into_iter().map(|text| Self(text.into())).collect())
     }
 
-    /// Whether it is neither an array nor an object.
+    /// True if the value is neither an array nor an object.
     pub fn is_scalar(&self) -> bool {
         !self.0.starts_with(['[', '{'])
     }
 
-    /// The scalar in the one way to write it: a string with no more escapes than it needs, anything
-    /// else as it is.
+    /// Returns a scalar's canonical text: a string with minimal escapes, or any other scalar unchanged.
     pub fn canonical_scalar(&self) -> Option<Self> {
         match self.0.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
             Some(raw) if raw.contains('\\') => {
@@ -228,7 +225,7 @@ mod tests {
     }
 
     proptest! {
-        /// `serde_json` is the oracle: what it takes is taken and means the same.
+        /// `serde_json` is the oracle for both validity and meaning.
         #[test]
         fn any_text_is_judged_as_an_established_parser_does(
             text in r#"[\[\]{},:"0-9eE+\-. a\\un]{0,12}"#
@@ -244,7 +241,7 @@ mod tests {
                     let stricter = matches!(error.fault, JsonFault::DuplicateName { .. });
                     prop_assert!(stricter, "{:?}", error);
                 }
-                // The oracle keeps numbers as doubles and refuses what does not fit.
+                // The oracle rejects numbers that do not fit a double.
                 (Ok(_), Err(error)) => {
                     prop_assert!(error.to_string().contains("number out of range"), "{}", error);
                 }

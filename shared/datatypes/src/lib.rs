@@ -1,8 +1,7 @@
-//! Data types as join-semilattices: their states, operations, deltas and JSON values.
+//! This crate defines the data types as join-semilattices, with their operations, deltas and JSON values.
 //!
-//! A file holds one data type whole. What travels between regions is a [`Delta`]; joining it into
-//! an [`ItemState`] twice, late or in another causal order gives the same state. Which of several
-//! concurrent values an item then shows is not decided here but by the table's resolver.
+//! Regions exchange each update as a [`Delta`]. Applying it to an [`ItemState`] twice, late or in another
+//! causal order gives the same state. The table's resolver, not this crate, chooses among concurrent values.
 
 mod counter;
 mod delta;

@@ -1,9 +1,7 @@
-//! The live entries of an item: those that no other has replaced. One that settling a conflict has
-//! put out of effect lives on.
+//! An entry is live until another write replaces it, even if settling a conflict puts it out of effect.
 //!
-//! A dot store in the sense of "Delta State Replicated Data Types" (Almeida, Shoker, Baquero,
-//! 2018), with one simplification that the log allows: because the changes of one replica arrive in
-//! order, an item's context is a plain version vector ("the highest sequence that touched it").
+//! The entries form a dot store as in "Delta State Replicated Data Types" (Almeida, Shoker, Baquero, 2018).
+//! Each replica's changes arrive in order, so an item's context can be a plain version vector.
 
 use core::iter::Peekable;
 use std::collections::BTreeMap;
@@ -12,46 +10,46 @@ use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
 use crate::{Element, Mark, Noted, Outcome, Settled};
 
-/// Which change wrote something, and when. Ordered by time, then by replica.
+/// A write's stamp and dot. It sorts by stamp, then by dot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Written {
-    /// Its author's hybrid time.
+    /// The author's hybrid time.
     pub stamp: HybridTimestamp,
     /// The change.
     pub dot: Dot,
 }
 
-/// One write that still lives.
+/// One live write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry<T> {
-    /// The change that made it.
+    /// The change that made the write.
     pub dot: Dot,
-    /// When, by its author's hybrid clock.
+    /// The author's hybrid time.
     pub stamp: HybridTimestamp,
-    /// What it wrote.
+    /// The written value.
     pub value: T,
-    /// The last that was decided about it in settling a conflict, where anything was.
+    /// The latest conflict decision about the write, if any.
     pub settled: Option<Box<Settled>>,
 }
 
 impl<T> Entry<T> {
-    /// What the change `written` wrote, and about which nothing was decided.
+    /// Creates an entry with no decision.
     pub fn new(written: Written, value: T) -> Self {
         let Written { stamp, dot } = written;
         Self { dot, stamp, value, settled: None }
     }
 
-    /// The change that made it, and when.
+    /// Returns the write's stamp and dot.
     pub fn written(&self) -> Written {
         Written { stamp: self.stamp, dot: self.dot }
     }
 
-    /// The last that was decided about it.
+    /// Returns the outcome of the latest decision.
     pub fn outcome(&self) -> Outcome {
         self.settled.as_ref().map_or(Outcome::Open, |settled| settled.outcome)
     }
 
-    /// Whether nobody has put it out of effect.
+    /// True unless a decision has put the write out of effect.
     pub fn is_in_effect(&self) -> bool {
         self.outcome() == Outcome::Open
     }
@@ -74,43 +72,43 @@ impl<T> Default for Live<T> {
 }
 
 impl<T> Live<T> {
-    /// From entries in any order.
+    /// Builds the store from entries in any order.
     pub fn from_entries(mut entries: Vec<Entry<T>>) -> Self {
         entries.sort_by_key(Entry::written);
         Self(entries)
     }
 
-    /// The entries in effect, earliest first.
+    /// Returns the entries in effect, earliest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Entry<T>> + Clone {
         self.0.iter().filter(|entry| entry.is_in_effect())
     }
 
-    /// All entries, those out of effect too, earliest first.
+    /// Returns all entries, including those out of effect, earliest first.
     pub fn all(&self) -> impl DoubleEndedIterator<Item = &Entry<T>> + ExactSizeIterator + Clone {
         self.0.iter()
     }
 
-    /// The latest by (stamp, dot) that is in effect.
+    /// Returns the latest entry in effect.
     pub fn latest(&self) -> Option<&Entry<T>> {
         self.iter().next_back()
     }
 
-    /// Whether none is in effect.
+    /// True if no entry is in effect.
     pub fn is_empty(&self) -> bool {
         self.latest().is_none()
     }
 
-    /// How many are in effect.
+    /// Returns the number of entries in effect.
     pub fn len(&self) -> usize {
         self.iter().count()
     }
 
-    /// Whether the entry of `dot` is in effect.
+    /// True if the entry of `dot` is in effect.
     pub fn holds(&self, dot: &Dot) -> bool {
         self.find(dot).is_some_and(Entry::is_in_effect)
     }
 
-    /// Whether any is out of effect.
+    /// True if any entry is out of effect.
     pub fn has_aside(&self) -> bool {
         self.0.iter().any(|entry| !entry.is_in_effect())
     }
@@ -119,12 +117,12 @@ impl<T> Live<T> {
         self.0.iter().find(|entry| entry.dot == *dot)
     }
 
-    /// What was decided about the entry of `dot`; nothing where there is none.
+    /// Returns the outcome of the entry of `dot`, if it exists.
     pub(crate) fn outcome(&self, dot: &Dot) -> Option<Outcome> {
         self.find(dot).map(Entry::outcome)
     }
 
-    /// What was decided about entries, which lie at `element` and hold so many `bytes`.
+    /// Returns the entries that have a decision, labeled with `element` and sized by `bytes`.
     pub(crate) fn marks<'a>(
         &'a self,
         element: Option<&'a Element>,
@@ -136,7 +134,7 @@ impl<T> Live<T> {
         })
     }
 
-    /// Takes the first of `marks` that are about its entries, in their order.
+    /// Consumes the leading `marks` that match these entries in order.
     pub(crate) fn note(
         &mut self,
         element: Option<&Element>,
@@ -150,13 +148,13 @@ impl<T> Live<T> {
         }
     }
 
-    /// Notes what was decided about the entry of `dot`; answers whether there is one.
+    /// Records a decision about the entry of `dot`. Returns true if the entry exists.
     pub(crate) fn settle(&mut self, dot: &Dot, settled: Settled) -> bool {
         let entry = self.0.iter_mut().find(|entry| entry.dot == *dot);
         entry.map(|entry| entry.learn(settled)).is_some()
     }
 
-    /// The dots of the entries in effect that `are_meant`, sorted: a context that replaces them.
+    /// Returns the sorted dots of the matching entries in effect: a `ctx` that replaces them.
     pub fn dots(&self, are_meant: impl Fn(&T) -> bool) -> Vec<Dot> {
         let meant = self.iter().filter(|entry| are_meant(&entry.value));
         let mut dots: Vec<_> = meant.map(|entry| entry.dot).collect();
@@ -164,12 +162,12 @@ impl<T> Live<T> {
         dots
     }
 
-    /// Ends the entries that `replaced`, which is sorted, names, those out of effect too.
+    /// Removes the entries in the sorted list `replaced`, including those out of effect.
     pub fn remove(&mut self, replaced: &[Dot]) {
         self.0.retain(|entry| replaced.binary_search(&entry.dot).is_err());
     }
 
-    /// Ends the entries that are not to be kept, whoever has replaced them.
+    /// Removes the entries that `keep` rejects.
     pub(crate) fn retain(&mut self, keep: impl FnMut(&Entry<T>) -> bool) {
         self.0.retain(keep);
     }
@@ -183,9 +181,9 @@ impl<T> Live<T> {
 }
 
 impl<T: Clone> Live<T> {
-    /// Joins another state's entries: what one side has seen and no longer holds was replaced.
+    /// Joins another state's entries. An entry that one side has seen but no longer holds was replaced.
     pub fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        // Looked up by dot: a peer's state may have any number of entries.
+        // Index by dot, because a peer's state may have any number of entries.
         let theirs: BTreeMap<_, _> = other.all().map(|entry| (entry.dot, entry)).collect();
         self.0.retain_mut(|entry| match theirs.get(&entry.dot) {
             Some(theirs) => {

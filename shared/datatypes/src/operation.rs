@@ -1,4 +1,4 @@
-//! What a client may ask of an item, and why a data type may refuse it.
+//! This module defines the operations on an item, their limits and their errors.
 
 use tombolo_causality::Dot;
 
@@ -9,64 +9,62 @@ use crate::{DataType, Element, JsonText, Outcome};
 pub enum Operation {
     /// Replace the whole value.
     Put(JsonText),
-    /// Add to a counter; below zero to take away.
+    /// Add to a counter. A negative amount subtracts.
     Increment(i64),
     /// Add elements to a set and remove others.
     Elements {
-        /// What is to be there.
+        /// The elements to add.
         added: Vec<Element>,
-        /// What is not to be there.
+        /// The elements to remove.
         removed: Vec<Element>,
     },
-    /// Switch a flag to this.
+    /// Set a flag to this value.
     Switch(bool),
-    /// Remove what is shown.
+    /// Delete the visible value.
     Delete,
-    /// Settle a conflict, or take that back.
+    /// Settle a conflict, or undo a settlement.
     Settle(Settlement),
 }
 
-/// A write of an item that has lost, now or when it was settled, and what is to become of it.
+/// A request to settle a lost write, or to undo its settlement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settlement {
-    /// The set's element that it wrote; nothing where it wrote the item itself.
+    /// The set element written, or `None` for the item itself.
     pub element: Option<Element>,
     /// The change that lost.
     pub dot: Dot,
-    /// What is to become of it.
+    /// The action to take.
     pub verdict: Verdict,
 }
 
-/// What becomes of a lost write.
+/// An action on a lost write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is written anew, on top of what stands.
+    /// Write it again, on top of the winning write.
     Restore,
-    /// It is let go.
+    /// Accept the loss.
     Dismiss,
-    /// It is as it was before it was settled, and so is what stands, unless somebody has written
-    /// since.
+    /// Reopen the conflict. The previous winner returns, unless the item was written since.
     Undo,
 }
 
-/// How much of one item there may be.
+/// The size limits of one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ItemLimits {
-    /// The longest value; of a set the sum over its elements, each with 24 bytes beside its text.
+    /// The longest value. A set counts each element's text plus 24 bytes.
     pub value_bytes_max: usize,
-    /// How many values may stand side by side.
+    /// The most siblings.
     pub siblings_max: usize,
-    /// How many lost writes an item keeps, those that were settled too; the next write to it lets
-    /// go of the earliest beyond, first of those that were settled.
+    /// The most lost writes that an item keeps, settled or not. The next write drops the oldest excess,
+    /// settled ones first.
     pub conflicts_max: usize,
-    /// How many bytes of lost values it keeps, one of any size aside; and how many may stand side
-    /// by side.
+    /// The most bytes of lost values, though one of any size is kept. Also limits the total size of siblings.
     pub conflict_bytes_max: usize,
 }
 
 impl ItemLimits {
-    /// How many times the longest value one change of a set may take. It names all that it removes, and whoever
-    /// deletes or replaces a set must be able to, also where regions have made it longer together than one may.
+    /// The largest change to a set, as a multiple of the longest value. A change lists every element that it
+    /// removes, and a set must stay deletable and replaceable after concurrent adds have oversized it.
     pub const CHANGE_VALUES_MAX: usize = 8;
 }
 
@@ -82,7 +80,7 @@ impl Default for ItemLimits {
 }
 
 impl Operation {
-    /// The word for it in messages.
+    /// Returns the name used in messages.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Put(_) => "put",
@@ -99,7 +97,7 @@ impl Operation {
     }
 }
 
-/// Why an operation was refused. Nothing was changed.
+/// The reason why an operation was refused. The item is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OperationError {
@@ -111,76 +109,76 @@ pub enum OperationError {
         /// The operation's name.
         operation: &'static str,
     },
-    /// The value is JSON, and not of the kind that the data type holds.
+    /// The value is valid JSON of the wrong kind for the data type.
     #[error("a {data_type} holds {holds}", holds = data_type.holds())]
     WrongValue {
         /// The table's data type.
         data_type: DataType,
     },
-    /// The set, or what changes of it at once, would be longer than a value may be.
+    /// The set, or this change to it, would exceed the size limit.
     #[error("the set or this change of it would be longer than {bytes_max} bytes")]
     TooLarge {
-        /// How long a value may be.
+        /// The limit on a value's size.
         bytes_max: usize,
     },
     /// The counter would leave ± (2⁵³ − 1).
     #[error("the counter stands at {value}; {by:+} would leave the range of ±(2^53 - 1)")]
     CounterOverflow {
-        /// The value before.
+        /// The current value.
         value: i64,
-        /// The increment asked for.
+        /// The requested increment.
         by: i64,
     },
-    /// There is nothing to remove.
+    /// The item to delete does not exist.
     #[error("there is no such item")]
     NoSuchItem,
-    /// What was written first stands for ever.
+    /// The table's writes are permanent.
     #[error("what is written in this table stands for ever")]
     Immutable,
-    /// Something was written first, and stands for ever.
+    /// The item already has a first write, which wins forever.
     #[error("the item is already written, and what was written first stands")]
     AlreadyWritten,
-    /// As many values stand side by side as may.
+    /// The item already has the most siblings allowed.
     #[error("the item would have more than {max} siblings; replace some of them first")]
     TooManySiblings {
-        /// How many may stand.
+        /// The limit on siblings.
         max: usize,
     },
-    /// It would replace more writes than one delta may name.
+    /// The operation would replace more writes than one delta may list.
     #[error(
         "it would replace more than {max} writes at once; replace some of them first, by an earlier version"
     )]
     TooManyReplaced {
-        /// How many it may replace.
+        /// The limit on replaced writes.
         max: usize,
     },
-    /// What stands side by side would be longer than it may be together.
+    /// The siblings together would exceed their size limit.
     #[error(
         "the item's siblings would have more than {bytes_max} bytes; replace some of them first"
     )]
     SiblingsTooLong {
-        /// How long they may be together.
+        /// The limit on their total size.
         bytes_max: usize,
     },
-    /// Nothing is kept of the lost write, or it never was.
+    /// The lost write was dropped or never existed.
     #[error("there is no such conflict")]
     NoSuchConflict,
-    /// The conflict was settled before.
+    /// The conflict is already settled.
     #[error("the conflict is {} already; undo that first", outcome.name())]
     AlreadySettled {
-        /// How.
+        /// The earlier outcome.
         outcome: Outcome,
     },
     /// There is nothing to undo.
     #[error("the conflict is open, so there is nothing to undo")]
     NotSettled,
-    /// What was restored stands until it is outdone or deleted, whatever is taken back.
+    /// The restored value wins until it is outranked or deleted, so an undo would have no effect.
     #[error("what was restored stands for ever, or until the item is deleted")]
     NotUndoable,
-    /// Written anew it would lose again.
+    /// The restored write would lose again.
     #[error("it would lose again: {reason}")]
     WouldLoseAgain {
-        /// To what.
+        /// The reason why it would lose.
         reason: &'static str,
     },
 }

@@ -1,34 +1,33 @@
-//! The register: any JSON, replaced whole.
+//! A register holds any JSON value, which a write replaces whole.
 //!
-//! Its state is every live write, deletions among them. Which of them stands is the resolver's to
-//! say; those that do not stand are the item's open conflicts, so nothing concurrent is dropped.
-//! Under a resolver whose choice is for ever, the write that stands may have been replaced by one
-//! that stands less: it is kept beside the live ones.
+//! Its state holds every live write, including deletions. The resolver picks the winner, and the others are
+//! open conflicts, so no concurrent write is dropped. If the resolver's choice is permanent, a lower-ranked
+//! write may replace the winner. The winner is then kept beside the live writes.
 
 use tombolo_causality::VersionVector;
 
 use crate::delta::{Basis, Incoming};
 use crate::{DataType, Entry, JsonText, Live, Operation, OperationError, Written};
 
-/// What one write wrote.
+/// The content of one register write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Write {
-    /// The value, or nothing for a deletion, which is a write like any other.
+    /// The value, or `None` for a deletion, which is a write like any other.
     pub value: Option<JsonText>,
-    /// The deletion on top of which its author wrote, where the resolver counts generations.
+    /// The deletion that opened the write's generation, if the resolver uses generations.
     pub generation: Option<Box<Written>>,
 }
 
-/// Every live write, and the one that stands where it does not live.
+/// A register's live writes, and its winner if that is no longer live.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RegisterState {
     /// The writes that no other has replaced.
     pub live: Live<Write>,
-    /// The write that stands although another has replaced it; nothing where it lives.
+    /// The winning write if another has replaced it; `None` while it is live.
     pub kept: Option<Box<Entry<Write>>>,
 }
 
-/// What one change wrote; nothing where it only ends what its context names.
+/// One change's write, or `None` if the change only removes the writes in its `ctx`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterDelta(pub Option<Write>);
 
@@ -39,7 +38,7 @@ impl From<Option<JsonText>> for Write {
 }
 
 impl Entry<Write> {
-    /// The generation that it belongs to, where the resolver counts them; a deletion's is its own.
+    /// Returns the write's generation, if the resolver uses them. A deletion opens its own.
     pub fn generation(&self) -> Option<Written> {
         match self.value.value {
             Some(_) => self.value.generation.as_deref().copied(),
@@ -49,24 +48,24 @@ impl Entry<Write> {
 }
 
 impl RegisterState {
-    /// All live writes, those out of effect too, and the kept one.
+    /// Returns all live writes, including those out of effect, then the kept one.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Entry<Write>> + Clone {
         self.live.all().chain(self.kept.as_deref())
     }
 
-    /// The live writes in effect, earliest first, and the kept one.
+    /// Returns the live writes in effect, earliest first, then the kept one.
     pub fn writes(&self) -> impl Iterator<Item = &Entry<Write>> {
         self.live.iter().chain(self.kept.as_deref())
     }
 
-    /// Sees to it that `standing` is there, live or kept.
+    /// Keeps `standing`, unless it is live and in effect.
     pub fn keep(&mut self, standing: Option<Entry<Write>>) {
         let kept = standing.filter(|write| !self.live.holds(&write.dot));
-        // What is decided about a write that is replaced arrives in some regions, in others not.
+        // Drop the decision: only some regions record one for a replaced write.
         self.kept = kept.map(|write| Box::new(Entry { settled: None, ..write }));
     }
 
-    /// Whether more than one write is there, so that some have lost, now or before.
+    /// True if the register holds several writes, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
         self.live.len() > usize::from(self.kept.is_none()) || self.live.has_aside()
     }

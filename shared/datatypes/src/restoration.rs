@@ -1,9 +1,8 @@
-//! Pairs of a lost write and the write that restored it.
+//! This module pairs each restored write with the write that restored it.
 //!
-//! The entry of a lost write keeps only the last decision about it. If one region restores it while another
-//! dismisses it, that may be the dismissal, and yet the restored value stands. Covered entries still name the
-//! restoring write, and the lost write is then found by its value. Among equal values the one that was
-//! settled first counts as restored.
+//! An entry keeps only its latest decision. After a concurrent restore and dismissal, that may be the
+//! dismissal although the restored value wins. Covered entries still name the restoring write, so the lost
+//! write is found by its value. Among equal values, the one settled first counts as restored.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +10,10 @@ use tombolo_causality::Dot;
 
 use crate::{Element, Entry, ItemState, Live, Outcome, Presence, TypeState, Write, Written};
 
-/// A lost write, and the one that wrote its value anew.
+/// A lost write and the write that restored its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restoration<'a> {
-    /// The set's element that both wrote; nothing where they wrote the item itself.
+    /// The set element written, or `None` for the item itself.
     pub element: Option<&'a Element>,
     /// The lost write.
     pub lost: Written,
@@ -24,7 +23,7 @@ pub struct Restoration<'a> {
 
 /// The content of a write.
 pub trait Restorable {
-    /// Whether restoring `self` writes `other`.
+    /// True if restoring `self` writes `other`.
     fn is_restored_as(&self, other: &Self) -> bool;
 }
 
@@ -47,8 +46,8 @@ impl Restorable for bool {
 }
 
 impl<T: Restorable> Live<T> {
-    /// All entries, earliest first, each with what became of it: it is restored for as long as a write
-    /// is in effect that restored it, whatever was decided at the same time.
+    /// Returns all entries with their outcomes, earliest first. An entry counts as restored while its
+    /// restoring write is in effect, despite any concurrent decision.
     pub fn outcomes(&self) -> impl Iterator<Item = (&Entry<T>, Outcome)> + Clone {
         let restored: BTreeSet<Dot> = self
             .outdated_restorations()
@@ -74,7 +73,7 @@ impl<T: Restorable> Live<T> {
         })
     }
 
-    /// The entries of an outcome, each with the change that decided it.
+    /// Returns the entries with `outcome`, each with the deciding change.
     fn settled_as(&self, outcome: Outcome) -> impl Iterator<Item = (&Entry<T>, Written)> {
         self.all().filter_map(move |entry| {
             let settled = entry.settled.as_ref().filter(|settled| settled.outcome == outcome)?;
@@ -82,8 +81,7 @@ impl<T: Restorable> Live<T> {
         })
     }
 
-    /// Lost writes about which something later was decided than what restored them, each with the
-    /// write that did.
+    /// Returns the restored writes whose decision was later overwritten, each with its restoring write.
     fn outdated_restorations(&self) -> impl Iterator<Item = (&Entry<T>, &Entry<T>)> {
         let deciding =
             |outcome| -> BTreeSet<Written> { self.settled_as(outcome).map(|(_, by)| by).collect() };
@@ -104,7 +102,7 @@ impl<T: Restorable> Live<T> {
 }
 
 impl ItemState {
-    /// All restored writes, each with the write that restored it.
+    /// Returns all restored writes, each with its restoring write.
     pub fn restorations(&self) -> Vec<Restoration<'_>> {
         match &self.value {
             TypeState::Register(register) => register.live.restorations(None).collect(),

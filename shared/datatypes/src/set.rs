@@ -1,15 +1,13 @@
-//! The set: scalars that regions add and remove at the same time.
+//! A set holds scalars that regions add and remove concurrently.
 //!
-//! Per element its state is every live adding and removing; which side wins is the resolver's to
-//! say. A delta names for each element that it touches what it replaces there, because one change
-//! touches many elements under one dot. The set exists while one of the changes lives that wrote
-//! it: an empty set exists, a deleted one does not.
+//! Each element keeps its live adds and removals, and the resolver picks the winning side. A delta lists
+//! replaced dots per element, because one change touches many elements under one dot. The set exists while
+//! any change that wrote it is live: an empty set exists, a deleted one does not.
 //!
-//! To a client 5 and 5.0 are one element; the state keeps each as it was sent (see `digits`).
+//! To a client 5 and 5.0 are one element, but the state keeps each spelling.
 //!
-//! Add-wins and remove-wins sets as in "A comprehensive study of Convergent and Commutative
-//! Replicated Data Types" (Shapiro et al., 2011), section 3.3.5, without unique tags of their own:
-//! a change's dot is one.
+//! These are the add-wins and remove-wins sets of "A comprehensive study of Convergent and Commutative
+//! Replicated Data Types" (Shapiro et al., 2011), section 3.3.5, with dots as the unique tags.
 
 mod digits;
 mod element;
@@ -24,57 +22,57 @@ pub(crate) use self::operate::weight;
 use crate::Live;
 use crate::delta::Incoming;
 
-/// What a change did to an element.
+/// The value that a change wrote for an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Presence {
-    /// Removed it, whether it was there or not.
+    /// The change removed the element, present or not.
     Removed,
-    /// Added it, whether it was there or not.
+    /// The change added the element, present or not.
     Added,
 }
 
-/// Every live adding and removing, and the changes by which the set exists.
+/// A set's live adds and removals, and the changes that keep it alive.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct SetState {
-    /// What lives of each element; no element without any.
+    /// The live writes of each element. Every element has at least one.
     pub elements: BTreeMap<Element, Live<Presence>>,
-    /// The set exists while any of these lives.
+    /// The set exists while any of these changes is live.
     pub live: Live<()>,
 }
 
-/// What one change does to one element.
+/// One change's effect on one element.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Touch {
-    /// The dots that it replaces there, sorted.
+    /// The replaced dots, sorted.
     pub replaced: Vec<Dot>,
-    /// What it writes there; nothing where it only replaces.
+    /// The new presence, or `None` if the change only replaces.
     pub presence: Option<Presence>,
 }
 
-/// What one change does to a set.
+/// One change's effect on a set.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct SetDelta {
-    /// The elements that it touches.
+    /// The effect on each touched element.
     pub touched: BTreeMap<Element, Touch>,
-    /// Whether the set exists by this change.
+    /// True if this change keeps the set alive.
     pub exists: bool,
 }
 
 impl SetState {
-    /// The elements that are present where `wins` prevails, in order, a number in all its digits; none
-    /// where the set does not exist.
+    /// Returns the elements present under `wins`, in order, with every spelling of a number. A deleted set
+    /// has none.
     fn present(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
         self.added(wins).filter(|_| !self.live.is_empty())
     }
 
-    /// The elements that would be present if the set existed, in order. Where it is deleted there are some
-    /// if settling a conflict was undone at the same time.
+    /// Returns the elements that would be present if the set existed, in order. A deleted set can have some
+    /// if a settlement was undone concurrently.
     fn added(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
         let added = move |live| standing(live, wins) == Some(Presence::Added);
         self.elements.iter().filter(move |(_, live)| added(live)).map(|(element, _)| element)
     }
 
-    /// Whether some element has both addings and removings, or had when a conflict was settled.
+    /// True if an element has both adds and removals, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
         self.elements.values().any(|live| {
             live.has_aside() || live.iter().any(|entry| Some(entry.value) != first(live))
@@ -99,7 +97,7 @@ impl SetState {
 
     pub(crate) fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
         let nothing = Live::default();
-        // Each element exactly once: what is joined is no longer what `seen` speaks of.
+        // Join each element exactly once: afterwards `seen` no longer describes it.
         let only_theirs = other.elements.iter().filter(|(e, _)| !self.elements.contains_key(*e));
         let new: Vec<_> = only_theirs.map(|(e, theirs)| (e.clone(), theirs)).collect();
         for (element, live) in &mut self.elements {
@@ -115,8 +113,7 @@ impl SetState {
     }
 }
 
-/// What stands of an element: the winning side where it lives, else the other; nothing where
-/// neither does.
+/// Resolves an element: `wins` if that side is live, otherwise the other side, or `None` if neither is.
 pub fn standing(live: &Live<Presence>, wins: Presence) -> Option<Presence> {
     let is_there = live.iter().any(|entry| entry.value == wins);
     if is_there { Some(wins) } else { first(live) }

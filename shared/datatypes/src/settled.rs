@@ -1,13 +1,11 @@
-//! What settling a conflict leaves in an item's state, so that it can be told of and taken back.
+//! An item records how its conflicts were settled, so that settlements can be listed and undone.
 //!
-//! A write that is settled is not ended: it lives on, out of effect, with the last
-//! that was decided about it. Of two decisions the one with the larger (stamp, dot) stands, a
-//! maximum, so joining them is commutative, associative and idempotent. Causal delivery brings a
-//! decision after the write that it is about; what has been replaced is no longer there to be
-//! settled, in whatever order the two arrive.
+//! A settled write stays live but out of effect, with its latest decision. The decision with the larger
+//! (stamp, dot) wins, so the join is commutative, associative and idempotent. Causal delivery brings a
+//! decision after its write. A replacement removes the write whether it arrives before or after the decision.
 //!
-//! Deliberately absent: copies of values. Restoring puts what stood out of effect as well, and
-//! taking that back brings it forth again.
+//! An undo needs no copy of a value. Restoring puts the previous winner out of effect, and undoing reinstates
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -15,21 +13,21 @@ use tombolo_causality::Dot;
 
 use crate::{Element, Written};
 
-/// What was decided about a write.
+/// The outcome of a decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
-    /// It is in effect, as one is about which nothing was decided.
+    /// The write is in effect, like one without a decision.
     Open,
-    /// It had lost, and was written anew by the change that decided so.
+    /// The write lost, and the deciding change wrote its value again.
     Restored,
-    /// It had lost, and was let go.
+    /// The write lost, and the loss was accepted.
     Dismissed,
-    /// It stood, and is covered by what the change that decided so has restored.
+    /// The write was winning until the deciding change restored another.
     Covered,
 }
 
 impl Outcome {
-    /// Its name, in a conflict record.
+    /// Returns the name used in conflict records.
     pub fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
@@ -40,36 +38,36 @@ impl Outcome {
     }
 }
 
-/// The last that was decided about a write.
+/// The latest decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settled {
-    /// The change that decided it, and when.
+    /// The deciding change.
     pub by: Written,
-    /// What it decided.
+    /// The decided outcome.
     pub outcome: Outcome,
 }
 
-/// A write about which something was decided.
+/// A write that has a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mark<'a> {
-    /// The set's element that it wrote; nothing where it wrote the item itself.
+    /// The set element written, or `None` for the item itself.
     pub element: Option<&'a Element>,
     /// The write.
     pub written: Written,
-    /// How long the JSON is that it wrote to a register.
+    /// The length of a register write's JSON; 0 for other types.
     pub value_bytes: usize,
-    /// What was decided.
+    /// The decision.
     pub settled: Settled,
 }
 
-/// The same as it is stored: the element, the change that wrote, and what was decided.
+/// A decision as stored, after the element and the dot of its write.
 pub type Noted = (Option<Element>, Dot, Settled);
 
-/// What one change decides about the writes in one place of an item.
+/// One change's decisions about the writes of an item or set element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settling {
-    /// The set's element that they wrote; nothing where they wrote the item itself.
+    /// The set element written, or `None` for the item itself.
     pub element: Option<Element>,
-    /// By the change that wrote.
+    /// The outcome of each write, by its dot.
     pub outcomes: BTreeMap<Dot, Outcome>,
 }

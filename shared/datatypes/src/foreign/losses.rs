@@ -1,11 +1,10 @@
-//! Writes that one of two regions must have lost.
+//! This module repairs writes that one of two regions must have lost.
 //!
-//! A state that has seen a write and does not hold it says that the write was replaced, by something that
-//! it has seen as well. Another state that has seen all of that and holds the write knows of no such
-//! thing. Both cannot be: one of the rows was lost or set back, and its item was written since. Nobody
-//! can tell from the two states which one, so the caller says who is right.
+//! A state that has seen a write but lacks it implies that it has also seen a replacement. A second state
+//! contradicts that if it has seen everything the first has and still holds the write. One of the rows was
+//! then lost or rolled back, and written since. The states do not reveal which, so the caller decides.
 //!
-//! Deliberately left alone is a place in which only removals live: one side may have forgotten them.
+//! An item or element that holds only tombstones is skipped: one side may have collected them.
 
 use tombolo_causality::{Dot, VersionVector};
 
@@ -13,10 +12,10 @@ use super::{Disputed, Side};
 use crate::{ItemState, Live, Presence, TypeState, Write};
 
 impl ItemState {
-    /// Makes both states hold the same of what one of them must have lost. `right` says which side is
-    /// right where the given one holds a write; nothing where neither can know.
+    /// Makes both states agree on writes that one must have lost. Given the side that holds a write, `right`
+    /// returns the correct side, or `None` if neither can know.
     ///
-    /// Where it answers an error, some of it may have been done all the same.
+    /// On error, the states may be partly repaired.
     pub fn settle_losses(
         &mut self,
         other: &mut Self,
@@ -62,7 +61,7 @@ struct Losses<'a, F> {
 }
 
 impl<F: Fn(Side) -> Option<Side>> Losses<'_, F> {
-    /// Settles what is lost in one place.
+    /// Repairs the losses of one item or set element.
     fn settle<T: Clone>(
         &self,
         ours: &mut Live<T>,

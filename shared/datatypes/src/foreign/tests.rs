@@ -1,4 +1,4 @@
-//! What both tell of, made the same: of writes, of what was decided about them, and of totals.
+//! Two states reconcile the writes, decisions and totals that both hold.
 
 use tombolo_causality::{Dot, Incarnation, RegionId, VersionVector};
 
@@ -12,7 +12,7 @@ fn replica(name: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1))
 }
 
-/// An item that `a` has written as its change 1 and `b` as its change 2.
+/// Builds an item written by change 1 of `a` and change 2 of `b`.
 fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
     let mut state = ItemState::new(data_type);
     for (name, seq, value) in [("a", 1, of_a), ("b", 2, of_b)] {
@@ -38,7 +38,7 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
     state
 }
 
-/// `a` holds `ours` and `b` holds `theirs`: each is right about what it wrote.
+/// Gives each side authority over its own writes: `a` is ours and `b` is theirs.
 fn by_author(replica: &ReplicaId) -> Option<Side> {
     Some(if replica.region.as_str() == "a" { Side::Ours } else { Side::Theirs })
 }
@@ -46,7 +46,7 @@ fn by_author(replica: &ReplicaId) -> Option<Side> {
 #[test]
 fn of_two_contents_of_one_write_its_authors_stands_in_both() {
     for data_type in DataType::ALL {
-        // Each is damaged in what the other has written.
+        // Each side has a corrupt copy of the other's write.
         let (mut ours, mut theirs) = (state(data_type, 1, 3), state(data_type, 3, 1));
         ours.agree(&mut theirs, by_author).unwrap();
         assert_eq!(ours, state(data_type, 1, 1), "{data_type}");
@@ -76,7 +76,7 @@ fn totals_of_different_moments_are_no_dispute() {
     assert_eq!(ours, theirs);
 }
 
-/// Without that a join would take the write in twice.
+/// Otherwise a join would duplicate the write.
 #[test]
 fn a_state_that_has_forgotten_what_it_tells_of_learns_it_again() {
     for data_type in DataType::ALL {
@@ -89,7 +89,7 @@ fn a_state_that_has_forgotten_what_it_tells_of_learns_it_again() {
     }
 }
 
-/// The same item, and what `by` decided about what `b` wrote.
+/// Builds the same item with a decision by `by` about `b`'s write.
 fn decided(data_type: DataType, by: Written, outcome: Outcome) -> ItemState {
     let mut state = state(data_type, 1, 3);
     let element = (data_type == DataType::Set).then(|| Element::new(&JsonText::from(7)).unwrap());
@@ -135,7 +135,6 @@ fn a_decision_that_one_side_has_lost_or_never_heard_of_is_no_dispute() {
     }
 }
 
-/// What was written and then set aside is as much a write as what is in effect.
 #[test]
 fn of_what_was_set_aside_the_author_is_right_too() {
     for data_type in SETTLED {

@@ -1,13 +1,13 @@
-//! Two regions' states of one item, of which each may have forgotten something else.
+//! These methods compare an item across regions that may have collected different tombstones.
 
 use tombolo_causality::{ReplicaId, VersionVector};
 
 use crate::{Entry, ItemState, Outcome, Presence, TypeState, Write};
 
 impl ItemState {
-    /// What of it is compared with another region's where both have forgotten the removals within
-    /// `cut`, or will: equal where the two are the same item. Nothing where nothing is
-    /// left. No state to be joined: of its context only what lies beyond the cut is told.
+    /// Returns a form that is equal in converged regions, whether or not they have collected up to `cut`.
+    /// Returns `None` if nothing survives. Never join the result: its context omits entries within the
+    /// horizon.
     pub fn compared(&self, cut: &VersionVector) -> Option<Self> {
         let mut state = self.clone();
         if cut.is_empty() {
@@ -19,7 +19,7 @@ impl ItemState {
         state.context = beyond(&self.context, cut);
         match &mut state.value {
             TypeState::Counter(counter) => {
-                // A tally of which nothing is left is remembered by some.
+                // Only some regions still hold a fully reset tally.
                 let is_used_up = |replica: &&ReplicaId| counter.left(replica).is_nothing();
                 let used_up: Vec<_> = counter.totals.keys().filter(is_used_up).copied().collect();
                 for replica in &used_up {
@@ -28,8 +28,8 @@ impl ItemState {
                 let totals = &counter.totals;
                 counter.bases.retain(|replica, _| totals.contains_key(replica));
             }
-            // A removal that settling a conflict has covered is forgotten by who had let go of the
-            // conflict before it heard of that.
+            // A region that dropped the conflict before it learned of the settlement has collected the
+            // covered tombstone.
             TypeState::Register(register) => {
                 let removes = |write: &Entry<Write>| write.value.value.is_none();
                 register.live.retain(|write| !(removes(write) && is_covered(write, cut)));
@@ -44,13 +44,12 @@ impl ItemState {
         (!is_nothing).then_some(state)
     }
 
-    /// Whether `version`, of which everything is applied here, is this item's present one, for a
-    /// region that has forgotten the removals within `cut`.
+    /// True if `version` is the item's current version, given collection up to `cut`. All of `version` must
+    /// be applied here.
     ///
-    /// Two regions may have different versions for the same item. Of a register each is known
-    /// for what it is: all that lives is in it, and nothing else was different but within
-    /// the cut. Of other types a removal leaves no trace of its own, so there one that
-    /// lacks what has touched the item here is taken for an earlier one.
+    /// Two regions may have different versions of the same item. A register accepts any version that covers
+    /// its live writes and differs only within the horizon. In other types a removal leaves no entry, so a
+    /// version that lacks part of the local context counts as stale.
     pub fn has_version(&self, version: &VersionVector, cut: &VersionVector) -> bool {
         let context = &self.context;
         if version == context {
@@ -70,7 +69,7 @@ fn is_covered<T>(entry: &Entry<T>, cut: &VersionVector) -> bool {
     entry.outcome() == Outcome::Covered && cut.contains(&entry.dot)
 }
 
-/// What of `vector` lies beyond `cut`.
+/// Returns the entries of `vector` that exceed `cut`.
 pub(crate) fn beyond(vector: &VersionVector, cut: &VersionVector) -> VersionVector {
     vector.iter().filter(|(replica, seq)| *seq > cut.get(replica)).collect()
 }

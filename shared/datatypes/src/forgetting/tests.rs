@@ -1,4 +1,4 @@
-//! Exact states before and after.
+//! These tests check exact states before and after garbage collection.
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 
@@ -22,7 +22,7 @@ fn write(value: Option<i64>) -> DeltaBody {
     DeltaBody::Register(RegisterDelta(Some(value.map(JsonText::from).into())))
 }
 
-/// An item that these changes have touched, each with what it replaces.
+/// Builds an item from changes, each with the dots that it replaces.
 fn item(data_type: DataType, changes: &[(Dot, &[Dot], DeltaBody)]) -> ItemState {
     let mut state = ItemState::new(data_type);
     for (dot, ctx, body) in changes {
@@ -86,7 +86,8 @@ fn of_a_set_that_lives_the_removed_elements_go() {
     assert_eq!(set.elements.keys().map(|e| e.text().as_str()).collect::<Vec<_>>(), ["2"]);
 }
 
-/// An element that is removed twice: first beside an adding, which is what `decided` tells of in order.
+/// Builds a set whose element is removed twice. The first removal is concurrent with an add, and `decided`
+/// lists the decisions about it in order.
 fn removed_twice(decided: &[(Dot, Outcome)]) -> ItemState {
     let element = Element::new(&JsonText::from(1)).unwrap();
     let touch = |presence, replaced: &[Dot]| {
@@ -117,8 +118,8 @@ fn elements(state: &ItemState) -> usize {
     set.elements.len()
 }
 
-/// Whoever had not heard of it held the removing as dismissed, did not forget it, and had an open conflict
-/// with the next adding that others had not.
+/// A region that missed the undo still holds the removal as dismissed and keeps it. It alone would see a
+/// conflict with the next add.
 #[test]
 fn a_removing_that_was_brought_back_is_forgotten_with_the_change_that_did() {
     let decided = [(dot("a", 3), Outcome::Dismissed), (dot("b", 4), Outcome::Open)];
@@ -129,7 +130,7 @@ fn a_removing_that_was_brought_back_is_forgotten_with_the_change_that_did() {
     assert_eq!(elements(&state), 0);
 }
 
-/// Whoever had let go of the conflict before forgot it, and the next adding showed there alone.
+/// A region that dropped the conflict earlier collects the removal. The next add would be visible only there.
 #[test]
 fn a_removing_that_is_covered_is_forgotten_with_the_others() {
     let mut state = removed_twice(&[(dot("a", 3), Outcome::Covered)]);
@@ -140,7 +141,7 @@ fn a_removing_that_is_covered_is_forgotten_with_the_others() {
     assert_eq!(elements(&dismissed), 1, "a conflict is kept");
 }
 
-/// Two regions, of which one had forgotten the item when it was written anew.
+/// One of two regions had collected the item when it was rewritten.
 #[test]
 fn an_item_written_anew_is_known_by_either_of_its_versions() {
     let (put, deleted, anew) = (dot("a", 1), dot("b", 2), dot("a", 7));
@@ -182,7 +183,7 @@ fn an_old_copy_gives_up_what_was_removed_and_keeps_what_it_wrote_since() {
     assert_eq!(lives(&with), [old, own]);
 }
 
-/// Both were written by one change: that the other element is still told says nothing of this one.
+/// Both elements share a dot, so the survival of one proves nothing about the other.
 #[test]
 fn an_old_copy_gives_up_the_removed_one_of_two_elements_that_were_added_together() {
     let set = |elements: &[i64]| {
@@ -198,7 +199,7 @@ fn an_old_copy_gives_up_the_removed_one_of_two_elements_that_were_added_together
     assert_eq!(copy, theirs);
 }
 
-/// Found by the simulated world: a region that is behind forgot the removal and took the adding.
+/// Otherwise a lagging region would collect the removal and then accept the concurrent add.
 #[test]
 fn a_removal_that_the_other_state_tells_of_is_kept_for_what_may_stand_beside_it() {
     let element = Element::new(&JsonText::from(1)).unwrap();

@@ -1,8 +1,8 @@
-//! The escapes of JSON strings: resolved, and written again with no more than are needed.
+//! These functions escape and unescape JSON strings.
 
 use std::borrow::Cow;
 
-/// The text of a checked string, with its escapes resolved.
+/// Resolves the escapes of a validated string.
 pub(super) fn unescaped(raw: &str) -> Cow<'_, str> {
     if !raw.contains('\\') {
         return Cow::Borrowed(raw);
@@ -29,13 +29,13 @@ pub(super) fn unescaped(raw: &str) -> Cow<'_, str> {
     Cow::Owned(String::from_utf16_lossy(&units))
 }
 
-/// Appends `c` as UTF-16 and answers NUL, which never stands for itself in a checked string.
+/// Appends `c` as UTF-16. Returns NUL, which never appears unescaped in a validated string.
 fn push(units: &mut Vec<u16>, c: char) -> char {
     units.extend_from_slice(c.encode_utf16(&mut [0; 2]));
     '\0'
 }
 
-/// `text` as a JSON string, with only the escapes that the grammar asks for.
+/// Quotes `text` as a JSON string with minimal escapes.
 pub(super) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');

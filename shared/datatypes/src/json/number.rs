@@ -1,24 +1,23 @@
-//! Comparing JSON numbers exactly, from their digits.
+//! This module compares JSON numbers exactly, from their digits.
 //!
-//! A number is 0.d₁d₂d₃… × 10^(exponent + shift): the digits are compared one by one and never
-//! moved, the exponent is never carried out. So 1e999999999 costs what its eleven bytes cost.
-//! Whole numbers without an exponent, which most are, are compared by their lengths and bytes.
+//! A number is 0.d₁d₂d₃… × 10^(exponent + shift). The exponent is never expanded, so 1e999999999 costs only
+//! its eleven bytes. Plain integers, the common case, compare by length and bytes.
 
 use core::cmp::Ordering;
 
-/// A number in its written parts.
+/// A number split into its lexical parts.
 struct Parts<'a> {
     negative: bool,
     whole: &'a [u8],
     fraction: &'a [u8],
     exponent_negative: bool,
-    /// Without leading zeros.
+    /// The exponent's digits, without leading zeros.
     exponent: &'a [u8],
-    /// How far the first digit stands from the point, where the exponent is 0.
+    /// The distance of the first significant digit from the point, ignoring the exponent.
     shift: i128,
 }
 
-/// Compares what two checked numbers mean; -0 is 0.
+/// Compares two validated numbers by value; -0 equals 0.
 pub(super) fn compare(one: &str, other: &str) -> Ordering {
     if is_plain(one) && is_plain(other) {
         return one.len().cmp(&other.len()).then_with(|| one.cmp(other));
@@ -31,7 +30,7 @@ pub(super) fn compare(one: &str, other: &str) -> Ordering {
     }
 }
 
-/// Whether a checked number is written with digits alone; the first of them is then no needless 0.
+/// True if a validated number has only digits. The grammar rules out leading zeros.
 fn is_plain(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -75,7 +74,7 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Compares two numbers that are not zero, their signs aside.
+    /// Compares the absolute values of two nonzero numbers.
     fn cmp_magnitude(&self, other: &Self) -> Ordering {
         let exponents = self.exponent_less(other) + self.shift - other.shift;
         exponents.cmp(&0).then_with(|| {
@@ -92,9 +91,9 @@ impl<'a> Parts<'a> {
         })
     }
 
-    /// This exponent less the other one, exactly, or far beyond what shifts can make up for.
+    /// Subtracts the other exponent from this one. The result is exact, or too large for any shift to offset.
     ///
-    /// Once the difference of the leading digits is more than 1 no later digit brings it back.
+    /// Once the leading digits differ by more than 1, later digits cannot close the gap.
     fn exponent_less(&self, other: &Self) -> i128 {
         const FAR: i128 = 1 << 100;
         let width = self.exponent.len().max(other.exponent.len());
@@ -108,7 +107,7 @@ impl<'a> Parts<'a> {
         difference
     }
 
-    /// The signed digit of the exponent at 10^`place`.
+    /// Returns the exponent's signed digit at 10^`place`.
     fn exponent_digit(&self, place: usize) -> i128 {
         let at = self.exponent.len().checked_sub(place + 1);
         let digit = at.map_or(0, |at| i128::from(self.exponent[at] - b'0'));
@@ -117,7 +116,7 @@ impl<'a> Parts<'a> {
 }
 
 fn length(bytes: usize) -> i128 {
-    // No text is as long as that.
+    // No text is long enough to saturate.
     i128::try_from(bytes).unwrap_or(i128::MAX)
 }
 
@@ -185,7 +184,7 @@ mod tests {
             prop_assert_eq!(compare(&one.to_string(), &other.to_string()), one.cmp(&other));
         }
 
-        /// A short decimal is the double nearest to it, and doubles that differ are in its order.
+        /// Short decimals sort like their nearest doubles.
         #[test]
         fn short_decimals_agree_with_doubles(
             one in r"-?(0|[1-9][0-9]{0,4})(\.[0-9]{1,4})?([eE][+-]?[0-9]{1,2})?",

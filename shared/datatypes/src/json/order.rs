@@ -1,9 +1,8 @@
-//! The one order of all JSON values, the same in every region.
+//! JSON values have one total order, the same in every region.
 //!
-//! null < boolean < number < string < array < object; false < true; numbers by their exact value;
-//! strings by their characters, escapes resolved; arrays element by element, then the shorter
-//! first; objects member by member in the order of their names, each by name and then value, then
-//! the one with fewer first. Values that mean the same are ordered by their bytes.
+//! Kinds sort as null < boolean < number < string < array < object, and false < true. Numbers compare by
+//! exact value, and strings by unescaped characters. Arrays compare lexicographically. So do objects, as
+//! (name, value) pairs sorted by name. Equivalent values are ordered by their bytes.
 
 use core::cmp::Ordering;
 
@@ -11,12 +10,12 @@ use super::escapes::unescaped;
 use super::number;
 use super::tree::{Node, parse};
 
-/// Compares two checked, compact texts.
+/// Compares two validated, compact texts.
 pub(super) fn compare(one: &str, other: &str) -> Ordering {
     compare_meanings(one, other).then_with(|| one.cmp(other))
 }
 
-/// The same, where texts that mean the same are equal.
+/// Compares by value only, so that equivalent texts are equal.
 pub(super) fn compare_meanings(one: &str, other: &str) -> Ordering {
     if one == other {
         return Ordering::Equal;
@@ -29,7 +28,7 @@ pub(super) fn compare_meanings(one: &str, other: &str) -> Ordering {
     })
 }
 
-/// Whether a checked text is a number.
+/// True if a validated text is a number.
 pub(super) fn is_number(text: &str) -> bool {
     kind(text) == NUMBER
 }
@@ -38,10 +37,10 @@ fn quoted(text: &str) -> Option<&str> {
     text.strip_prefix('"')?.strip_suffix('"')
 }
 
-/// The place of numbers among the kinds.
+/// The rank of numbers among the kinds.
 const NUMBER: u8 = 2;
 
-/// The place of a text's kind in the order.
+/// Returns the rank of a text's kind.
 fn kind(text: &str) -> u8 {
     match text.as_bytes().first() {
         Some(b't' | b'f') => 1,
@@ -53,7 +52,7 @@ fn kind(text: &str) -> u8 {
     }
 }
 
-/// Recurses as deep as a value may be nested.
+/// Compares two trees. The nesting limit bounds the recursion.
 fn cmp_nodes(one: &Node<'_>, other: &Node<'_>) -> Ordering {
     match (one, other) {
         (Node::Boolean(one), Node::Boolean(other)) => one.cmp(other),

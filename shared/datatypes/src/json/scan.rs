@@ -1,4 +1,4 @@
-//! One pass over a JSON text that checks its grammar (RFC 8259) without building anything.
+//! The scanner validates a JSON text (RFC 8259) in one pass, without building a tree.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -6,8 +6,7 @@ use std::collections::BTreeSet;
 use super::escapes::unescaped;
 use super::{JsonError, JsonFault, JsonText};
 
-/// Checks that `text` is one JSON value; answers how many bytes of white space stand outside
-/// its strings.
+/// Checks that `text` is one JSON value. Returns the number of white space bytes outside strings.
 pub(super) fn check(text: &str) -> Result<usize, JsonError> {
     let mut scanner = Scanner { text: text.as_bytes(), at: 0, spaces: 0 };
     scanner.value(0)?;
@@ -18,7 +17,7 @@ pub(super) fn check(text: &str) -> Result<usize, JsonError> {
     Ok(scanner.spaces)
 }
 
-/// A checked `text` without the white space outside its strings.
+/// Strips the white space outside strings from a validated `text`.
 pub(super) fn compact(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut quoted, mut escaped) = (false, false);
@@ -95,7 +94,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Answers what stands between the quotes, escapes and all.
+    /// Returns the raw text between the quotes.
     fn string(&mut self) -> Result<&'a str, JsonError> {
         self.at += 1;
         let start = self.at;
@@ -109,7 +108,7 @@ impl<'a> Scanner<'a> {
         }
         let raw = &self.text[start..self.at];
         self.at += 1;
-        // Cut at quotes, which are ASCII, out of what is UTF-8.
+        // Slicing UTF-8 at ASCII quotes keeps it valid.
         core::str::from_utf8(raw).map_err(|_| self.fault(JsonFault::NotUtf8))
     }
 
@@ -135,7 +134,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Takes `uXXXX`.
+    /// Consumes `uXXXX`.
     fn code_unit(&mut self) -> Result<u16, JsonError> {
         self.at += 1;
         let mut unit = 0;
@@ -197,7 +196,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Whether what was just opened is empty.
+    /// Consumes `end` and returns true if the container just opened is empty.
     fn closes(&mut self, end: u8) -> Result<bool, JsonError> {
         self.skip_space();
         let closes = self.peek()? == end;
@@ -205,7 +204,7 @@ impl<'a> Scanner<'a> {
         Ok(closes)
     }
 
-    /// Takes a comma (true) or the end (false).
+    /// Consumes a comma (true) or `end` (false).
     fn goes_on(&mut self, end: u8) -> Result<bool, JsonError> {
         self.skip_space();
         match self.peek()? {
@@ -245,8 +244,8 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// The member names of one object: a short list, then a tree, so that neither a small object
-/// allocates much nor a large one takes quadratic time.
+/// The member names of one object. A short list saves allocations in small objects, and a tree avoids
+/// quadratic time in large ones.
 #[derive(Default)]
 struct Names<'a> {
     few: Vec<Cow<'a, str>>,
@@ -256,7 +255,7 @@ struct Names<'a> {
 const FEW_MAX: usize = 16;
 
 impl<'a> Names<'a> {
-    /// Gives the name back where it is already there.
+    /// Inserts a name, or returns it as the error if it is a duplicate.
     fn insert(&mut self, name: Cow<'a, str>) -> Result<(), String> {
         if self.few.contains(&name) || self.many.contains(&name) {
             return Err(name.into_owned());

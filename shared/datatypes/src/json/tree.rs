@@ -1,14 +1,13 @@
-//! A checked text as a tree that borrows from it: for comparing values, and for taking arrays apart.
+//! This parser builds a borrowed tree from a validated text, to compare values and split arrays.
 //!
-//! Built in one pass, in memory proportional to the text. Total: a text that was not checked gives
-//! some tree, never a panic.
+//! It takes one pass and memory proportional to the text. Invalid text yields an arbitrary tree.
 
 use std::borrow::Cow;
 
 use super::JsonText;
 use super::escapes::unescaped;
 
-/// A value. Ordered kinds first, as [`super::order`] orders them.
+/// A JSON value. The variants follow the order of [`super::order`].
 #[derive(Debug)]
 pub(super) enum Node<'a> {
     Null,
@@ -16,16 +15,16 @@ pub(super) enum Node<'a> {
     Number(&'a str),
     Text(Cow<'a, str>),
     Array(Vec<Node<'a>>),
-    /// Its members by name.
+    /// The members, sorted by name.
     Object(Vec<(Cow<'a, str>, Node<'a>)>),
 }
 
-/// The tree of a checked, compact `text`.
+/// Parses a validated, compact `text`.
 pub(super) fn parse(text: &str) -> Node<'_> {
     Reader { text, at: 0 }.value(0)
 }
 
-/// The texts of an array's elements; nothing where `text` is no array.
+/// Returns the texts of an array's elements, or `None` if `text` is not an array.
 pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
     let mut reader = Reader { text, at: 0 };
     if !reader.takes(b'[') {
@@ -56,7 +55,7 @@ impl<'a> Reader<'a> {
             Some(b'f') => self.word("false", Node::Boolean(false)),
             Some(b'-' | b'0'..=b'9') => self.number(),
             Some(b'n') => self.word("null", Node::Null),
-            // In no checked text: there is nothing to go on with.
+            // The text is invalid, so stop parsing.
             _ => {
                 self.at = self.text.len();
                 Node::Null

@@ -1,16 +1,16 @@
-//! One number in several digits: 5, 5.0 and 5e0 are one element to every client.
+//! A number has several spellings: 5, 5.0 and 5e0 are one element to every client.
 //!
-//! The state keeps each as it was sent, with its own addings and removings, so that regions of every
-//! version have the same states and digests. Only what is asked and what is shown treat them as one:
+//! The state keeps each spelling with its own adds and removals, so that all releases compute the same states
+//! and digests. Only operations and reads unify them:
 //!
-//! - Adding a number writes the digits that the set has for it, or its own where the set has none.
-//! - Putting a set writes the listed digits, and removes the numbers that it had in others.
-//! - Removing a number removes it in all digits that the set has for it, and in its own.
-//! - A reader sees a number once, in the first of the digits in which it is present.
+//! - Adding a number uses the set's spellings of it, or the client's if the set has none.
+//! - Putting a set writes the listed spellings and removes the others.
+//! - Removing a number removes the set's spellings and the client's.
+//! - A reader sees a number once, in its first present spelling.
 //!
-//! So an adding and a removing at the same time meet in the same digits, and the resolver decides
-//! between them. They miss each other where one writes digits that the other's region did not have and
-//! the removing did not name: the number is then present under either resolver.
+//! So a concurrent add and removal normally meet in one spelling, and the resolver decides. They miss each
+//! other if the add uses a spelling that the removing region neither held nor named. The number is then
+//! present under either resolver.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use super::{Element, Presence, SetState};
 use crate::Operation;
 
 impl SetState {
-    /// The elements that a reader sees where `wins` prevails, in order, each once.
+    /// Returns the elements that a reader sees under `wins`, in order and without duplicates.
     pub fn shown(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
         let mut before: Option<&Element> = None;
         self.present(wins).filter(move |element| {
@@ -28,7 +28,7 @@ impl SetState {
         })
     }
 
-    /// What `operation` asks, in the digits that this set has for its numbers.
+    /// Rewrites `operation` to use this set's spellings of its numbers.
     #[must_use]
     pub fn in_its_digits(&self, operation: Operation) -> Operation {
         let Operation::Elements { added, removed } = operation else { return operation };
@@ -41,7 +41,7 @@ impl SetState {
         Operation::Elements { added: added.into_iter().collect(), removed: removed.collect() }
     }
 
-    /// `elements`, the numbers among them in the digits that this set has for them, if it has any.
+    /// Replaces each number in `elements` with this set's spellings of it, if any.
     fn in_own_digits(&self, elements: BTreeSet<Element>) -> BTreeSet<Element> {
         let in_own = elements.into_iter().flat_map(|element| {
             let digits = self.digits(&element);
@@ -50,7 +50,7 @@ impl SetState {
         in_own.collect()
     }
 
-    /// The digits in which an adding of a number lives; nothing for any other element.
+    /// Returns the spellings of a number that have a live add. Other elements have none.
     fn digits(&self, element: &Element) -> Vec<Element> {
         if !element.text().is_number() || self.live.is_empty() {
             return Vec::new();

@@ -1,46 +1,45 @@
-//! An element of a set: a JSON scalar, by its canonical text.
+//! A set element is a JSON scalar, identified by its canonical text.
 
 use core::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use crate::JsonText;
 
-/// A scalar, a string in the one way to write it, a number with the digits it was sent with.
+/// A scalar. A string has minimal escapes, and a number keeps its spelling.
 ///
-/// 1 and 1.0 are unequal here, since both are stored as they were sent, and yet
-/// [the same](Self::is_same) element to a client. Ordered as JSON values are, so that all the ways to
-/// write one number are neighbours.
+/// 1 and 1.0 are unequal here, but [the same](Self::is_same) element to a client. Elements sort as JSON
+/// values, so all spellings of a number are adjacent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Element(JsonText);
 
 impl Element {
-    /// The element that `value` writes; nothing where it is an array or an object.
+    /// Converts a scalar. Returns `None` for an array or an object.
     pub fn new(value: &JsonText) -> Option<Self> {
         value.canonical_scalar().map(Self)
     }
 
-    /// Takes an element's text as it was stored: the inverse of [`Self::text`].
+    /// Wraps a stored element's text: the inverse of [`Self::text`].
     pub fn from_checked(text: &str) -> Self {
         Self(JsonText::from_checked(text))
     }
 
-    /// Its canonical text.
+    /// Returns the canonical text.
     pub fn text(&self) -> &JsonText {
         &self.0
     }
 
-    /// Whether both are one element to a client: one scalar, a number in whatever digits.
+    /// True if both are the same scalar, ignoring the spelling of numbers.
     pub fn is_same(&self, other: &Self) -> bool {
         self == other || self.0.is_number() && other.0.is_number() && self.0.means(&other.0)
     }
 
-    /// The element of `elements` that is the same.
+    /// Finds the same scalar in `elements`, in any spelling.
     pub fn find_same<'a>(&self, elements: &'a BTreeSet<Self>) -> Option<&'a Self> {
         let (before, after) = (elements.range(..=self).next_back(), elements.range(self..).next());
         before.into_iter().chain(after).find(|element| element.is_same(self))
     }
 
-    /// `elements` in order, each once: of the ways to write a number the first.
+    /// Sorts and deduplicates `elements`, keeping the spelling of each number that sorts first.
     pub fn each_once(elements: impl IntoIterator<Item = Self>) -> BTreeSet<Self> {
         let mut elements: Vec<_> = elements.into_iter().collect();
         elements.sort_unstable();

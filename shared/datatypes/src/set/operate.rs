@@ -1,4 +1,4 @@
-//! What an operation does to a set as it stands.
+//! This module turns an operation on a set into a delta.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use super::{Element, Presence, SetDelta, SetState, Touch, standing};
 use crate::delta::DOT_BYTES;
 use crate::{Basis, DataType, ItemLimits, JsonText, Operation, OperationError};
 
-/// What an element takes beside its text, in a delta and in a row.
+/// The overhead of an element beyond its text, in a delta and in a row.
 const ELEMENT_BYTES: usize = 24;
 
 impl SetState {
@@ -21,7 +21,7 @@ impl SetState {
         let (wins, version) = (basis.wins, basis.version.as_ref());
         let delta = match operation {
             Operation::Elements { added, removed } => {
-                // A set that begins anew begins without what was in the one before.
+                // A recreated set must not inherit elements from the deleted one.
                 let left = self.added(wins).filter(|_| self.live.is_empty());
                 let removed = left.chain(removed).map(|element| (element, Presence::Removed));
                 let added = added.iter().map(|element| (element, Presence::Added));
@@ -45,8 +45,8 @@ impl SetState {
         Ok(delta)
     }
 
-    /// Writes each of `writes` on top of what stands there, or of what is in `version` where one is
-    /// named; of two for one element the later.
+    /// Builds a delta in which each write replaces its element's winners, or the writes within `version` if
+    /// given. The last write to an element counts.
     fn delta<'a>(
         &self,
         writes: impl Iterator<Item = (&'a Element, Presence)>,
@@ -68,8 +68,7 @@ impl SetState {
         SetDelta { touched, exists }
     }
 
-    /// A set is a value, and so bounded; and so is what one change says of it, be it of elements that are not
-    /// there.
+    /// Checks the size of the resulting set and of the delta, which may also list absent elements.
     fn check_size(
         &self,
         delta: &SetDelta,
@@ -94,19 +93,19 @@ impl SetState {
 }
 
 impl SetDelta {
-    /// About how long it is, and no shorter than its encoding.
+    /// Estimates the encoded size from above.
     pub(crate) fn bytes(&self) -> usize {
         let touched = self.touched.iter();
         touched.map(|(element, touch)| weight(element) + DOT_BYTES * touch.replaced.len()).sum()
     }
 }
 
-/// What an element weighs.
+/// Returns an element's size, including overhead.
 pub(crate) fn weight(element: &Element) -> usize {
     element.text().as_str().len() + ELEMENT_BYTES
 }
 
-/// The elements of an array of scalars, each once.
+/// Returns the distinct elements of an array of scalars.
 fn listed(value: &JsonText) -> Result<BTreeSet<Element>, OperationError> {
     let elements: Option<Option<Vec<_>>> =
         value.elements().map(|all| all.iter().map(Element::new).collect());
