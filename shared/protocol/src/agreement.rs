@@ -1,4 +1,4 @@
-//! A voter's record on disk, and the packets of the agreement.
+//! This module encodes a voter's durable record and the agreement's packets.
 //!
 //! ```text
 //! record: version u8 │ postcard │ crc32c u32 le

@@ -1,7 +1,7 @@
-//! Calls on tables and members in the words in which they are passed on to the region that orders
-//! them, and the codes of its refusals.
+//! This module converts table and member commands to the requests that regions forward to the sequencer, and
+//! refusals to codes.
 //!
-//! What is named that this version does not know makes no call, and the region says so.
+//! A request with a name that this release does not know is refused as malformed.
 
 use core::mem::discriminant;
 
@@ -11,17 +11,17 @@ use tombolo_resolvers::ResolverKind;
 
 use crate::{MemberAction, TableAction, TableRequest};
 
-/// The call names something that this version does not know.
+/// The call uses a name that this release does not know.
 pub const MALFORMED: &str = "malformed";
-/// It was not decided, or nobody knows.
+/// The call was not decided, or its outcome is unknown.
 pub const UNAVAILABLE: &str = "unavailable";
-/// Something is waited for first: an earlier removal of the same region, or what others have of what was
-/// ordered before.
+/// The call must wait for an earlier removal of the same region, or for earlier ordered changes that peers
+/// hold.
 pub const MEMBERSHIP_PENDING: &str = "membership_pending";
-/// By the regions' settings more than one orders.
+/// The regions' settings name more than one sequencer.
 pub const SETTINGS_DIFFER: &str = "settings_differ";
 
-/// What a call can be refused for, each by its code.
+/// The refusals of a call, by code.
 const REFUSALS: [(&str, Refusal); 10] = [
     ("table_exists", Refusal::TableExists),
     ("too_many_tables", Refusal::TooManyTables),
@@ -35,20 +35,20 @@ const REFUSALS: [(&str, Refusal); 10] = [
     ("last_member", Refusal::LastMember),
 ];
 
-/// The code of a refusal.
+/// Returns the code of a refusal.
 pub fn code_of(refusal: &Refusal) -> &'static str {
     let found = REFUSALS.iter().find(|(_, known)| discriminant(known) == discriminant(refusal));
     found.map_or(UNAVAILABLE, |(code, _)| code)
 }
 
-/// The refusal of that code; nothing where it says only that nothing is known to be decided.
+/// Returns the refusal for `code`, or `None` if the code reports no definite decision.
 pub fn refusal_of(code: &str) -> Option<Refusal> {
     let found = REFUSALS.iter().find(|(known, _)| *known == code);
     found.map(|(_, refusal)| refusal.clone())
 }
 
 impl TableRequest {
-    /// The words for `command`; nothing for a call that no sequencer decides.
+    /// Converts `command`. Returns `None` if a sequencer cannot decide it.
     pub fn of(command: TableCommand) -> Option<Self> {
         let TableCommand { name, operation, condition, request } = command;
         let action = match operation {
@@ -68,7 +68,7 @@ impl TableRequest {
         Some(Self { name: name.as_str().to_owned(), action, condition, named })
     }
 
-    /// The call that a peer passes on; nothing where it is none of this version.
+    /// Converts a forwarded request. Returns `None` if it is invalid in this release.
     pub fn into_command(self) -> Option<TableCommand> {
         let Self { name, action, condition, named } = self;
         let operation = match action {
@@ -105,7 +105,7 @@ impl From<&MemberCommand> for MemberAction {
 }
 
 impl MemberAction {
-    /// The call that a peer passes on; nothing where its address is none.
+    /// Converts a forwarded request. Returns `None` if its address is invalid.
     pub fn into_command(self) -> Option<MemberCommand> {
         Some(match self {
             Self::Remove { region } => MemberCommand::Remove { region, is_lost: false },
@@ -176,7 +176,7 @@ mod tests {
         assert!(defining("register", "max", "session").is_some());
         assert_eq!(defining("registry", "max", "session"), None);
         assert_eq!(defining("register", "most", "session"), None);
-        // Of another data type.
+        // This resolver belongs to another data type.
         assert_eq!(defining("register", "merge", "session"), None);
         assert_eq!(defining("register", "max", "strong"), None);
     }

@@ -1,8 +1,7 @@
-//! The tables of a region, its members, and up to where removals are forgotten, as they are
-//! stored beside its state.
+//! The stored catalog holds a region's tables, members and collection horizon.
 //!
-//! As long as the members are those of the settings nothing is said of them, in version 1; and
-//! nothing of a cut before the first, in version 2.
+//! The encoder uses the lowest version that fits: 1 while the members come from the settings, and 2 until the
+//! first horizon.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{Catalog, Collected};
@@ -15,19 +14,19 @@ use crate::rules::{at_most, holds};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
-/// The same with members behind the tables.
+/// The version that appends the members to the tables.
 const WITH_MEMBERS: u8 = 2;
-/// The same with members, where there is a list, and with the cut.
+/// The version that appends optional members and the horizon.
 const WITH_CUT: u8 = 3;
 const WHAT: &str = "catalog";
 
-/// Replicas, and the tables that name them.
+/// The replicas, and the tables that refer to them.
 type TablesV1<'a> = (Vec<ReplicaId>, Vec<TableV1<&'a [u8]>>);
 
-/// A cut, and the change that has agreed on it.
+/// A collection horizon and the change that set it.
 type CutV1 = (Vec<WireDot>, WireDot);
 
-/// Encodes all of it. Equal catalogs have equal bytes.
+/// Encodes a catalog. Equal catalogs have equal bytes.
 pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     at_most("tables", catalog.len(), Catalog::TABLES_MAX)?;
     let mut replicas = ReplicaTable::default();
@@ -79,7 +78,7 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         }
         _ => {}
     }
-    // An id that stands twice has taken another table's place.
+    // A duplicate id would have overwritten another table.
     holds(WHAT, catalog.len() == tables.len())?;
     Ok(catalog)
 }

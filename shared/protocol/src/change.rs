@@ -1,4 +1,4 @@
-//! Changes: encoded once by their author, carried verbatim ever after.
+//! An author encodes each change once, and its bytes then travel verbatim.
 
 mod body;
 pub(crate) mod delta;
@@ -24,9 +24,9 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 const WHAT: &str = "change";
 
-/// Encodes `change`, once and for all.
+/// Encodes `change` into its final bytes.
 ///
-/// Refuses what [`decode_change`] would: then nothing may be written.
+/// Fails if [`decode_change`] would reject the result. The caller must then write nothing.
 pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
     check(&change)?;
     let mut replicas = ReplicaTable::default();
@@ -53,7 +53,7 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
     Ok(SealedChange { change, bytes })
 }
 
-/// Decodes a change that was encoded by [`seal`], here or elsewhere.
+/// Decodes a change that any region encoded with [`seal`].
 pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
     let wire: ChangeV1<'_> = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
     let replicas = Replicas::new(&wire.replicas)?;
@@ -74,7 +74,7 @@ pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
     Ok(change)
 }
 
-/// Only the name of an encoded change, without decoding the rest.
+/// Decodes only the dot of a change.
 pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
     let (seq, rest) = take::<u64>(WHAT, versioned(WHAT, VERSION, bytes)?)?;
     let (replicas, rest) = take::<u64>(WHAT, rest)?;
@@ -83,7 +83,7 @@ pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
     Ok(Dot::new(author, seq))
 }
 
-/// What the types do not promise of a change. Dots and vectors are checked where they are written.
+/// Checks the invariants that the types do not enforce. The replica table checks dots and vectors.
 fn check(change: &Change) -> Result<(), Flaw> {
     match &change.body {
         Body::Items(items) => {

@@ -1,4 +1,4 @@
-//! Where a listing of conflicts goes on: opaque to clients, checked when it comes back.
+//! A conflict cursor resumes a conflict listing. It is opaque to clients and carries a checksum.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,15 +15,15 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 const WHAT: &str = "conflict cursor";
 const CHECKSUM_BYTES: usize = 4;
-/// A key, two dots and what is around them.
+/// The longest cursor: enough for a key, two dots and their framing.
 const TEXT_BYTES_MAX: usize = 2_048;
 
-/// A place in the listing.
+/// A position in the listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictCursor {
     /// The item.
     pub item: ItemKey,
-    /// The last record told of it; nothing where none was.
+    /// The item's last listed record, if any.
     pub after: Option<(Written, ConflictId)>,
 }
 
@@ -34,7 +34,7 @@ struct CursorV1<'a> {
     after: Option<(Stamp, Dot, [u8; 16])>,
 }
 
-/// URL-safe text.
+/// Encodes a cursor as URL-safe text.
 pub fn encode_conflict_cursor(cursor: &ConflictCursor) -> Result<String, EncodeError> {
     let ConflictCursor { item: ItemKey { table, key }, after } = cursor;
     let after = after.map(|(Written { stamp, dot }, id)| (stamp.to_wide_bits(), dot, id.0));
@@ -44,7 +44,7 @@ pub fn encode_conflict_cursor(cursor: &ConflictCursor) -> Result<String, EncodeE
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// The inverse of [`encode_conflict_cursor`], of any text.
+/// Validates untrusted text: the inverse of [`encode_conflict_cursor`].
 pub fn decode_conflict_cursor(text: &str) -> Result<ConflictCursor, DecodeError> {
     let malformed = DecodeError::Malformed { what: WHAT };
     if text.len() > TEXT_BYTES_MAX {

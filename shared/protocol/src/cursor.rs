@@ -1,12 +1,10 @@
-//! Where a scan goes on, and of which table: opaque to clients, and safe in a URL.
+//! A scan cursor resumes the scan of one table. It is opaque to clients and URL-safe.
 //!
-//! A scan goes on after a *place*: any text from the last key that it has looked at up to the next one. Version
-//! 1 writes the place alone, and regions of earlier releases read nothing else. So the table is named in the
-//! place itself, by a mark behind the last key. Where no mark fits between the two keys, version 2 names the
-//! table beside the place.
+//! A scan resumes after a *position*: any text from the last scanned key up to the next key. Version 1 holds
+//! only the position, and earlier releases read nothing else. So a tag after the last key identifies the
+//! table within the position. If no tag fits between the two keys, version 2 stores it separately.
 //!
-//! A checksum tells a damaged cursor from one that was given out. Nothing here is secret. A cursor is bound to
-//! no view and no region.
+//! A checksum detects damage. A cursor is not secret, and is not bound to a view or region.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,26 +13,26 @@ use tombolo_replication::{Key, TableId};
 use crate::DecodeError;
 
 const WHAT: &str = "cursor";
-/// A place.
+/// The version that holds only a position.
 const PLAIN: u8 = 1;
-/// A table's mark, and a place.
+/// The version that holds a table tag and a position.
 const BESIDE: u8 = 2;
-/// A table's mark in hexadecimal digits: two tables share one by a chance of one in 2^48.
+/// The hex digits of a table tag. Two tables collide with probability 2^-48.
 const MARK_BYTES: usize = 12;
-/// What is around a mark in a place. It sorts before nearly all that follows a key in another one, and no
-/// key is likely to end so.
+/// The delimiters of an embedded tag. They sort before almost any key suffix, and real keys are unlikely to
+/// end in them.
 const AROUND_MARK: [&str; 2] = ["\0\0\u{2}", "\u{3}"];
 
-/// A place in a table where a scan goes on.
+/// The position at which a table's scan resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanCursor {
     place: Key,
-    /// The table's mark, where the place has none.
+    /// The table tag, if the position does not embed it.
     beside: Option<[u8; MARK_BYTES]>,
 }
 
 impl ScanCursor {
-    /// The place in `table` between the last key that a scan has looked at and the `next` one.
+    /// Creates a cursor in `table` between the `last` scanned key and the `next` one.
     pub fn between(table: &TableId, last: &Key, next: &Key) -> Self {
         let mark = mark_of(table);
         let digits: String = mark.iter().copied().map(char::from).collect();
@@ -45,19 +43,19 @@ impl ScanCursor {
         }
     }
 
-    /// Whether a scan of `table` can go on there. Cursors of earlier releases do not say whose they are.
+    /// True if the cursor is valid for `table`. Untagged cursors of earlier releases match any table.
     pub fn is_of(&self, table: &TableId) -> bool {
         let mark = self.beside.as_ref().map(<[u8; MARK_BYTES]>::as_slice);
         mark.or_else(|| mark_in(&self.place)).is_none_or(|mark| mark == mark_of(table))
     }
 
-    /// The scan goes on after this.
+    /// Returns the position after which the scan resumes.
     pub fn into_place(self) -> Key {
         self.place
     }
 }
 
-/// The text that stands for `cursor`.
+/// Encodes a cursor as URL-safe text.
 pub fn encode_cursor(cursor: &ScanCursor) -> String {
     let place = cursor.place.as_str().as_bytes();
     let (version, beside) = match &cursor.beside {
@@ -69,9 +67,9 @@ pub fn encode_cursor(cursor: &ScanCursor) -> String {
     URL_SAFE_NO_PAD.encode([&[version], &checksum[..], &content].concat())
 }
 
-/// The inverse of [`encode_cursor`], of any text.
+/// Validates untrusted text: the inverse of [`encode_cursor`].
 pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
-    // Four characters carry three bytes; more than the longest has is not worth decoding.
+    // Reject oversized text before decoding it. Four characters carry three bytes.
     const CHARS_MAX: usize = (5 + MARK_BYTES + Key::BYTES_MAX).div_ceil(3) * 4;
     if text.len() > CHARS_MAX {
         return Err(DecodeError::TooLarge { what: WHAT, actual: text.len(), max: CHARS_MAX });
@@ -95,7 +93,7 @@ pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     Ok(ScanCursor { place: place.ok_or(malformed)?, beside })
 }
 
-/// The mark of a table: the same in every region, as its id is.
+/// Derives a table's tag from its id, so that all regions agree on it.
 fn mark_of(table: &TableId) -> [u8; MARK_BYTES] {
     let hash = blake3::hash(table.to_string().as_bytes()).to_hex();
     let mut mark = [0; MARK_BYTES];
@@ -103,7 +101,7 @@ fn mark_of(table: &TableId) -> [u8; MARK_BYTES] {
     mark
 }
 
-/// The mark with which a place ends, where it has one.
+/// Returns the tag at the end of a position, if any.
 fn mark_in(place: &Key) -> Option<&[u8]> {
     let [begin, end] = AROUND_MARK.map(str::as_bytes);
     let marked = place.as_str().as_bytes().strip_suffix(end)?;

@@ -1,6 +1,6 @@
-//! A table's definition, as a change carries it and a catalog keeps it: everything by name.
+//! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
-//! Version 2 appends strategy and reign. A multi-leader table that never had a home stays in version 1.
+//! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
 
 mod strategy;
 
@@ -29,7 +29,7 @@ pub(crate) fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>,
     strategy::encode(append(WHAT, Vec::new(), &wire)?, definition)
 }
 
-/// Decodes the definition that change `id` made. What altered it later is told beside it.
+/// Decodes the definition created by change `id`. The dot of its last alteration is stored separately.
 pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition, DecodeError> {
     let (wire, rest) = take::<DefinitionV1<'_>>(WHAT, bytes)?;
     let (strategy, reign) = strategy::decode(rest)?;
@@ -52,7 +52,7 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
 /// A table's id, the change that altered it last, and its definition.
 pub(crate) type TableV1<Bytes> = (WireDot, Option<WireDot>, Bytes);
 
-/// Encodes a table as it stands.
+/// Encodes a table's current definition with its dots.
 pub(crate) fn encode_table(
     table: &TableDefinition,
     replicas: &mut ReplicaTable,
@@ -78,7 +78,7 @@ pub(crate) fn decode_consistency(name: &str) -> Result<Consistency, DecodeError>
     name.parse().map_err(unknown)
 }
 
-/// A resolver of another data type would show nothing of what is written.
+/// Rejects a resolver of another data type, which would hide every write.
 fn check(shape: &TableShape) -> Result<(), Flaw> {
     holds(WHAT, ResolverKind::of(shape.data_type).contains(&shape.resolver))
 }

@@ -1,10 +1,10 @@
-//! What all formats share: the version byte, postcard that uses up its bytes, length prefixes.
+//! All formats share these building blocks: a version byte, strict postcard decoding and length prefixes.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{DecodeError, EncodeError};
 
-/// Room for one small value and what goes with it.
+/// A buffer size that fits one small value and its metadata.
 pub(crate) const ROOM_BYTES: usize = 256;
 
 /// Appends the encoding of `value` to `out`.
@@ -13,14 +13,14 @@ pub(crate) fn append<T: Serialize + ?Sized>(
     mut out: Vec<u8>,
     value: &T,
 ) -> Result<Vec<u8>, EncodeError> {
-    // What is encoded on the path of a write mostly fits, and then grows no further.
+    // Most encodings on the write path fit, and so never reallocate.
     if out.capacity() < ROOM_BYTES {
         out.reserve(ROOM_BYTES);
     }
     postcard::to_extend(value, out).map_err(|_| EncodeError::Unencodable { what })
 }
 
-/// Decodes the whole of `bytes` as a `T`.
+/// Decodes a `T` that must use all of `bytes`.
 pub(crate) fn whole<'a, T: Deserialize<'a>>(
     what: &'static str,
     bytes: &'a [u8],
@@ -31,9 +31,9 @@ pub(crate) fn whole<'a, T: Deserialize<'a>>(
     }
 }
 
-/// Decodes a `T` from the beginning of `bytes`, and answers what follows.
+/// Decodes a `T` from the start of `bytes`, and returns it with the rest.
 ///
-/// Memory is bounded by the bytes that are there, never by a length that they claim.
+/// The input's actual size bounds memory, whatever lengths it claims.
 pub(crate) fn take<'a, T: Deserialize<'a>>(
     what: &'static str,
     bytes: &'a [u8],
@@ -44,8 +44,8 @@ pub(crate) fn take<'a, T: Deserialize<'a>>(
     })
 }
 
-/// Takes all that is there, or the first error. Room is made for as many as there are, where `collect`
-/// would begin with room for four: changes mostly name one or two of anything.
+/// Collects the values, or returns the first error. Allocates the exact capacity: `collect` would start at
+/// four, and most lists in a change have one or two entries.
 pub(crate) fn all<T, E>(results: impl ExactSizeIterator<Item = Result<T, E>>) -> Result<Vec<T>, E> {
     let mut taken = Vec::with_capacity(results.len());
     for result in results {
@@ -54,7 +54,7 @@ pub(crate) fn all<T, E>(results: impl ExactSizeIterator<Item = Result<T, E>>) ->
     Ok(taken)
 }
 
-/// Takes the version byte off and checks it.
+/// Checks and strips the version byte.
 pub(crate) fn versioned<'a>(
     what: &'static str,
     version: u8,
@@ -67,18 +67,18 @@ pub(crate) fn versioned<'a>(
     }
 }
 
-/// A length as the formats write it.
+/// Converts a length to its 32-bit wire form.
 pub(crate) fn length(what: &'static str, bytes: usize) -> Result<u32, EncodeError> {
     let max = bytes_of(u32::MAX);
     u32::try_from(bytes).map_err(|_| EncodeError::TooLarge { what, actual: bytes, max })
 }
 
-/// A length that was read. Where it does not fit, there are not so many bytes either.
+/// Converts a wire length. Saturating is safe, because no input can be that long.
 pub(crate) fn bytes_of(length: u32) -> usize {
     usize::try_from(length).unwrap_or(usize::MAX)
 }
 
-/// Appends `bytes` behind their length, u32 little-endian.
+/// Appends a little-endian `u32` length, then `bytes`.
 pub(crate) fn append_prefixed(
     what: &'static str,
     out: &mut Vec<u8>,
@@ -89,7 +89,7 @@ pub(crate) fn append_prefixed(
     Ok(())
 }
 
-/// The inverse of [`append_prefixed`]: the bytes, and what follows.
+/// The inverse of [`append_prefixed`]. Returns the bytes and the rest.
 pub(crate) fn take_prefixed(bytes: &[u8]) -> Result<(&[u8], &[u8]), DecodeError> {
     let (length, rest) = bytes.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
     let length = bytes_of(u32::from_le_bytes(*length));

@@ -1,91 +1,91 @@
-//! Why something could not be encoded or decoded.
+//! These errors report why encoding or decoding failed.
 //!
-//! Both sides keep the same rules: what [`EncodeError`] lets pass, every decoder takes, so that
-//! nothing durable is ever unreadable.
+//! Both directions enforce the same rules. Anything that encodes without an [`EncodeError`] also decodes, so
+//! durable data is never unreadable.
 
 use crate::rules::Flaw;
 
-/// Every way in which an encoding can be wrong.
+/// An invalid or unsupported encoding.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// No bytes at all, or fewer than the format needs.
+    /// The input is empty or truncated.
     #[error("the encoding ends too early")]
     EndsEarly,
     /// A format version that this program does not know.
     #[error("format version {version} of {what} is not known here")]
     UnknownVersion {
-        /// Which format.
+        /// The format's name.
         what: &'static str,
         /// The version found.
         version: u8,
     },
-    /// A kind that this program does not know. What carries it may be stored or passed on, never
+    /// A kind that this program does not know. The enclosing data may be stored or relayed, but never
     /// acknowledged and dropped.
     #[error("kind {kind} of {what} is not known here")]
     UnknownKind {
-        /// Which family of kinds.
+        /// The family of kinds.
         what: &'static str,
         /// The kind found.
         kind: u8,
     },
-    /// Something well-formed, called by a name that this program does not know; as with
-    /// [`Self::UnknownKind`], a later version may have written it.
+    /// A well-formed name that this program does not know. As with [`Self::UnknownKind`], a later release may
+    /// have written it.
     #[error("{what} is not known here")]
     UnknownName {
-        /// What is named.
+        /// The field that holds the name.
         what: &'static str,
     },
-    /// The structure is not that of the format.
+    /// The input violates the format.
     #[error("malformed {what}")]
     Malformed {
-        /// Which format.
+        /// The format's name.
         what: &'static str,
     },
-    /// Something follows the encoding.
+    /// Extra bytes follow the encoding.
     #[error("{bytes} bytes follow the encoding of {what}")]
     Trailing {
-        /// Which format.
+        /// The format's name.
         what: &'static str,
-        /// How many bytes.
+        /// The number of extra bytes.
         bytes: usize,
     },
-    /// More than the stated bound.
+    /// A size or count exceeds its limit.
     #[error("{what}: {actual}, at most {max} are allowed")]
     TooLarge {
-        /// What is too large.
+        /// The limited quantity.
         what: &'static str,
-        /// How large it is or says it is.
+        /// The actual or claimed size.
         actual: usize,
-        /// The bound.
+        /// The limit.
         max: usize,
     },
 }
 
-/// Why a value could not be encoded. Nothing of it may be written.
+/// A value that cannot be encoded. The caller must not write any part of it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EncodeError {
-    /// The serializer refused it.
+    /// The serializer rejected the value.
     #[error("{what} cannot be encoded")]
     Unencodable {
-        /// Which format.
+        /// The format's name.
         what: &'static str,
     },
-    /// It breaks a rule that its author should have kept, and no decoder would take it.
+    /// The value breaks an invariant, so decoders would reject it.
     #[error("malformed {what}")]
     Malformed {
-        /// What breaks it.
+        /// The invalid part.
         what: &'static str,
     },
-    /// More than the stated bound.
+    /// A size or count exceeds its limit.
     #[error("{what}: {actual}, at most {max} are allowed")]
     TooLarge {
-        /// What is too large.
+        /// The limited quantity.
         what: &'static str,
-        /// How large it is.
+        /// The actual size.
         actual: usize,
-        /// The bound.
+        /// The limit.
         max: usize,
     },
     /// The compressor failed.

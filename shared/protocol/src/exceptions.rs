@@ -1,4 +1,4 @@
-//! The changes that a region has set aside, as its state keeps them and as it names them to others.
+//! This module encodes a region's quarantined changes, for its state file and for peers.
 
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_replication::{Exceptions, SetAside};
@@ -17,7 +17,7 @@ mod reason {
     pub(super) const UNSEEN: u8 = 3;
 }
 
-/// Encodes what a region has set aside. Equal exceptions have equal bytes.
+/// Encodes the quarantined changes. Equal exceptions have equal bytes.
 pub fn encode_exceptions(exceptions: &Exceptions) -> Result<Vec<u8>, EncodeError> {
     at_most(WHAT, exceptions.len(), Exceptions::CHANGES_MAX)?;
     let mut replicas = ReplicaTable::default();
@@ -54,10 +54,10 @@ pub fn decode_exceptions(bytes: &[u8]) -> Result<Exceptions, DecodeError> {
     Ok(entries.into_iter().collect())
 }
 
-/// Names of changes, and the replicas in them.
+/// A replica table and the dots that refer to it.
 pub(crate) type DotsV1 = (Vec<ReplicaId>, Vec<WireDot>);
 
-/// The names alone, as a frame tells them.
+/// Encodes only the dots, as a frame carries them.
 pub(crate) fn encode_dots(dots: &[Dot]) -> Result<DotsV1, EncodeError> {
     at_most(WHAT, dots.len(), Exceptions::CHANGES_MAX)?;
     ascending(WHAT, dots)?;

@@ -1,12 +1,12 @@
-//! Frames: what regions say to each other.
+//! Regions exchange messages as frames.
 //!
 //! ```text
 //! length u32 le │ crc32c u32 le │ version u8 │ kind u8 │ postcard
 //! ```
 //!
-//! The length counts what follows the checksum. A reader checks it against its own bound before it
-//! reads on, and against a small one until the peer has said who it is. Of the enums here that
-//! travel as they are, a variant's number is its place: new variants go to the end.
+//! The length counts the bytes after the checksum. A reader checks it against a limit before reading on, and
+//! uses a small limit until the peer has identified itself. Serialized enums number their variants by
+//! position, so add new variants at the end.
 
 mod batch;
 mod catch_up;
@@ -28,235 +28,235 @@ pub use self::forward::{Forward, Forwarded};
 pub use self::members::{MemberAction, MemberReply};
 pub use self::tables::{TableAction, TableReply, TableRequest};
 
-/// What one region says to another.
+/// A message from one region to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Frame {
-    /// The first frame of who dials.
+    /// The dialer's first frame.
     Hello(Hello),
-    /// The answer to it.
+    /// The response to a hello.
     Welcome(Welcome),
-    /// The end of the connection, with the reason.
+    /// The sender closes the connection and gives the reason.
     Refused {
-        /// Why, for programs.
+        /// The machine-readable reason.
         code: RefusalCode,
-        /// Why, for people.
+        /// The human-readable reason.
         detail: String,
     },
     /// Consecutive changes of one stream.
     Batch(BatchFrame),
-    /// Changes of `origin` after `after` up to `up_to` are missing.
+    /// A request for a missing range of changes.
     Ask {
-        /// Whose changes.
+        /// The stream.
         origin: ReplicaId,
-        /// Everything up to here is here.
+        /// The last sequence that the sender holds.
         after: u64,
-        /// Everything up to here is needed.
+        /// The last sequence that the sender needs.
         up_to: u64,
     },
-    /// The sender is alive and has written, and shows, `watermark`.
+    /// The sender is alive and reports its progress.
     Heartbeat {
         /// The sender's monotonic clock, to be echoed, in µs.
         sent_us: u64,
-        /// What it shows.
+        /// The changes that the sender has written or applied.
         watermark: VersionVector,
-        /// What it knows others to have durably and to show, by replica: for whom the way to them
-        /// is cut.
+        /// The changes that other replicas are known to have durably applied, for a receiver cut off from
+        /// them.
         others: Vec<(ReplicaId, VersionVector)>,
     },
-    /// Who orders tables and members by the settings of the sender, which say so until the list of members
-    /// changes. Said first by who ships, from [`Protocols::WITH_ORDERER`](crate::Protocols::WITH_ORDERER) on.
+    /// The sequencer according to the sender's settings, which apply until the member list changes. A shipper
+    /// sends this first, since [`Protocols::WITH_ORDERER`](crate::Protocols::WITH_ORDERER).
     Orderer {
-        /// The first region that its settings name.
+        /// The first region in the sender's settings.
         region: RegionId,
     },
-    /// The sender has `vector` durably and shows it.
+    /// The sender has durably applied `vector`.
     Acknowledge {
-        /// What it has.
+        /// The acknowledged changes.
         vector: VersionVector,
-        /// The latest heartbeat, where this answers one.
+        /// The echo of the latest heartbeat, if this frame answers one.
         echo: Option<Echo>,
     },
-    /// A question about a table, for the region that orders them.
+    /// A table command for the sequencer.
     TableRequest {
-        /// Chosen by the asker, unique on this connection.
+        /// The request id, unique on this connection.
         request: u64,
-        /// What is asked.
+        /// The command.
         what: TableRequest,
     },
-    /// The answer to it.
+    /// The response to a table request.
     TableReply {
-        /// The request.
+        /// The request id.
         request: u64,
-        /// The answer.
+        /// The result.
         reply: TableReply,
     },
-    /// A wish to add or to remove a member, for the region that orders that.
+    /// A request that the sequencer add or remove a member.
     MemberRequest {
-        /// Chosen by the asker, unique on this connection.
+        /// The request id, unique on this connection.
         request: u64,
-        /// What is asked.
+        /// The command.
         what: MemberAction,
     },
-    /// The answer to it.
+    /// The response to a member request.
     MemberReply {
-        /// The request.
+        /// The request id.
         request: u64,
-        /// The answer.
+        /// The result.
         reply: MemberReply,
     },
     /// A client's request that the sender cannot answer.
     Forward(Forward),
-    /// The answer to it.
+    /// The response to a forwarded request.
     Forwarded(Forwarded),
-    /// What the sender has of some items, in a digest.
+    /// The sender's digest of a span of items.
     Compare(Compare),
-    /// The answer to it.
+    /// The result of a comparison.
     Compared(Compared),
     /// The sender's states of items that differ.
     Offer(Offer),
-    /// The answer to it.
+    /// The response to an offer.
     Offered(Offered),
-    /// A part of what the peer shows is asked for.
+    /// A request for part of the peer's state.
     Pull(Pull),
-    /// The answer to it.
+    /// The response to a pull.
     Pulled(Pulled),
-    /// The sender no longer has what the peer lacks: it must catch up by state.
+    /// The sender's log no longer holds the changes that the peer lacks, so the peer needs a state transfer.
     OutOfLog {
-        /// Whose changes.
+        /// The stream.
         origin: ReplicaId,
-        /// Those after this one.
+        /// The sequence after which changes are missing.
         after: u64,
     },
-    /// What the sender has and does not show: changes that it could not apply, in ascending order.
-    /// Said before the first acknowledgement or heartbeat whose vector contains one of them.
+    /// The sender's quarantined changes. This frame precedes the first acknowledgement or heartbeat whose
+    /// vector covers one of them.
     SetAside {
-        /// All that it has set aside.
+        /// All quarantined dots, in ascending order.
         dots: Vec<Dot>,
     },
-    /// What the stream of `origin` was up to `seq`: asked by who looks for where two histories part.
+    /// A request for a stream's running hash, used to locate a fork.
     AskHistory {
-        /// Whose stream.
+        /// The stream.
         origin: ReplicaId,
-        /// Up to and including this one.
+        /// The last sequence to hash.
         seq: u64,
     },
-    /// The answer to it.
+    /// The response to a history request.
     History {
-        /// Up to and including this one.
+        /// The last sequence hashed.
         seq: u64,
-        /// The running hash; nothing where the log no longer tells, or does not reach that far.
+        /// The running hash, or `None` if the log does not cover that sequence.
         hash: Option<RunningHash>,
     },
-    /// A packet of the agreement, for the receiver or to be passed on.
+    /// An agreement packet, for the receiver to handle or relay.
     Agreement(Box<Packet>),
 }
 
-/// The answer to a heartbeat, from which its sender learns the round trip and the other's clock.
+/// The response to a heartbeat. It reveals the round-trip time and the responder's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Echo {
     /// The heartbeat's `sent_us`.
     pub sent_us: u64,
-    /// The wall clock of who answers, at that moment, in µs since 1970.
+    /// The responder's wall clock at that moment, in µs since 1970.
     pub wall_us: u64,
 }
 
-/// Who dials, and what for.
+/// The dialer's identity and purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// The cluster that both must be of.
+    /// The cluster id, which must match the listener's.
     pub cluster: String,
-    /// Who dials.
+    /// The dialer's region.
     pub region: RegionId,
-    /// Its replica.
+    /// The dialer's replica.
     pub replica: ReplicaId,
-    /// The oldest protocol it speaks.
+    /// The oldest supported protocol.
     pub protocol_min: u8,
-    /// The newest.
+    /// The newest supported protocol.
     pub protocol_max: u8,
-    /// What it has durably.
+    /// The changes that the dialer holds durably.
     pub vector: VersionVector,
-    /// What for.
+    /// The connection's purpose.
     pub purpose: Purpose,
 }
 
-/// What a connection is for.
+/// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// To ship the dialler's changes.
+    /// Ship the dialer's changes.
     Replicate,
-    /// To learn how much of the dialler's stream is known, when it starts.
+    /// Learn at startup how much of the dialer's stream the peer holds.
     Identify,
-    /// To have clients' requests answered.
+    /// Forward client requests.
     Forward,
-    /// To compare what both hold, and to repair it.
+    /// Compare and repair both regions' data.
     Verify,
-    /// To be sent what the peer shows.
+    /// Receive a state transfer.
     CatchUp,
-    /// To learn whether the peer knows the streams of the dialler's region as they are there.
+    /// Check that the peer has the same history of the streams of the dialer's region.
     History,
-    /// To exchange packets of the agreement, in both directions.
+    /// Exchange agreement packets in both directions.
     Agree,
 }
 
-/// Who was dialled.
+/// The listener's identity and progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Welcome {
-    /// Who it is.
+    /// The listener's replica.
     pub replica: ReplicaId,
-    /// The protocol to be spoken.
+    /// The negotiated protocol.
     pub protocol: u8,
-    /// What it has durably.
+    /// The changes that the listener holds durably.
     pub vector: VersionVector,
-    /// Up to where it has forgotten removals.
+    /// The listener's collection horizon.
     pub cut: VersionVector,
-    /// Where the dialler's stream stands there, with its running hash.
+    /// The listener's position in the dialer's stream, with its running hash.
     pub yours: StreamPosition,
-    /// Whether it knows a member of which the dialler has not heard, and which may know more.
+    /// True if the listener knows a member that the dialer does not. That member may hold more changes.
     pub knows_others: bool,
 }
 
-/// Why a connection ends.
+/// The reason for closing a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RefusalCode {
     /// An operator has paused the link.
     Paused,
-    /// Another cluster.
+    /// The peer belongs to another cluster.
     WrongCluster,
-    /// Not a member, or not whom it was taken for.
+    /// The peer is not a member, or not the expected region.
     UnknownRegion,
-    /// No protocol in common.
+    /// The regions share no protocol.
     Protocol,
-    /// A stream differs from what is known here.
+    /// A stream's history differs between the regions.
     Forked,
-    /// A stream stamps too far ahead.
+    /// A stream's stamps are too far in the future.
     ClockAhead,
     /// A frame was malformed.
     Malformed,
-    /// Something that this version does not know.
+    /// The peer sent something that this release does not know.
     UnknownKind,
     /// The region is starting or stopping.
     Unavailable,
-    /// A change that cannot be applied, where as many are set aside as may be.
+    /// A change cannot be applied, and the quarantine is full.
     TooManyExceptions,
-    /// The caller was removed, or its directory is that of a life that was.
+    /// The caller was removed, or its directory belongs to a removed incarnation.
     Removed,
-    /// The caller is a member that is to take states before it takes part.
+    /// The caller is a joining region and needs a state transfer first.
     Newcomer,
-    /// A change was written without removals that all others have forgotten since.
+    /// A change's author had not applied removals whose tombstones the others have collected.
     BeforeTheCut,
-    /// The caller starts, and another process of its region is connected.
+    /// The caller is starting while another process of its region is connected.
     Running,
 }
 
-/// Consecutive changes of one stream, packed.
+/// Consecutive changes of one stream, compressed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchFrame {
-    /// Whose changes.
+    /// The stream.
     pub origin: ReplicaId,
-    /// The running hash before the first.
+    /// The running hash before the first change.
     pub hash_before: RunningHash,
-    /// How many bytes `packed` unpacks to.
+    /// The decompressed size of `packed`.
     pub unpacked_bytes: u32,
     /// (length u32 le, change)*, compressed with zstd.
     pub packed: Vec<u8>,

@@ -1,9 +1,8 @@
-//! Who is let in on a connection, and which protocol is then spoken.
+//! The handshake admits a peer and negotiates the protocol.
 //!
-//! Whoever dials says which protocols it speaks. Whoever is dialled chooses the newest that both do, or
-//! refuses with the reason, so that regions are upgraded one after the other: between an old and a new
-//! one the old protocol is spoken until both are new. Deliberately absent: sockets, and what is said
-//! once the connection stands.
+//! The dialer offers a range of protocols. The listener picks the newest that both support, or refuses with a
+//! reason. This allows rolling upgrades: two regions use the old protocol until both are upgraded. This
+//! module does no I/O and ends with the handshake.
 
 use tombolo_causality::RegionId;
 use tombolo_replication::incarnation::Testimony;
@@ -11,36 +10,36 @@ use tombolo_replication::{Admission, Membership};
 
 use crate::{Hello, Purpose, RefusalCode, Welcome};
 
-/// The protocols that a process speaks: all from the oldest to the newest.
+/// The inclusive range of protocols that a process supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Protocols {
-    /// The oldest.
+    /// The oldest protocol.
     pub min: u8,
-    /// The newest.
+    /// The newest protocol.
     pub max: u8,
 }
 
-/// Why somebody is not let in, for programs and for people.
+/// A refusal's code and human-readable detail.
 pub type NotAdmitted = (RefusalCode, String);
 
-/// What a region that is dialled holds a greeting against.
+/// The facts against which a listener checks a hello.
 #[derive(Clone, Copy, Debug)]
 pub struct Door<'a> {
-    /// The cluster of the region.
+    /// The listener's cluster.
     pub cluster: &'a str,
-    /// The region.
+    /// The listener's region.
     pub region: RegionId,
-    /// What it speaks.
+    /// The supported protocols.
     pub protocols: Protocols,
-    /// Who is a member, as far as it has heard.
+    /// The members known to the listener.
     pub members: &'a Membership,
 }
 
 impl Protocols {
-    /// What this version speaks.
+    /// The protocols of this release.
     pub const SPOKEN: Self = Self { min: 1, max: Self::WITH_AGREEMENT };
 
-    /// The protocol from which on who ships first says [who orders by its settings](crate::Frame::Orderer).
+    /// The first protocol in which a shipper announces [its configured sequencer](crate::Frame::Orderer).
     pub const WITH_ORDERER: u8 = 2;
 
     /// The first protocol with [agreement](crate::Frame::Agreement).
@@ -57,7 +56,7 @@ impl Protocols {
         Err((RefusalCode::Protocol, detail))
     }
 
-    /// Checks the greeting on a connection of the agreement; answers the protocol that is spoken.
+    /// Checks the hello of an agreement connection. Returns the negotiated protocol.
     pub fn admit_voter(self, cluster: &str, hello: &Hello) -> Result<u8, NotAdmitted> {
         if hello.cluster != cluster {
             return Err((RefusalCode::WrongCluster, format!("this is cluster {cluster:?}")));
@@ -76,13 +75,13 @@ impl Protocols {
         })
     }
 
-    /// The newest that both speak.
+    /// Returns the newest protocol in both ranges.
     pub fn common(self, other: Self) -> Option<u8> {
         let newest = self.max.min(other.max);
         (newest >= self.min.max(other.min)).then_some(newest)
     }
 
-    /// Whether whoever was dialled is `expected` and has chosen a protocol that is spoken here.
+    /// Checks that the listener is `expected` and chose a supported protocol.
     pub fn check(self, welcome: &Welcome, expected: RegionId) -> Result<(), NotAdmitted> {
         let Welcome { replica, protocol, .. } = welcome;
         if replica.region != expected {
@@ -105,8 +104,8 @@ impl core::fmt::Display for Protocols {
 }
 
 impl Door<'_> {
-    /// Lets in who says `hello`, on the `link` with it, which an operator may have paused; answers that
-    /// and the protocol that is spoken.
+    /// Admits the sender of `hello`, unless a check fails or an operator has paused its `link`. Returns the
+    /// link and the negotiated protocol.
     pub fn admit<L>(
         &self,
         hello: &Hello,
@@ -122,7 +121,7 @@ impl Door<'_> {
             return Err((RefusalCode::Malformed, detail));
         }
         self.check_member(hello)?;
-        // A member that was added this very moment has no link yet, and calls again.
+        // A member that was just added has no link yet, and will redial.
         let link = link.ok_or_else(|| self.unknown(hello.region))?;
         let protocol = self.protocols.choose(hello)?;
         if is_paused(&link) {
@@ -159,31 +158,28 @@ impl Door<'_> {
     }
 }
 
-/// What it says of a region that starts that a peer refuses to tell it how much it knows.
+/// Converts a peer's refusal into evidence about the starting region.
 pub fn testimony_of_refusal(code: RefusalCode) -> Testimony {
     match code {
         RefusalCode::Removed => Testimony::Removed,
         RefusalCode::Running => Testimony::Running,
-        // Also where it is to take first what the others show: in an earlier life of the same name, on what is
-        // now an old copy, it may have done so, and written.
+        // Even being refused as a joining region proves nothing. The directory may be a stale copy of an
+        // incarnation that went on to join and write.
         _ => Testimony::Silent,
     }
 }
 
-/// Whether a region that begins with an empty directory comes to a cluster that is there already: of
-/// whoever does not take it for one that the cluster began with, the member whose states it takes first.
+/// Picks the donor for a region that starts with an empty directory. Returns `None` if no peer refused it as
+/// joining or unknown, which makes it a founding member.
 ///
-/// Who has heard of its addition can give it what it shows at once. Where nobody refuses it, it is one of
-/// those that the cluster began with.
+/// Prefers a peer that knows of the region's addition, because that peer can transfer its state at once.
 pub fn met_by(refusals: &[(RegionId, RefusalCode)]) -> Option<RegionId> {
     newcomer_to(refusals).or_else(|| refused_as(refusals, RefusalCode::UnknownRegion))
 }
 
-/// The member to which a region that starts is one that was added, and has yet to take what the others
-/// show.
+/// Returns a member that refused the starting region because it still needs a state transfer.
 ///
-/// It is that also on a directory that it has used before, where its disk has lost all streams and kept
-/// some of the items that came with them.
+/// This can also happen with a used directory, if the disk lost all streams but kept some items.
 pub fn newcomer_to(refusals: &[(RegionId, RefusalCode)]) -> Option<RegionId> {
     refused_as(refusals, RefusalCode::Newcomer)
 }
@@ -223,7 +219,7 @@ mod tests {
         }
     }
 
-    /// Of `a` and `b`; `gone` was removed, `new` was added.
+    /// Builds a membership of `a` and `b`, with `gone` removed and `new` added.
     fn members() -> Membership {
         let address = || MemberAddress::new("x:1").unwrap();
         let founding = ["a", "b", "gone"].map(|name| (region(name), address()));
@@ -266,7 +262,7 @@ mod tests {
         let vector = [(replica("gone"), 9)].into_iter().collect();
         let woken = Hello { vector, ..hello("gone") };
         assert_eq!(refused(&woken, Some(false)), RefusalCode::Removed);
-        // It is shipped nothing, and may take states; who it is nobody can tell it.
+        // A joining region may pull state. It is shipped nothing, and no peer can confirm its identity.
         assert_eq!(admit(&hello("new"), spoken, Some(false)), Ok(1));
         let asks = |purpose| refused(&Hello { purpose, ..hello("new") }, Some(false));
         assert_eq!(asks(Purpose::Identify), RefusalCode::Newcomer);

@@ -1,4 +1,4 @@
-//! The state of an item that a region joined from another's, as its journal keeps it.
+//! The journal records an item's state after a join with another region's.
 
 use tombolo_datatypes::ItemState;
 use tombolo_replication::{ItemKey, Key, TableId};
@@ -11,16 +11,16 @@ use crate::{DecodeError, EncodeError, decode_row, encode_row};
 const VERSION: u8 = 1;
 const WHAT: &str = "joined item";
 
-/// An item with the state that came of joining.
+/// An item and its state after a join.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinedItem {
-    /// Which item.
+    /// The item's table and key.
     pub item: ItemKey,
-    /// Its state from then on, until the next record that concerns it.
+    /// The item's state until its next journal record.
     pub state: ItemState,
 }
 
-/// Encodes the state that came of joining.
+/// Encodes an item's state after a join.
 pub fn encode_joined_item(item: &ItemKey, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     let row = encode_row(state)?;
     let (table, key) = (item.table.0, item.key.as_str());

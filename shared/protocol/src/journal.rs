@@ -1,13 +1,12 @@
-//! What the journal's frames hold: the changes of one group, and what came of another region's state
-//! beside them, in the order of application.
+//! A journal frame holds one group's changes and any state received from peers, in the order applied.
 //!
 //! ```text
 //! version u8 │ starts: postcard [(replica, seq, hash)] │ records: (kind u8, length u32 le, bytes)*
 //! ```
 //!
-//! `starts` tells, for each stream that moves in the frame, where it stood before: a reader knows
-//! the running hash without reading anything else, and can pass over frames that do not concern it.
-//! A record of a kind that is not known is kept and passed over.
+//! `starts` gives the previous position of each stream that the frame advances. A reader thus knows the
+//! running hash from this frame alone, and can skip irrelevant frames. Records of unknown kinds are kept and
+//! skipped.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::StreamPosition;
@@ -30,12 +29,12 @@ mod record_kind {
     pub(super) const EXCEPTIONS: u8 = 6;
 }
 
-/// Where a stream stood just before a frame.
+/// A stream's position just before a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamStart {
     /// The stream.
     pub replica: ReplicaId,
-    /// Where it stood.
+    /// The position before the frame.
     pub before: StreamPosition,
 }
 
@@ -46,21 +45,20 @@ pub enum Record<'a> {
     Change(&'a [u8]),
     /// An encoded [`JoinedItem`](crate::JoinedItem).
     Joined(&'a [u8]),
-    /// An encoded catalog that takes the place of the one before.
+    /// An encoded catalog that replaces the previous one.
     Catalog(&'a [u8]),
-    /// The encoded answer to a named request, whose change is not in the journal.
+    /// The encoded response to an idempotent request whose change is not in the journal.
     Request(&'a [u8]),
-    /// An encoded [`RegionPosition`](crate::RegionPosition): so far its streams have come without
-    /// their changes.
+    /// An encoded [`RegionPosition`](crate::RegionPosition) that the streams reached without their changes.
     Position(&'a [u8]),
-    /// Encoded [`Exceptions`](tombolo_replication::Exceptions) of the streams of a position: they
-    /// were set aside by whoever applied these, and join those before.
+    /// Encoded [`Exceptions`](tombolo_replication::Exceptions) that the donor of a position had quarantined.
+    /// They add to the existing ones.
     Exceptions(&'a [u8]),
-    /// Something that a later version wrote.
+    /// A record written by a later release.
     Unknown {
-        /// Its kind.
+        /// The record's kind.
         kind: u8,
-        /// Its bytes.
+        /// The record's content.
         bytes: &'a [u8],
     },
 }
@@ -75,8 +73,7 @@ pub struct JournalFrameBuilder {
 }
 
 impl JournalFrameBuilder {
-    /// Adds a change; `before` is where its stream stood just before it. Adds nothing where it
-    /// answers an error.
+    /// Adds a change whose stream was at `before`. On error, the frame is unchanged.
     pub fn add(
         &mut self,
         replica: ReplicaId,
@@ -98,29 +95,28 @@ impl JournalFrameBuilder {
         Ok(())
     }
 
-    /// Adds an encoded [`JoinedItem`](crate::JoinedItem). Adds nothing where it answers an error.
+    /// Adds an encoded [`JoinedItem`](crate::JoinedItem). On error, the frame is unchanged.
     pub fn add_joined(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.record(record_kind::JOINED, bytes)?;
         self.others += 1;
         Ok(())
     }
 
-    /// Adds an encoded catalog. Adds nothing where it answers an error.
+    /// Adds an encoded catalog. On error, the frame is unchanged.
     pub fn add_catalog(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.record(record_kind::CATALOG, bytes)?;
         self.others += 1;
         Ok(())
     }
 
-    /// Adds the encoded answer to a named request. Adds nothing where it answers an error.
+    /// Adds the encoded response to an idempotent request. On error, the frame is unchanged.
     pub fn add_request(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.record(record_kind::REQUEST, bytes)?;
         self.others += 1;
         Ok(())
     }
 
-    /// Adds an encoded position; `before` is where its streams stood. Where it answers an error the
-    /// frame is not to be used.
+    /// Adds an encoded position whose streams were at `before`. On error, discard the frame.
     pub fn add_position(
         &mut self,
         before: impl IntoIterator<Item = StreamStart>,
@@ -134,7 +130,7 @@ impl JournalFrameBuilder {
         Ok(())
     }
 
-    /// Adds encoded exceptions. Adds nothing where it answers an error.
+    /// Adds encoded exceptions. On error, the frame is unchanged.
     pub fn add_exceptions(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.record(record_kind::EXCEPTIONS, bytes)?;
         self.others += 1;
@@ -149,22 +145,22 @@ impl JournalFrameBuilder {
         Ok(())
     }
 
-    /// How many changes were added.
+    /// Returns the number of changes.
     pub fn changes(&self) -> usize {
         self.changes
     }
 
-    /// How many records were added, changes among them.
+    /// Returns the number of records, including changes.
     pub fn records(&self) -> usize {
         self.changes + self.others
     }
 
-    /// The size of the records so far, in bytes.
+    /// Returns the size of the records so far.
     pub fn bytes(&self) -> usize {
         self.records.len()
     }
 
-    /// The payload.
+    /// Returns the payload.
     pub fn finish(self) -> Result<Vec<u8>, EncodeError> {
         let starts = self.starts.iter().map(|start| StreamV1::new(start.replica, start.before));
         let starts: Vec<_> = starts.collect();
@@ -179,7 +175,7 @@ impl JournalFrameBuilder {
 /// A decoded frame that borrows its records.
 #[derive(Debug)]
 pub struct JournalFrame<'a> {
-    /// Where its streams stood before it.
+    /// The streams' positions before the frame.
     pub starts: Vec<StreamStart>,
     records: &'a [u8],
 }
@@ -197,7 +193,7 @@ impl<'a> JournalFrame<'a> {
         Ok(Self { starts: starts.collect(), records })
     }
 
-    /// The records, in order; ends after the first that is malformed.
+    /// Returns the records in order, stopping after the first malformed one.
     pub fn records(&self) -> impl Iterator<Item = Result<Record<'a>, DecodeError>> + use<'a> {
         let mut rest = self.records;
         core::iter::from_fn(move || {

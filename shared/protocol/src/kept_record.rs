@@ -1,4 +1,4 @@
-//! The answer to a named request as the state keeps it, with the change that did it.
+//! The state file stores the response to an idempotent request with the dot and stamp of its change.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{HybridTimestamp, ReplicaId};
@@ -22,7 +22,7 @@ struct KeptRecordV1<'a> {
     record: IdempotencyV1<'a>,
 }
 
-/// Encodes the record of a named request.
+/// Encodes the record of an idempotent request.
 pub fn encode_kept_record(kept: &KeptRecord) -> Result<Vec<u8>, EncodeError> {
     let mut replicas = ReplicaTable::default();
     let dot = replicas.dot(kept.dot)?;
@@ -31,7 +31,7 @@ pub fn encode_kept_record(kept: &KeptRecord) -> Result<Vec<u8>, EncodeError> {
     append(WHAT, vec![VERSION], &KeptRecordV1 { replicas, dot, stamp, record })
 }
 
-/// Decodes the record of a named request.
+/// Decodes the record of an idempotent request.
 pub fn decode_kept_record(bytes: &[u8]) -> Result<KeptRecord, DecodeError> {
     let wire: KeptRecordV1<'_> = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
     let replicas = Replicas::new(&wire.replicas)?;

@@ -1,10 +1,11 @@
-//! Formats on the wire and on disk.
+//! This crate defines the wire and disk formats.
 //!
-//! Every encoding begins with a version byte. What may be extended carries a kind and a length, so
-//! that a reader can keep or pass on what it does not understand. Decoding is total and bounded:
-//! any bytes give a value or an error, in memory proportional to their length. What a writer
-//! accepts, every reader takes. There is no migration here: a new shape is a new version beside
-//! the old one, and the checked-in golden vectors under `golden/` hold every format still.
+//! Every encoding begins with a version byte. Extensible parts carry a kind and a length, so a reader can
+//! keep or relay data that it does not understand. Decoding is total and bounded: any input yields a value or
+//! an error, in memory proportional to its length. Readers accept everything that writers produce.
+//!
+//! Formats never change: a new shape gets a new version beside the old one. The vectors under `golden/` pin
+//! every format.
 #![doc = include_str!("../FORMAT.md")]
 
 mod agreement;

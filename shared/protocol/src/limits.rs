@@ -1,29 +1,28 @@
-//! How much one encoding may hold. Writers and readers refuse more alike.
+//! Encoders and decoders enforce the same limits on counts.
 //!
-//! Bytes are not bounded here: whoever reads from outside bounds them first, with the limits that
-//! [`FrameHeader::decode`](crate::FrameHeader::decode) and
-//! [`BatchFrame::unpack`](crate::BatchFrame::unpack) are given.
+//! Callers bound the bytes of external input, through the limits that they pass to
+//! [`FrameHeader::decode`](crate::FrameHeader::decode) and [`BatchFrame::unpack`](crate::BatchFrame::unpack).
 
 use tombolo_datatypes::Delta;
 use tombolo_replication::Streams;
 
-/// Replicas that one encoding may name: the entries of a vector, the streams of a region.
+/// The most replicas in one encoding, such as a vector's entries or a region's streams.
 pub const STREAMS_MAX: usize = Streams::REPLICAS_MAX;
 
-/// Item deltas of one change, or tables of one stub.
+/// The most item deltas in a change, or tables in a stub.
 pub const ITEMS_MAX: usize = 4096;
 
-/// Dots that one delta may replace in one place: of the item, or of one element of a set.
+/// The most dots that a delta replaces per item or set element.
 pub const REPLACED_MAX: usize = Delta::REPLACED_MAX;
 
-/// Versions that one condition may name.
+/// The most versions in a condition.
 pub const VERSIONS_MAX: usize = 16;
 
-/// Peers of whom one heartbeat may tell.
+/// The most peers in a heartbeat.
 pub const HOLDERS_MAX: usize = 64;
 
-/// Headers of one forwarded request or answer.
+/// The most headers in a forwarded request or response.
 pub const HEADERS_MAX: usize = 64;
 
-/// Items that one frame of a comparison lists or offers.
+/// The most items that one frame lists or offers.
 pub const LISTED_MAX: usize = 1024;

@@ -1,4 +1,4 @@
-//! Live entries and what names them: (stamp, dot) ascending, no change twice.
+//! This module encodes live entries in ascending (stamp, dot) order.
 
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::{Entry, Live, Written};
@@ -60,7 +60,7 @@ pub(crate) fn decode_live<T, W>(
     Ok(Live::from_entries(entries))
 }
 
-/// A change makes at most one entry.
+/// Checks the order, and that each change has at most one entry.
 fn check<'a, T: 'a>(entries: impl Iterator<Item = &'a Entry<T>> + Clone) -> Result<(), Flaw> {
     ascending("live entries", entries.clone().map(Entry::written))?;
     distinct("live entries", entries.map(|entry| entry.dot))

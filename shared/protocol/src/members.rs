@@ -1,4 +1,4 @@
-//! The list of members, as a change carries it and a catalog keeps it.
+//! This module encodes the member list for changes and catalogs.
 
 use tombolo_causality::RegionId;
 use tombolo_replication::{Member, MemberAddress, Membership, Removed};
@@ -9,8 +9,8 @@ use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "members";
 
-/// Epoch; name, address and the change that added it of each member; name of each removed region and
-/// the change that removed it.
+/// The epoch, the members as (name, address, adding change), and the removed regions as (name, removing
+/// change).
 pub(crate) type MembersV1 =
     (u64, Vec<(RegionId, String, Option<WireDot>)>, Vec<(RegionId, WireDot)>);
 
@@ -18,7 +18,7 @@ pub(crate) fn encode_members(
     list: &Membership,
     replicas: &mut ReplicaTable,
 ) -> Result<MembersV1, EncodeError> {
-    // The list of the settings is nowhere written down.
+    // The initial list comes from the settings and is never encoded.
     holds(WHAT, list.epoch() > 0)?;
     let members = list.members().iter().map(|member| {
         let since = member.since.map(|dot| replicas.dot(dot)).transpose()?;

@@ -1,4 +1,4 @@
-//! Where a region stands, as it is written at the head of a journal segment and beside the state.
+//! A region stores its position at the head of each journal segment and in the state file.
 
 use tombolo_causality::HybridTimestamp;
 use tombolo_replication::Streams;
@@ -12,16 +12,16 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 const WHAT: &str = "region position";
 
-/// Where a region stands: at the head of each journal segment, and beside the state in redb.
+/// A region's progress in applying changes.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RegionPosition {
-    /// How far it has come in every stream.
+    /// The position in every stream.
     pub streams: Streams,
-    /// The largest stamp it has applied.
+    /// The largest applied stamp.
     pub stamp_floor: HybridTimestamp,
 }
 
-/// Encodes where a region stands. Equal positions have equal bytes.
+/// Encodes a region's position. Equal positions have equal bytes.
 pub fn encode_position(position: &RegionPosition) -> Result<Vec<u8>, EncodeError> {
     let streams = position.streams.iter().map(|(replica, at)| StreamV1::new(replica, at));
     let streams: Vec<_> = streams.collect();

@@ -1,4 +1,4 @@
-//! A probe asks a peer how far it has come. Quorum reads, takeovers and failure detection use it.
+//! A probe requests a peer's progress, for quorum reads, takeovers and failure detection.
 //!
 //! It travels as the body of a forwarded request, so it shares that connection's limits and breaker.
 
@@ -12,23 +12,23 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 const WHAT: &str = "probe";
 
-/// See the module.
+/// A request for a peer's progress.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Probe {
-    /// Asks for the context of this item. Without it the peer tells its whole vector.
+    /// The item whose context to report. With `None`, the peer reports its whole vector.
     pub item: Option<ItemKey>,
-    /// Asks for how long the peer has not heard this region.
+    /// The region whose silence to report.
     pub suspect: Option<RegionId>,
 }
 
-/// The answer to a [`Probe`].
+/// The response to a [`Probe`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbeReply {
-    /// The replica that answers.
+    /// The responding replica.
     pub replica: ReplicaId,
-    /// The changes that it shows.
+    /// The applied changes.
     pub vector: VersionVector,
-    /// The silence of the suspect; 0 without one.
+    /// The time since the peer last heard from the suspect; 0 without a suspect.
     pub silence_ms: u64,
 }
 
@@ -36,7 +36,7 @@ impl Probe {
     /// The method of the forwarded request that carries a probe.
     pub const METHOD: &str = "PROBE";
 
-    /// Encodes it.
+    /// Encodes the probe.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let item = self.item.as_ref().map(|item| (item.table.0, item.key.as_str()));
         append(WHAT, vec![VERSION], &(item, self.suspect))
@@ -54,7 +54,7 @@ impl Probe {
 }
 
 impl ProbeReply {
-    /// Encodes it.
+    /// Encodes the reply.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         append(WHAT, vec![VERSION], &(self.replica, encode_vector(&self.vector)?, self.silence_ms))
     }

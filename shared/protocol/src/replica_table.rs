@@ -1,4 +1,4 @@
-//! The replicas that one encoding names, each written once and then called by its index.
+//! An encoding lists each replica once and then refers to it by index.
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
@@ -8,7 +8,7 @@ use crate::rules::{at_most, holds};
 use crate::vector::decode_vector;
 use crate::{DecodeError, EncodeError};
 
-/// Index and sequence: a dot, or an entry of a vector.
+/// A dot or vector entry, as a replica index and a sequence.
 pub(crate) type WireDot = (u32, u64);
 
 const TABLE: &str = "replicas of one encoding";
@@ -21,7 +21,7 @@ pub(crate) struct ReplicaTable {
 }
 
 impl ReplicaTable {
-    /// The index of `replica`, added where it is new. Tables are a few entries long.
+    /// Returns the index of `replica`, adding it if new. Tables are short, so a linear search suffices.
     pub(crate) fn index(&mut self, replica: ReplicaId) -> Result<u32, EncodeError> {
         let at = self.replicas.iter().position(|known| *known == replica).unwrap_or_else(|| {
             self.replicas.push(replica);
@@ -38,7 +38,7 @@ impl ReplicaTable {
         Ok((self.index(dot.replica)?, seq))
     }
 
-    /// Has `encode` write dots as how far they lie behind `context`.
+    /// Runs `encode` with dots written as offsets below `context`.
     pub(crate) fn within<T>(
         &mut self,
         context: &VersionVector,
@@ -62,7 +62,7 @@ impl ReplicaTable {
         self.replicas
     }
 
-    /// Forgets those that were added behind the first `count`.
+    /// Drops all but the first `count` replicas.
     pub(crate) fn truncate(&mut self, count: usize) {
         self.replicas.truncate(count);
     }
@@ -81,7 +81,7 @@ impl From<Vec<ReplicaId>> for ReplicaTable {
     }
 }
 
-/// How far `seq` lies behind `context`, or itself where that has nothing of the replica; and back.
+/// Converts a sequence to its offset below `context`, or back. A context of 0 leaves it unchanged.
 fn behind(context: u64, seq: u64) -> u64 {
     if context == 0 { seq } else { context.wrapping_sub(seq) }
 }
@@ -92,7 +92,7 @@ impl<'a> Replicas<'a> {
         Ok(Self { replicas, context: None })
     }
 
-    /// For dots that were written within `context`.
+    /// Decodes dots as offsets below `context`.
     pub(crate) fn within(self, context: &'a VersionVector) -> Self {
         Self { context: Some(context), ..self }
     }
@@ -102,7 +102,7 @@ impl<'a> Replicas<'a> {
         self.replicas.get(at).copied().ok_or(DecodeError::Malformed { what: "replica index" })
     }
 
-    /// Sequences begin at 1.
+    /// Decodes a dot, whose sequence must be at least 1.
     pub(crate) fn dot(&self, (index, seq): WireDot) -> Result<Dot, DecodeError> {
         let replica = self.get(index)?;
         let seq = behind(self.context.map_or(0, |context| context.get(&replica)), seq);

@@ -1,7 +1,7 @@
-//! The state of one item, as it is stored. Equal states have equal bytes.
+//! A row stores one item's state. Equal states have equal bytes.
 //!
-//! The second byte says whether the item is contested, so that who replaces a row knows without
-//! decoding it what the index of contested items must hear.
+//! The second byte flags a contested item, so a writer can update the index of contested items without
+//! decoding the row that it replaces.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ use crate::wire::{CounterRowV1, EntryV1, RegisterRowV1, RowV1, SetRowV1, WriteV1
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
-/// What a row begins with whose replicas are named elsewhere.
+/// The version of a row that uses its file's shared replica table.
 pub(crate) const REFERRING: u8 = 2;
 const WHAT: &str = "row";
 const REGISTER: &str = "register row";
@@ -43,12 +43,11 @@ pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     Ok(row)
 }
 
-/// The highest sequences of a row in a state file: of one length for ever. Were rows to grow with them, all
-/// pages of a well-filled file would overflow at once, and be half empty from then on.
+/// A context with fixed-width sequences. If rows grew with their sequences, all pages of a full file would
+/// split at once and stay half empty.
 type FixedContext = Vec<(u32, [u8; 8])>;
 
-/// The same with the replicas by their place in a table that stands elsewhere, and grows by those that
-/// are new.
+/// Encodes a row against a shared replica table, adding any new replicas to it.
 pub(crate) fn encode_referring_row(
     state: &ItemState,
     replicas: &mut ReplicaTable,
@@ -85,12 +84,12 @@ fn encode_state(
     append(WHAT, out, &RowV1 { kind, body: &body, marks })
 }
 
-/// Who vouches for the JSON in a row.
+/// A row's origin, which decides whether its JSON needs validation.
 #[derive(Clone, Copy)]
 enum Source {
-    /// The store's own checksums.
+    /// The local store, protected by its checksums.
     Store,
-    /// Nobody: a peer has sent it.
+    /// A peer, whose input is untrusted.
     Peer,
 }
 
@@ -110,12 +109,12 @@ impl Source {
     }
 }
 
-/// Decodes the state of an item. That its JSON is JSON, the store's own checksums vouch for.
+/// Decodes a stored row. It relies on the store's checksums and does not validate the JSON.
 pub fn decode_row(bytes: &[u8]) -> Result<ItemState, DecodeError> {
     decode(bytes, Source::Store)
 }
 
-/// The same for a row that a peer has sent: its JSON is held to what a client's is.
+/// Decodes a peer's row, validating its JSON like a client's.
 pub(crate) fn decode_row_of_peer(bytes: &[u8]) -> Result<ItemState, DecodeError> {
     decode(bytes, Source::Peer)
 }
@@ -154,7 +153,7 @@ fn with_context(
 ) -> Result<ItemState, DecodeError> {
     let mut state = ItemState::from_parts(context, value);
     note(&mut state, noted)?;
-    // Only now it is known which of the live writes are in effect.
+    // This check needs the decisions, which determine the writes in effect.
     if let TypeState::Register(RegisterState { live, kept: Some(kept) }) = state.value() {
         holds(REGISTER, !live.holds(&kept.dot))?;
     }
@@ -181,7 +180,7 @@ fn decode_state(
     Ok((value, decode_marks(&wire.marks, replicas)?))
 }
 
-/// Whether an encoded row is that of a contested item (see [`ItemState::is_contested`]).
+/// True if an encoded row holds a contested item (see [`ItemState::is_contested`]).
 pub fn row_is_contested(bytes: &[u8]) -> bool {
     matches!(bytes, [VERSION | REFERRING, 1, ..])
 }
@@ -239,7 +238,7 @@ fn decode_write(
     Ok(Write { value: value.map(|text| source.json(text)).transpose()?, generation })
 }
 
-/// By which changes totals and bases began, where any did not begin with the first.
+/// The restart sequences of the totals and of the bases. Omitted if no tally has restarted.
 type Beginnings = (Vec<WireDot>, Vec<WireDot>);
 
 fn encode_counter(

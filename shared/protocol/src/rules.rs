@@ -1,11 +1,10 @@
-//! Rules that are the same on the way out and on the way in.
+//! Encoders and decoders share these checks.
 //!
-//! One function serves both sides: were a writer laxer than a reader, it would make durable what
-//! nobody can read.
+//! A writer that was laxer than its readers could persist unreadable data.
 
 use smallvec::SmallVec;
 
-/// What breaks a rule.
+/// A broken format rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Flaw {
     Malformed { what: &'static str },
@@ -20,7 +19,7 @@ pub(crate) fn holds(what: &'static str, rule: bool) -> Result<(), Flaw> {
     if rule { Ok(()) } else { Err(Flaw::Malformed { what }) }
 }
 
-/// Each larger than the one before: sorted, and nothing twice.
+/// Requires strictly ascending items.
 pub(crate) fn ascending<T: Ord>(
     what: &'static str,
     items: impl IntoIterator<Item = T>,
@@ -28,7 +27,7 @@ pub(crate) fn ascending<T: Ord>(
     holds(what, items.into_iter().is_sorted_by(|before, after| before < after))
 }
 
-/// Nothing twice, in any order.
+/// Requires distinct items, in any order.
 pub(crate) fn distinct<T: Ord>(
     what: &'static str,
     items: impl IntoIterator<Item = T>,

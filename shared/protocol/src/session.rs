@@ -1,8 +1,7 @@
-//! A session as clients carry it from answer to request: opaque text that only this cluster issues.
+//! A session token carries a client's session from one response to the next request.
 //!
-//! Anybody may hold a token and nobody can make one up: a keyed hash over the content is part of
-//! it. It is no secret and grants nothing; it only makes a region wait. A token is at most
-//! [`TOKEN_BYTES_MAX`] long whatever the session knows.
+//! The token is opaque, and a keyed hash prevents forgery. It is not secret and grants nothing: it only makes
+//! a region wait. It never exceeds [`TOKEN_BYTES_MAX`], however large the session.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -19,15 +18,15 @@ const WHAT: &str = "session token";
 /// The longest token, in bytes of text.
 pub const TOKEN_BYTES_MAX: usize = 2048;
 
-/// Three bytes make four of text.
+/// The limit before base64, which turns three bytes into four.
 const PLAIN_BYTES_MAX: usize = TOKEN_BYTES_MAX / 4 * 3;
 
 const TAG_BYTES: usize = 16;
 
-/// A replica, and up to where it was written and read; not both 0.
+/// A replica with its highest written and read sequences, at least one of them nonzero.
 type EntryV1 = (ReplicaId, u64, u64);
 
-/// What makes tokens this cluster's own.
+/// The key that authenticates a cluster's tokens.
 #[derive(Clone)]
 pub struct SessionKey([u8; 32]);
 
@@ -38,10 +37,10 @@ impl core::fmt::Debug for SessionKey {
 }
 
 impl SessionKey {
-    /// The key of a cluster. Without a secret, who knows the cluster's id can make tokens.
+    /// Derives a cluster's key. Without a secret, anyone who knows the cluster id can forge tokens.
     pub fn derive(cluster: &str, secret: &str) -> Self {
         let mut material = Vec::with_capacity(cluster.len() + 1 + secret.len());
-        // An id has no zero byte in it, so the two cannot be taken for other two.
+        // A cluster id has no zero byte, so the separator is unambiguous.
         material.extend_from_slice(cluster.as_bytes());
         material.push(0);
         material.extend_from_slice(secret.as_bytes());
@@ -56,38 +55,37 @@ impl SessionKey {
     }
 }
 
-/// Why a text is not a session of this cluster.
+/// An invalid session token.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionTokenError {
-    /// Longer than any token.
+    /// The text is longer than any token.
     #[error("a session token has at most {TOKEN_BYTES_MAX} bytes, this one {actual}")]
     TooLong {
-        /// How long it is.
+        /// The text's length in bytes.
         actual: usize,
     },
-    /// Not base64, or its hash does not fit: damaged, made up, or of another cluster.
+    /// The base64 or the hash is invalid: the token is corrupt, forged, or from another cluster.
     #[error("the session token is damaged, or no region of this cluster has issued it")]
     Damaged,
-    /// Issued by this cluster, and not to be understood by this version.
+    /// The token is authentic, but this release cannot decode it.
     #[error(transparent)]
     Decode(#[from] DecodeError),
 }
 
-/// What a session was written as.
+/// An encoded session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionToken {
     /// URL-safe text.
     pub text: String,
-    /// How many replicas found no room, although everything was tried; what the session has seen of
-    /// them is no longer demanded.
+    /// The number of replicas dropped for lack of space. The session no longer demands their changes.
     pub dropped: usize,
 }
 
-/// Writes a session as a token. Equal sessions that have room have equal tokens.
+/// Encodes a session. Equal sessions that fit have equal tokens.
 ///
-/// Where it has none, first what was written counts as read, then what `everywhere` contains is
-/// left out, then what still finds no room.
+/// An oversized session shrinks in steps until it fits: fold writes into reads, omit the changes in
+/// `everywhere`, then drop entries.
 pub fn encode_session(
     key: &SessionKey,
     session: &Session,
@@ -121,7 +119,7 @@ pub fn decode_session(key: &SessionKey, text: &[u8]) -> Result<Session, SessionT
     let damaged = SessionTokenError::Damaged;
     let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| damaged.clone())?;
     let (plain, tag) = bytes.split_last_chunk::<TAG_BYTES>().ok_or_else(|| damaged.clone())?;
-    // All bytes are looked at, whichever differs: the time it takes tells nothing.
+    // Compare in constant time.
     let differing = key.tag(plain).iter().zip(tag).fold(0, |seen, (a, b)| seen | (a ^ b));
     if differing != 0 {
         return Err(damaged);
@@ -144,7 +142,7 @@ fn token(key: &SessionKey, entries: &[EntryV1]) -> Result<String, EncodeError> {
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// Both vectors in one list, which names each replica once.
+/// Merges both vectors into one entry per replica.
 fn entries(session: &Session) -> Vec<EntryV1> {
     let (written, read) = (session.written(), session.read());
     let of_read = read.iter().map(|(replica, seq)| (replica, written.get(&replica), seq));

@@ -1,4 +1,4 @@
-//! What settling a conflict decided: in a change as its author says it, in a row as it last was.
+//! This module encodes conflict decisions. A change holds its author's, and a row holds the latest per write.
 
 use tombolo_datatypes::{
     Delta, DeltaBody, Element, ItemState, Mark, Noted, Outcome, Settled, Settling,
@@ -41,7 +41,7 @@ pub(crate) fn decode_settling(
     })
 }
 
-/// What the types do not promise of what a delta decides.
+/// Checks that a delta's decisions are nonempty, within the limit, and fit its data type.
 pub(crate) fn check_settling(delta: &Delta) -> Result<(), Flaw> {
     let Some(settling) = &delta.settling else { return Ok(()) };
     at_most(SETTLING, settling.outcomes.len(), REPLACED_MAX)?;
@@ -69,21 +69,22 @@ pub(crate) fn encode_marks<'a>(
     marks.collect()
 }
 
-/// What was decided about the writes of an item, for [`note`].
+/// Decodes a row's decisions for [`note`].
 pub(crate) fn decode_marks(
     marks: &[MarkV1<'_>],
     replicas: Replicas<'_>,
 ) -> Result<Vec<Noted>, DecodeError> {
     let noted = marks.iter().map(|mark| {
         let (by, outcome) = (decode_written(mark.by, replicas)?, outcome(mark.outcome)?);
-        // Any text: it has to be that of an element which is there.
+        // The text needs no validation, because it must match an existing element.
         let element = mark.element.map(Element::from_checked);
         Ok((element, replicas.dot(mark.write)?, Settled { by, outcome }))
     });
     noted.collect()
 }
 
-/// Notes it in `state`: in the order of the writes and none twice, so that equal states have equal bytes.
+/// Loads decisions into `state`. They must follow the order of the writes without duplicates, so that equal
+/// states have equal bytes.
 pub(crate) fn note(state: &mut ItemState, noted: Vec<Noted>) -> Result<(), DecodeError> {
     Ok(holds(MARKS, state.note(noted))?)
 }

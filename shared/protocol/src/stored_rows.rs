@@ -1,5 +1,4 @@
-//! Rows as a state file holds them: they name replicas by their place in one list, which stands beside
-//! them. In each row by itself the names would be a tenth of a small item.
+//! The rows of a state file share one replica table. Inline replica ids would take a tenth of a small item.
 
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::ItemState;
@@ -12,19 +11,17 @@ use crate::{DecodeError, EncodeError, decode_row, encode_row};
 const VERSION: u8 = 1;
 const WHAT: &str = "replicas of rows";
 
-/// The replicas that the rows of one state file name. They only become more: what was encoded with them
-/// is decoded with them for ever.
+/// A state file's replica table. It only grows, so old rows stay decodable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RowReplicas(ReplicaTable);
 
 impl RowReplicas {
-    /// How many there are.
+    /// Returns the number of replicas.
     pub fn count(&self) -> usize {
         self.0.replicas().len()
     }
 
-    /// Encodes the state of an item, and adds the replicas that are new. Where there is no room for them
-    /// the row names its own.
+    /// Encodes a row and adds its new replicas. If the table is full, the row lists its own.
     pub fn encode_row(&mut self, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
         let count = self.count();
         if let Ok(row) = encode_referring_row(state, &mut self.0) {
@@ -34,7 +31,7 @@ impl RowReplicas {
         encode_row(state)
     }
 
-    /// Decodes a row that was encoded with these replicas, or with fewer of them, or by [`encode_row`].
+    /// Decodes a row encoded with this table, with a prefix of it, or by [`encode_row`].
     pub fn decode_row(&self, bytes: &[u8]) -> Result<ItemState, DecodeError> {
         match bytes {
             [REFERRING, ..] => decode_referring_row(bytes, Replicas::new(self.0.replicas())?),
@@ -42,7 +39,7 @@ impl RowReplicas {
         }
     }
 
-    /// Encodes the list itself.
+    /// Encodes the table itself.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         append(WHAT, vec![VERSION], self.0.replicas())
     }

@@ -1,8 +1,7 @@
-//! A counter's tallies per replica. A tally of nothing is no tally: it is left out on the way out
-//! and refused on the way in, so that equal counters have equal bytes.
+//! This module encodes a counter's tallies. Encoders omit zero tallies and decoders reject them, so that
+//! equal counters have equal bytes.
 //!
-//! By which change a tally began is said in a list of its own, of those alone that did not
-//! begin with the first.
+//! A separate list holds the restart sequences of the tallies that have restarted.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +27,7 @@ pub(crate) fn encode_tallies(
     .collect()
 }
 
-/// Of those that did not begin with the first change, by which they did.
+/// Encodes the restart sequence of each restarted tally.
 pub(crate) fn encode_beginnings(
     tallies: &BTreeMap<ReplicaId, Tally>,
     replicas: &mut ReplicaTable,

@@ -1,4 +1,4 @@
-//! When changes were applied, as a region keeps it in a file of its own.
+//! The timeline file records when a region applied changes.
 
 use std::collections::BTreeSet;
 
@@ -14,11 +14,11 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 const WHAT: &str = "timeline";
 
-/// Regions whose clocks one timeline may tell of: members, and some that were removed meanwhile.
+/// The most regions whose clocks a timeline holds, including removed members.
 const CLOCKS_MAX: usize = 256;
 
-/// A mark: what clocks showed, by their place among the regions, whether the region was alone, and the
-/// entries of the vector that the mark before has not, or has smaller.
+/// A mark: clock readings by region index, whether the region was alone, and the vector entries that rose
+/// since the previous mark.
 type MarkV1 = (Vec<(u32, u64)>, bool, Vec<WireDot>);
 
 /// Encodes a timeline. Equal timelines have equal bytes.

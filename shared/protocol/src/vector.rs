@@ -1,7 +1,7 @@
-//! Version vectors, written as entries in ascending order of replica.
+//! This module encodes version vectors in ascending replica order.
 //!
-//! [`VersionVector`]'s own deserializer takes entries in any order and mends them, in quadratic
-//! time; here whatever is not in order was written by nobody and is refused.
+//! [`VersionVector`]'s own deserializer sorts its input in quadratic time. This decoder rejects unsorted
+//! input, which no encoder produces.
 
 use tombolo_causality::{ReplicaId, VersionVector};
 
@@ -10,7 +10,7 @@ use crate::limits::STREAMS_MAX;
 use crate::rules::{ascending, at_most, holds};
 use crate::{DecodeError, EncodeError};
 
-/// A vector that no table of replicas precedes.
+/// A vector with inline replica ids.
 pub(crate) type VectorV1 = Vec<(ReplicaId, u64)>;
 
 const WHAT: &str = "version vector";
@@ -27,7 +27,7 @@ pub(crate) fn decode_vector(entries: VectorV1) -> Result<VersionVector, DecodeEr
     Ok(VersionVector::from(entries))
 }
 
-/// Behind what a region says of itself: up to where it has forgotten removals, once it has.
+/// Appends the sender's collection horizon, if it has one.
 pub(crate) fn append_cut(
     what: &'static str,
     out: Vec<u8>,
@@ -36,7 +36,7 @@ pub(crate) fn append_cut(
     if cut.is_empty() { Ok(out) } else { append(what, out, &encode_vector(cut)?) }
 }
 
-/// Whether there is one, the kind of the frame tells: one that is cut short is none.
+/// Decodes a trailing horizon. The frame kind supplies `has_cut`, so that truncation is detected.
 pub(crate) fn decode_cut(
     what: &'static str,
     rest: &[u8],

@@ -1,4 +1,4 @@
-//! An item's version, as clients see it: its context, opaque and without surprise in a header.
+//! Clients see an item's context as an opaque version that is safe in a header.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -11,7 +11,7 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 const WHAT: &str = "version";
 
-/// URL-safe text that two items have in common exactly when the same writes touched them.
+/// Encodes a context as URL-safe text. Two versions are equal exactly when their contexts are.
 pub fn encode_version(context: &VersionVector) -> Result<String, EncodeError> {
     let mut begun = Vec::with_capacity(ROOM_BYTES);
     begun.push(VERSION);
@@ -19,7 +19,7 @@ pub fn encode_version(context: &VersionVector) -> Result<String, EncodeError> {
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// The context that a version stands for.
+/// Decodes a version into its context.
 pub fn decode_version(text: &str) -> Result<VersionVector, DecodeError> {
     let bytes = URL_SAFE_NO_PAD.decode(text);
     let bytes = bytes.map_err(|_| DecodeError::Malformed { what: WHAT })?;

@@ -1,6 +1,6 @@
-//! The structures as they are written, in version 1 of each format.
+//! These structures define version 1 of each format.
 //!
-//! Their shape is frozen by the golden vectors: a new shape is a new version beside it.
+//! The golden vectors freeze their shape, so a new shape needs a new version.
 
 use serde::{Deserialize, Serialize, Serializer};
 use tombolo_causality::{Dot, RegionId, ReplicaId};
@@ -11,7 +11,7 @@ use crate::frame::Purpose;
 use crate::replica_table::WireDot;
 use crate::vector::VectorV1;
 
-/// Writes all bytes at once, where serde would write one after the other: the same encoding.
+/// Serializes a slice at once instead of byte by byte. The encoding is the same.
 fn raw<S: Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
     to.serialize_bytes(bytes)
 }
@@ -52,7 +52,7 @@ pub(crate) struct ChangeV1<'a> {
     pub(crate) body: &'a [u8],
     #[serde(borrow)]
     pub(crate) idempotency: Option<IdempotencyV1<'a>>,
-    /// Trace and span.
+    /// The trace id and span id.
     pub(crate) span: Option<([u8; 16], [u8; 8])>,
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct IdempotencyV1<'a> {
     pub(crate) told: ToldV1<'a>,
 }
 
-/// What an answer tells.
+/// The body of a recorded response.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ToldV1<'a> {
     Nothing,
@@ -74,13 +74,13 @@ pub(crate) enum ToldV1<'a> {
     #[serde(borrow)]
     Settled(GivenRecordV1<'a>),
     Table(TableV1<Vec<u8>>),
-    /// How many values had lost to what the item showed, and that where it was told.
+    /// The number of open conflicts, and the visible value if the response included it.
     Contested(u64, Option<&'a str>),
     Siblings(Vec<EntryV1<&'a str>>),
     Clamped(i64),
 }
 
-/// The record of a conflict as it was answered.
+/// A conflict record as it was returned.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct GivenRecordV1<'a> {
     pub(crate) table: WireDot,
@@ -95,15 +95,15 @@ pub(crate) struct GivenRecordV1<'a> {
     pub(crate) outcome: u8,
 }
 
-/// A write in it: dot, stamp and value.
+/// A recorded write: dot, stamp and value.
 pub(crate) type RecordedWriteV1<'a> = (WireDot, Stamp, RecordedValueV1<'a>);
 
-/// What a recorded write wrote.
+/// The value of a recorded write.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum RecordedValueV1<'a> {
     Removed,
     Json(&'a str),
-    /// Of what is kept: what the lost one wrote, as it is where that was restored.
+    /// The winner has the same value as the lost write, as after a restore.
     AsLost,
 }
 
@@ -119,25 +119,25 @@ pub(crate) struct ItemDeltaV1<'a> {
     pub(crate) settling: Option<SettlingV1<'a>>,
 }
 
-/// What a delta decides about writes in one place.
+/// A delta's decisions about the writes of an item or set element.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SettlingV1<'a> {
     pub(crate) element: Option<&'a str>,
     pub(crate) outcomes: Vec<(WireDot, u8)>,
 }
 
-/// What a register's delta writes.
+/// A register's delta.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum RegisterDeltaV1<'a> {
     Deleted,
     Put(&'a str),
-    /// A value in the generation that the deletion of that dot and stamp opened.
+    /// A value in the generation opened by the deletion with this dot and stamp.
     PutInGeneration(WireDot, Stamp, &'a str),
-    /// Nothing: it only ends what its ctx names.
+    /// The delta only removes the writes in its `ctx`.
     Nothing,
 }
 
-/// What a set's delta does to one element.
+/// A set delta's effect on one element.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct TouchV1<'a> {
     pub(crate) element: &'a str,
@@ -159,18 +159,18 @@ pub(crate) enum CounterDeltaV1 {
         down: u128,
     },
     Reset(Vec<TallyV1>),
-    /// The author's new total, which begins anew by this change.
+    /// The author's total, restarted by this change.
     Begun {
         up: u128,
         down: u128,
     },
-    /// A total that began anew by an earlier one.
+    /// A total restarted by an earlier change.
     AdjustedSince {
         begun: u64,
         up: u128,
         down: u128,
     },
-    /// With what each began by that did not begin with the first.
+    /// A reset, with the restart sequences of its restarted tallies.
     ResetSince(Vec<TallyV1>, Vec<WireDot>),
 }
 
@@ -188,11 +188,11 @@ pub(crate) struct DefinitionV1<'a> {
     pub(crate) resolver: &'a str,
     pub(crate) strategy: &'a str,
     pub(crate) consistency: &'a str,
-    /// The regions that hold it; none means all.
+    /// The regions that hold the table. Empty means all.
     pub(crate) regions: Vec<&'a str>,
 }
 
-/// An item's state, behind its context.
+/// An item's state, which follows its context.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RowV1<'a> {
     pub(crate) kind: u8,
@@ -202,20 +202,20 @@ pub(crate) struct RowV1<'a> {
     pub(crate) marks: Vec<MarkV1<'a>>,
 }
 
-/// What was last decided about a live entry.
+/// The latest decision about a live entry.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct MarkV1<'a> {
     pub(crate) element: Option<&'a str>,
     pub(crate) write: WireDot,
-    /// Dot and stamp.
+    /// The deciding change.
     pub(crate) by: (WireDot, Stamp),
     pub(crate) outcome: u8,
 }
 
-/// A live entry: dot, stamp, and what it wrote.
+/// A live entry: dot, stamp and value.
 pub(crate) type EntryV1<T> = (WireDot, Stamp, T);
 
-/// What a register's entry wrote.
+/// The value of a register's entry.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum WriteV1<'a> {
     Deleted,
@@ -245,7 +245,7 @@ pub(crate) struct CounterRowV1 {
     pub(crate) live: Vec<EntryV1<()>>,
 }
 
-/// A stream and where it stands.
+/// A stream and its position.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StreamV1 {
     pub(crate) replica: ReplicaId,
@@ -263,7 +263,7 @@ impl StreamV1 {
     }
 }
 
-/// The first frame of who dials.
+/// The dialer's first frame.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct HelloV1<'a> {
     pub(crate) cluster: &'a str,
@@ -275,7 +275,7 @@ pub(crate) struct HelloV1<'a> {
     pub(crate) purpose: Purpose,
 }
 
-/// The answer to it.
+/// The response to a hello.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct WelcomeV1 {
     pub(crate) replica: ReplicaId,
@@ -285,7 +285,7 @@ pub(crate) struct WelcomeV1 {
     pub(crate) hash: [u8; 16],
 }
 
-/// Consecutive changes of one stream, packed.
+/// Consecutive changes of one stream, compressed.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BatchV1<'a> {
     pub(crate) origin: ReplicaId,
@@ -295,7 +295,7 @@ pub(crate) struct BatchV1<'a> {
     pub(crate) packed: &'a [u8],
 }
 
-/// Who a peer is, and what it has.
+/// A peer and the changes that it holds.
 pub(crate) type HolderV1 = (ReplicaId, VectorV1);
 
 /// A client's request for a peer to answer.
@@ -311,7 +311,7 @@ pub(crate) struct ForwardV1<'a> {
     pub(crate) body: &'a [u8],
 }
 
-/// The answer to it.
+/// The response to a forwarded request.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ForwardedV1<'a> {
     pub(crate) request: u64,
@@ -322,7 +322,7 @@ pub(crate) struct ForwardedV1<'a> {
     pub(crate) body: &'a [u8],
 }
 
-/// What the asker has of some items.
+/// The requester's digest of a span.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct CompareV1<'a> {
     pub(crate) request: u64,
@@ -342,7 +342,7 @@ pub(crate) struct SpanV1<'a> {
     pub(crate) to: Option<&'a str>,
 }
 
-/// The answer to it.
+/// The response to a comparison.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ComparedV1<'a> {
     pub(crate) request: u64,
@@ -351,16 +351,16 @@ pub(crate) struct ComparedV1<'a> {
     pub(crate) answer: ComparisonV1<'a>,
 }
 
-/// What came of comparing.
+/// The result of a comparison.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ComparisonV1<'a> {
     Same,
-    /// The items by key and digest, and up to where that is all.
+    /// The items' keys and digests, and the key up to which the list is complete.
     Differs(#[serde(borrow)] Vec<(&'a str, [u8; 16])>, #[serde(borrow)] Option<&'a str>),
     NoSuchTable,
 }
 
-/// The asker's states of some items.
+/// The requester's states of some items.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OfferV1<'a> {
     pub(crate) request: u64,
@@ -371,7 +371,7 @@ pub(crate) struct OfferV1<'a> {
     pub(crate) items: Vec<(&'a str, HeldV1<'a>)>,
 }
 
-/// The answer to it.
+/// The response to an offer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OfferedV1<'a> {
     pub(crate) request: u64,
@@ -380,7 +380,7 @@ pub(crate) struct OfferedV1<'a> {
     pub(crate) items: Vec<HeldV1<'a>>,
 }
 
-/// What a region has of an item: a row where it has one.
+/// A region's row for an item, if it has one.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum HeldV1<'a> {
     Nothing,
@@ -397,20 +397,20 @@ pub(crate) struct JoinedV1<'a> {
     pub(crate) row: &'a [u8],
 }
 
-/// What is asked for by a region that catches up.
+/// The part of a state transfer that the recipient requests.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum WantedV1<'a> {
     Head,
     Items(#[serde(borrow)] SpanV1<'a>),
-    /// Behind the answer of that stamp and name.
+    /// The request records after this stamp and idempotency key.
     Requests(Option<(u64, [u8; 16])>),
 }
 
-/// A part of what a region shows.
+/// One part of a state transfer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PulledV1<'a> {
     pub(crate) request: u64,
-    /// A position, as it is stored.
+    /// A position in its storage format.
     #[serde(borrow, serialize_with = "raw")]
     pub(crate) until: &'a [u8],
     pub(crate) is_last: bool,
@@ -418,14 +418,14 @@ pub(crate) struct PulledV1<'a> {
     pub(crate) content: ContentV1<'a>,
 }
 
-/// What is in it.
+/// The content of one part of a state transfer.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ContentV1<'a> {
-    /// A position, a catalog and exceptions, as they are stored.
+    /// A position, a catalog and exceptions in their storage formats.
     Head(&'a [u8], &'a [u8], &'a [u8]),
     /// A table, and rows by key.
     Items(Dot, #[serde(borrow)] Vec<(&'a str, &'a [u8])>),
     NoSuchTable,
-    /// Request records, as they are stored.
+    /// Request records in their storage format.
     Requests(#[serde(borrow)] Vec<&'a [u8]>),
 }

@@ -1,7 +1,8 @@
-//! The formats stand still: fixed values against the bytes under `golden/`, in both directions.
+//! These tests pin the formats by checking fixed values against the bytes under `golden/`, in both
+//! directions.
 //!
-//! Nothing is written here. Where a file is missing or differs, the failure shows what the code
-//! gives now; whether that is what the file ought to hold is for a person to say.
+//! They never write files. If a file is missing or differs, the failure prints the current encoding for a
+//! person to review.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -39,7 +40,7 @@ fn folder() -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "golden"].iter().collect()
 }
 
-/// Lines of at most 32 bytes.
+/// Formats hex lines of at most 32 bytes.
 fn hex(bytes: &[u8]) -> String {
     let digit = |byte: u8| char::from_digit(byte.into(), 16).unwrap();
     let pair = |byte: &u8| [digit(byte >> 4), digit(byte & 15)];
@@ -51,7 +52,7 @@ fn unhex(text: &str) -> Vec<u8> {
     digits.chunks(2).map(|pair| u8::try_from(pair[0] * 16 + pair[1]).unwrap()).collect()
 }
 
-/// The bytes in the file `name`, once it is known that they are `encoded`.
+/// Asserts that the file `name` holds `encoded`, and returns its bytes.
 #[track_caller]
 fn golden(name: &str, encoded: &[u8]) -> Vec<u8> {
     let file = fs::read_to_string(folder().join(name).with_extension("hex"));
@@ -225,7 +226,7 @@ fn cursors() {
         let bytes = golden(name, encode_cursor(&cursor).as_bytes());
         assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()), Ok(cursor));
     }
-    // As releases before these two forms wrote it.
+    // Earlier releases wrote cursors without a table tag.
     let text = unhex(&fs::read_to_string(folder().join("cursor.hex")).unwrap());
     let cursor = decode_cursor(core::str::from_utf8(&text).unwrap()).unwrap();
     assert_eq!(encode_cursor(&cursor).as_bytes(), text);

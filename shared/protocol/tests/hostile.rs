@@ -1,4 +1,4 @@
-//! Bytes from anybody: an error, never a panic, never more memory than there are bytes for.
+//! Untrusted bytes never cause a panic or an allocation out of proportion to the input.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -20,7 +20,7 @@ use tombolo_protocol::{
 };
 use tombolo_replication::{RunningHash, StreamPosition};
 
-/// Gives `bytes` to every decoder; whatever is taken must be something that can be written again.
+/// Feeds `bytes` to the decoders. Any accepted value must round-trip.
 fn decode_as_anything(bytes: &[u8]) {
     if let Ok(change) = decode_change(bytes) {
         assert_eq!(change_dot(bytes), Ok(change.dot));
@@ -78,7 +78,7 @@ fn record_bytes(record: &Record<'_>) -> usize {
     }
 }
 
-/// One valid encoding of any format; of a frame without its header, which would catch everything.
+/// Generates a valid encoding. Frames omit their header, whose checksum would catch every mutation.
 fn valid() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         4 => values::change().prop_map(|change| seal(change).unwrap().bytes.to_vec()),
@@ -197,7 +197,7 @@ proptest! {
         let mut bytes = encode_frame(&frame).unwrap();
         let bit = at.index(bytes.len() * 8);
         bytes[bit / 8] ^= 1 << (bit % 8);
-        // Nothing: a length that grew waits for more, and the connection falls silent.
+        // `None` means that the length grew, so the reader waits until the connection times out.
         let read = frames::read(&bytes);
         let too_large = matches!(&read, Some(Err(FrameError::Decode(DecodeError::TooLarge { .. }))));
         let noticed = matches!(&read, None | Some(Err(FrameError::Checksum)));
@@ -248,8 +248,7 @@ fn a_frame_of_a_version_or_a_kind_that_is_not_known_says_so() {
     assert_eq!(read(&[1]), Err(DecodeError::EndsEarly.into()));
 }
 
-/// A claimed 2^60 is refused for want of bytes; had it been believed, allocating would have ended
-/// the process.
+/// The input is too short for the claimed length. Allocating it would abort the process.
 #[test]
 fn a_claimed_length_of_2_to_the_60_costs_nothing() {
     let claimed = [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10];
@@ -273,8 +272,8 @@ fn a_claimed_length_of_2_to_the_60_costs_nothing() {
         assert!(refused(decode_timeline(&behind(before)).unwrap_err()), "{before:?}");
         assert!(refused(decode_catalog(&behind(before)).unwrap_err()), "{before:?}");
     }
-    // The vector of a heartbeat and of an acknowledgement; the detail of a refusal.
-    // What a heartbeat tells of others; the headers and the body of a forwarded answer.
+    // The vector of a heartbeat and of an acknowledgement; the detail of a refusal; the peers of a heartbeat;
+    // the headers and body of a forwarded response.
     let more = [&[1, 6, 0, 0][..], &[1, 11, 0, 0], &[1, 11, 0, 0, 0]];
     for before in [&[1, 6, 0][..], &[1, 7], &[1, 3, 0]].into_iter().chain(more) {
         let read = frames::read(&frames::framed(&behind(before)));
@@ -295,7 +294,7 @@ fn a_batch_that_claims_too_much_is_refused_before_it_is_looked_at() {
 fn a_batch_that_holds_more_than_it_claims_is_refused() {
     let bomb = vec![0; 64 << 20];
     let told = zstd::bulk::compress(&bomb, 3).unwrap();
-    // A stream whose length was not known when it began does not tell it.
+    // A streamed zstd frame does not declare its length.
     let untold = zstd::stream::encode_all(&*bomb, 3).unwrap();
     for packed in [told, untold] {
         assert!(packed.len() < 1 << 14);

@@ -1,5 +1,5 @@
-//! Writers and readers draw the line at the same size: what is full is taken by both, what is one
-//! larger by neither. Encodings that no writer gives are put together here by hand.
+//! Encoders and decoders both accept a value at its limit and reject one beyond it. The tests build invalid
+//! encodings by hand.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -23,7 +23,7 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
-/// Place and sequence.
+/// A replica index and a sequence.
 type WireDot = (u32, u64);
 /// Table, key, ctx, kind and delta.
 type WireItem<'a> = (WireDot, &'a str, &'a [WireDot], u8, &'a [u8]);
@@ -40,7 +40,7 @@ fn versioned<T: serde::Serialize>(value: &T) -> Vec<u8> {
     [vec![1], postcard::to_stdvec(value).unwrap()].concat()
 }
 
-/// What both sides answer to one too many.
+/// Returns the errors of both sides for one more than `max`.
 fn refused(what: &'static str, max: usize) -> (EncodeError, DecodeError) {
     let actual = max + 1;
     (EncodeError::TooLarge { what, actual, max }, DecodeError::TooLarge { what, actual, max })
@@ -181,7 +181,7 @@ fn streams_of_a_journal_frame() {
     let mut add = |replica| frame.add(replica, StreamPosition::default(), b"bytes");
     assert!(replicas(STREAMS_MAX).all(|replica| add(replica).is_ok()));
     assert_eq!(add(replica(0)), Err(encode));
-    // Nothing of what was refused is in the frame, and the streams that are there go on.
+    // The refused change leaves no trace, and existing streams still accept changes.
     assert_eq!(add(replica(1)), Ok(()));
     assert_eq!((frame.changes(), frame.bytes()), (STREAMS_MAX + 1, 10 * (STREAMS_MAX + 1)));
 
@@ -239,7 +239,7 @@ fn exceptions_of_a_region() {
     assert_eq!(decode_exceptions(&versioned(&(vec![replica(1)], wire))), Err(unread));
     let frame = Frame::SetAside { dots: dots(max + 1).collect() };
     assert_eq!(encode_frame(&frame), Err(unwritten));
-    // Whoever has been greeted reads frames of this size.
+    // Every peer accepts frames of this size after the handshake.
     let frame = Frame::SetAside { dots: dots(max).collect() };
     assert!(encode_frame(&frame).unwrap().len() < 64 << 10);
 }
@@ -276,7 +276,7 @@ fn items_of_a_comparison() {
     assert_eq!(encoded(max), Err(compared));
     assert_eq!((offered(max), answered(max)), (Err(offer), Err(answer)));
 
-    // What no writer gives, no reader takes: an answer with one item too many.
+    // The decoder also rejects a response with one item too many.
     let decoded = |n| {
         let payload = (1_u64, Vec::<u8>::new(), vec![0_u8; n]);
         let payload = [vec![1, 15], postcard::to_stdvec(&payload).unwrap()].concat();

@@ -1,5 +1,5 @@
-//! What breaks a rule is refused, and by writers as by readers, so that nothing durable is ever
-//! unreadable. Encodings that no writer gives are put together here by hand.
+//! Encoders and decoders reject the same violations, so durable data is never unreadable. The tests build
+//! invalid encodings by hand.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -20,7 +20,7 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
-/// Place and sequence.
+/// A replica index and a sequence.
 type WireDot = (u32, u64);
 /// Table, key, ctx, kind and delta.
 type WireItem<'a> = (WireDot, &'a str, Vec<WireDot>, u8, &'a [u8]);
@@ -219,7 +219,7 @@ fn a_definition_is_of_this_very_change_and_of_what_is_known_here() {
     assert_eq!(define(1, DataType::Counter, ResolverKind::Merge, None), Ok(()));
     assert_eq!(define(2, DataType::Counter, ResolverKind::Merge, None), refused);
     assert_eq!(define(1, DataType::Counter, ResolverKind::LastWriteWins, None), refused);
-    // It was not altered before it was there.
+    // A new table cannot already be altered.
     let altered = Some(Dot::new(replica(0), 1));
     assert_eq!(define(1, DataType::Counter, ResolverKind::Merge, altered), refused);
 }
@@ -351,7 +351,7 @@ fn streams_and_tables_that_stand_twice_are_refused() {
     assert_eq!(catalog(&[(1, "a"), (1, "b")], None), malformed("catalog"));
 }
 
-/// A frame of that kind with that content, as a connection reads it.
+/// Frames `content` as `kind`, and decodes it as a connection would.
 fn frame(kind: u8, content: &[u8]) -> Result<Frame, FrameError> {
     let payload = [&[1, kind], content].concat();
     let length = u32::try_from(payload.len()).unwrap().to_le_bytes();
@@ -399,7 +399,7 @@ fn a_row_from_a_peer_is_held_to_what_a_client_is() {
     assert_eq!(offered(&written("[1]")), Ok(()));
     let deep = "[".repeat(65) + &"]".repeat(65);
     for text in ["", "{", "1 2", r#"{"a":1,"a":2}"#, &deep] {
-        // The store takes it, and a peer's is refused.
+        // The row is accepted from the store but refused from a peer.
         assert!(decode_row(&written(text)).is_ok());
         let refused = FrameError::Decode(DecodeError::Malformed { what: "JSON" });
         assert_eq!(offered(&written(text)), Err(refused), "{text}");

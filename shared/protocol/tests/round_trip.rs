@@ -1,4 +1,4 @@
-//! What is encoded comes back as it was, and equal values have equal bytes.
+//! Every value survives a round trip, and equal values have equal bytes.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -21,7 +21,7 @@ use tombolo_protocol::{
 };
 use tombolo_replication::{Catalog, RunningHash, SealedChange, StreamPosition};
 
-/// The same state, built from its parts the other way round.
+/// Rebuilds the state from its parts in reverse order.
 fn rebuilt(state: &ItemState) -> ItemState {
     fn live<T: Clone>(live: &Live<T>) -> Live<T> {
         let mut entries: Vec<Entry<T>> = live.all().cloned().collect();
@@ -50,7 +50,7 @@ fn rebuilt(state: &ItemState) -> ItemState {
     ItemState::from_parts(context.into_iter().collect(), value)
 }
 
-/// The states of counters, with one more replica that has told nothing.
+/// Adds a zero tally for `silent` to a counter. Returns `None` for other types.
 fn with_a_tally_of_nothing(state: &ItemState, silent: ReplicaId) -> Option<ItemState> {
     let TypeState::Counter(counter) = state.value() else { return None };
     let mut counter = counter.clone();
@@ -97,7 +97,7 @@ proptest! {
         for (row, state) in rows.iter().zip(&states) {
             prop_assert_eq!(row_is_contested(row), state.is_contested());
             prop_assert_eq!(&replicas.decode_row(row).unwrap(), state);
-            // As files have them that an earlier version wrote.
+            // Files of earlier releases hold rows with inline replicas.
             let row = encode_row(state).unwrap();
             prop_assert_eq!(&replicas.decode_row(&row).unwrap(), state);
         }

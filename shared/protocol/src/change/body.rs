@@ -1,4 +1,4 @@
-//! What a change does, by kind.
+//! This module encodes each kind of change body.
 
 use smallvec::SmallVec;
 use tombolo_causality::Dot;
@@ -88,7 +88,7 @@ pub(super) fn decode(
 
 fn encode_items(items: &[ItemDelta], replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
     let bodies = items.iter().map(|item| delta::encode(&item.delta.body, replicas));
-    // A change is mostly of one item.
+    // Most changes touch one item.
     let bodies: SmallVec<[_; 1]> = bodies.collect::<Result<_, _>>()?;
     let wire = items.iter().zip(&bodies).map(|(item, (kind, body))| {
         let ctx = all(item.delta.ctx.iter().map(|dot| replicas.dot(*dot)))?;

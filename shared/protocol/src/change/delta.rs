@@ -1,4 +1,4 @@
-//! What a change does to one item, by data type.
+//! This module encodes the delta of each data type.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ fn counter_wire(
             CounterDeltaV1::AdjustedSince { begun: *begun, up: *up, down: *down }
         }
         CounterDelta::Begun(Tally { up, down, begun }) => {
-            // By the change that it is in.
+            // The enclosing change supplies the restart sequence.
             holds(COUNTER, *begun == 0)?;
             CounterDeltaV1::Begun { up: *up, down: *down }
         }
@@ -163,12 +163,12 @@ fn decode_set(bytes: &[u8], replicas: Replicas<'_>) -> Result<SetDelta, DecodeEr
     Ok(SetDelta { touched: BTreeMap::from_iter(touched), exists })
 }
 
-/// A peer's JSON is checked as a client's is.
+/// Validates a peer's JSON like a client's.
 pub(crate) fn decode_json(text: &str) -> Result<JsonText, DecodeError> {
     JsonText::parse(text.as_bytes()).map_err(|_| DecodeError::Malformed { what: "JSON" })
 }
 
-/// An element is a scalar in the one way to write it.
+/// Decodes an element, which must be a scalar in canonical form.
 pub(crate) fn decode_element(text: &str) -> Result<Element, DecodeError> {
     let element = Element::new(&decode_json(text)?);
     let element = element.ok_or(DecodeError::Malformed { what: "element" })?;

@@ -1,6 +1,6 @@
-//! The record of a conflict, as it was answered to the named request that settled it.
+//! This module encodes the conflict record returned to the idempotent request that settled it.
 //!
-//! What stands where a write was restored has its value, which is then written once.
+//! After a restore, the winning and lost writes have the same value, which is encoded once.
 
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::GivenRecord;

@@ -1,4 +1,4 @@
-//! The answer to a named request, within the change that it answers and in the state.
+//! This module encodes the response to an idempotent request, for its change and for the state file.
 
 use std::sync::Arc;
 

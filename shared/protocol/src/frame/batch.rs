@@ -1,7 +1,7 @@
-//! Batches: consecutive changes of one stream, packed together because they resemble each other.
+//! A batch compresses consecutive changes of one stream together, because they resemble each other.
 //!
-//! What zstd works with is made once for each thread: to make it anew costs more than to pack a small
-//! batch. Of what was packed before nothing is left in it that would show.
+//! Each thread reuses its zstd contexts, since creating one costs more than compressing a small batch.
+//! Earlier batches do not affect the output.
 
 use core::cell::RefCell;
 use std::io;
@@ -42,9 +42,8 @@ impl BatchFrame {
 
     /// Unpacks and decodes the changes.
     ///
-    /// What the frame claims to unpack to is held against `unpacked_bytes_max` before anything is
-    /// allocated, and what it does unpack to against the claim. That the changes are of `origin`
-    /// and have no gap is the intake's to check.
+    /// Checks the claimed size against `unpacked_bytes_max` before allocating, and then the actual size
+    /// against the claim. The intake must check that the changes belong to `origin` and have no gap.
     pub fn unpack(&self, unpacked_bytes_max: usize) -> Result<Batch, DecodeError> {
         let claimed = bytes_of(self.unpacked_bytes);
         at_most("bytes of an unpacked batch", claimed, unpacked_bytes_max)?;

@@ -1,7 +1,7 @@
-//! What a region that catches up by state asks, and what it is answered.
+//! This module encodes the requests and responses of a state transfer.
 //!
-//! Positions, catalogs, exceptions, rows and records travel as they are stored, and are checked as whatever a
-//! peer sends.
+//! Positions, catalogs, exceptions, rows and records use their storage formats, and are validated like all
+//! peer input.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Frames to bytes and back.
+//! The codec converts frames to and from bytes.
 
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::catch_up::Content;
@@ -20,34 +20,34 @@ use crate::vector::{append_cut, decode_cut, decode_vector, encode_vector};
 use crate::wire::{BatchV1, HelloV1, HolderV1, WelcomeV1};
 use crate::{DecodeError, EncodeError};
 
-/// The version of all frames that this program knows.
+/// The only frame version that this program knows.
 const VERSION: u8 = 1;
 
-/// The length and the checksum before each frame.
+/// The size of the length and checksum before each frame.
 pub const FRAME_HEADER_BYTES: usize = 8;
 
-/// What a frame's header says.
+/// A frame's length and checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameHeader {
-    /// How many bytes follow.
+    /// The payload's length.
     pub payload_bytes: usize,
     checksum: u32,
 }
 
-/// Why a frame was not taken.
+/// An invalid frame.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FrameError {
-    /// Its header does not fit what follows: damaged, or no frame at all.
+    /// The header does not match the payload: the data is corrupt or not a frame.
     #[error("the checksum of a frame does not fit")]
     Checksum,
-    /// Its content is not that of a frame.
+    /// The payload cannot be decoded.
     #[error(transparent)]
     Decode(#[from] DecodeError),
 }
 
 impl FrameHeader {
-    /// Decodes a header and holds the length against `payload_bytes_max`.
+    /// Decodes a header and checks the length against `payload_bytes_max`.
     pub fn decode(
         bytes: [u8; FRAME_HEADER_BYTES],
         payload_bytes_max: usize,
@@ -84,12 +84,12 @@ mod kind {
     pub(super) const MEMBER_REQUEST: u8 = 28;
     pub(super) const MEMBER_REPLY: u8 = 29;
     pub(super) const ORDERER: u8 = 30;
-    /// The same frames of a region that has forgotten removals: with the cut behind.
+    /// These four kinds append the sender's collection horizon.
     pub(super) const WELCOME_WITH_CUT: u8 = 40;
     pub(super) const OFFER_WITH_CUT: u8 = 41;
     pub(super) const OFFERED_WITH_CUT: u8 = 42;
     pub(super) const PULLED_WITH_CUT: u8 = 43;
-    /// The same of a region that knows a member of which the dialler has not heard.
+    /// These two kinds mark a listener that knows a member unknown to the dialer.
     pub(super) const WELCOME_OF_MORE: u8 = 44;
     pub(super) const WELCOME_OF_MORE_WITH_CUT: u8 = 45;
     pub(super) const AGREEMENT: u8 = 50;
@@ -191,7 +191,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
     Ok(out)
 }
 
-/// Which of two kinds a frame is that tells of a cut where there is one.
+/// Picks the frame kind with a horizon, unless `cut` is empty.
 fn with_cut(cut: &VersionVector, [without, with]: [u8; 2]) -> u8 {
     if cut.is_empty() { without } else { with }
 }

@@ -1,31 +1,31 @@
-//! A client's request on its way to the region that can answer it, and the answer on its way back.
+//! These frames carry a client's request to a region that can answer it, and the response back.
 
 use crate::limits::HEADERS_MAX;
 use crate::rules::at_most;
 use crate::wire::{ForwardV1, ForwardedV1};
 use crate::{DecodeError, EncodeError};
 
-/// A client's request, for a peer to answer in the place of the region that was asked.
+/// A client's request for a peer to answer on the sender's behalf.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Forward {
-    /// Chosen by the asker, unique on this connection.
+    /// The request id, unique on this connection.
     pub request: u64,
-    /// How long the answer is waited for, from its arrival, in ms.
+    /// The time allowed for the response, counted from the request's arrival.
     pub timeout_ms: u64,
     /// The HTTP method.
     pub method: String,
     /// Path and query, as they were sent.
     pub target: String,
-    /// The headers that matter to the answer.
+    /// The headers that affect the response.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: Vec<u8>,
 }
 
-/// The answer to a [`Forward`].
+/// The response to a [`Forward`].
 #[derive(Clone, PartialEq, Eq)]
 pub struct Forwarded {
-    /// The request.
+    /// The request id.
     pub request: u64,
     /// The HTTP status.
     pub status: u16,
@@ -35,7 +35,7 @@ pub struct Forwarded {
     pub body: Vec<u8>,
 }
 
-/// Without keys, values and tokens: what clients send stays out of logs.
+/// Omits keys, values and tokens, to keep client data out of logs.
 impl core::fmt::Debug for Forward {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         let Self { request, method, body, .. } = self;

@@ -1,46 +1,46 @@
-//! A wish to add or to remove a member, on its way to the region that orders that, and the answer.
+//! These messages ask the sequencer to add or remove a member, and carry its reply.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, RegionId};
 
-/// What a region asks of the one that orders members.
+/// A membership change requested of the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberAction {
     /// Add a region.
     Add {
-        /// Its name.
+        /// The region to add.
         region: RegionId,
-        /// Where the others dial it, as `host:port`.
+        /// The address that peers dial, as `host:port`.
         address: String,
     },
     /// Remove a region.
     Remove {
-        /// Its name.
+        /// The region to remove.
         region: RegionId,
     },
     /// Remove a region that is gone for good.
     RemoveLost {
-        /// Its name.
+        /// The lost region.
         region: RegionId,
     },
 }
 
-/// What the ordering region answers.
+/// The sequencer's reply to a member request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberReply {
-    /// Done, by that change.
+    /// The request was carried out.
     Done {
-        /// The change.
+        /// The resulting change.
         dot: Dot,
     },
-    /// It is so already.
+    /// The membership already matches the request.
     AsIs {
-        /// The change that made it so; nothing where it has been so from the beginning.
+        /// The change that made it match, or `None` if it always has.
         dot: Option<Dot>,
     },
-    /// Refused, for the reason of that code.
+    /// The request was refused.
     Refused {
-        /// As in the errors of the REST contract.
+        /// An error code of the REST contract.
         code: String,
     },
 }

@@ -1,7 +1,6 @@
-//! What two regions say to each other when they compare what they hold.
+//! This module encodes the frames with which two regions compare and repair their data.
 //!
-//! Rows travel as they are stored; whatever a peer sends of them is decoded, checked as a client's
-//! JSON is, before anyone else sees it.
+//! Rows use their storage format. Decoding validates a peer's JSON like a client's.
 
 use std::sync::Arc;
 
@@ -140,7 +139,7 @@ pub(super) fn decode_span(wire: &SpanV1<'_>) -> Result<Span, DecodeError> {
     Ok(span)
 }
 
-/// The rows of what is told, in their order.
+/// Encodes one row per item, in order. An item without a state gets empty bytes.
 fn encode_rows<'a>(held: impl Iterator<Item = &'a Held>) -> Result<Vec<Vec<u8>>, EncodeError> {
     held.map(|held| held.state().map_or(Ok(Vec::new()), |state| encode_row(state))).collect()
 }

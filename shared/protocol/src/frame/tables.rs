@@ -1,8 +1,6 @@
-//! A call on a table on its way to the region that orders definitions, and the answer on its way
-//! back.
+//! These messages carry a table command to the sequencer, and its reply back.
 //!
-//! What is to be done is told in words, so that a region of another version can say that it does
-//! not know one.
+//! Options travel by name, so that a region of another release can report one as unknown.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::Dot;
@@ -14,61 +12,61 @@ use crate::rules::at_most;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::{DecodeError, EncodeError};
 
-/// What a region asks of the one that orders definitions.
+/// A table command for the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableRequest {
     /// The table's name.
     pub name: String,
-    /// What is to be done.
+    /// The action to perform.
     pub action: TableAction,
-    /// When only.
+    /// The precondition, if any.
     pub condition: Option<Condition>,
-    /// The client's request, where it has given it a name.
+    /// The identity of the client's request, if it has an idempotency key.
     pub named: Option<NamedRequest>,
 }
 
-/// What is to be done to a table.
+/// An action on a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableAction {
-    /// Define it.
+    /// Define the table.
     Define {
-        /// Its data type.
+        /// The data type's name.
         data_type: String,
-        /// Its resolver.
+        /// The resolver's name.
         resolver: String,
-        /// Its default consistency.
+        /// The default consistency's name.
         consistency: String,
     },
-    /// Drop it.
+    /// Drop the table.
     Drop,
-    /// Change it.
+    /// Alter the table.
     Alter {
-        /// Its default consistency from then on, where that is to be another one.
+        /// The new default consistency, if it changes.
         consistency: Option<String>,
     },
 }
 
-/// What the ordering region answers.
+/// The sequencer's reply to a table request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableReply {
-    /// Done: the change of that sequence of the ordering replica.
+    /// The request was carried out.
     Done {
-        /// The change.
+        /// The resulting change, in the sequencer's stream.
         dot: Dot,
     },
-    /// The table is as it was asked for, by the change of that name.
+    /// The table already matches the request.
     Exists {
-        /// The change that defined it, or altered it last, or answered the same request before.
+        /// The change that defined the table, last altered it, or answered the same request before.
         dot: Dot,
     },
-    /// Refused, for the reason of that code.
+    /// The request was refused.
     Refused {
-        /// As in the errors of the REST contract.
+        /// An error code of the REST contract.
         code: String,
     },
 }
 
-/// A call on a table as it travels: name, action, condition, name and hash of the request.
+/// The wire form: table name, action, condition, and the idempotency key with the request's hash.
 pub(super) type TableRequestV1 =
     (String, TableAction, Option<ConditionV1>, Option<([u8; 16], [u8; 16])>);
 

@@ -1,4 +1,4 @@
-//! Tokens that come back, tokens that do not, and tokens that would be too long.
+//! These tests cover valid, invalid and oversized tokens.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -50,7 +50,7 @@ fn a_token_in_which_one_letter_is_another_is_refused() {
     for at in 0..token.len() {
         let mut damaged = token.clone().into_bytes();
         damaged[at] = if damaged[at] == b'A' { b'B' } else { b'A' };
-        // The last letter may differ in bits that stand for nothing; those are refused as well.
+        // Changing only the last character's padding bits must also fail.
         assert_eq!(decode_session(&key(), &damaged), Err(SessionTokenError::Damaged), "{at}");
     }
     assert_eq!(decode_session(&key(), b""), Err(SessionTokenError::Damaged));

@@ -1,4 +1,4 @@
-//! Any frame, and what it takes to read one as a connection does.
+//! These helpers generate arbitrary frames and read them as a connection does.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::values::{
     replica, stamp, state, table, vector,
 };
 
-/// Reads one frame from all that a connection holds; nothing where it waits for more.
+/// Reads one frame from a connection's buffer. Returns `None` if it needs more bytes.
 pub(crate) fn read(bytes: &[u8]) -> Option<Result<Frame, FrameError>> {
     let (header, rest) = bytes.split_first_chunk::<FRAME_HEADER_BYTES>()?;
     match FrameHeader::decode(*header, 1 << 20) {
@@ -30,7 +30,7 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Result<Frame, FrameError>> {
     }
 }
 
-/// A frame of `payload` with the header that fits it.
+/// Prepends a valid header to `payload`.
 pub(crate) fn framed(payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap().to_le_bytes();
     let checksum = crc32c::crc32c(payload).to_le_bytes();

@@ -1,4 +1,5 @@
-//! Any value that the formats can hold: from few names, so that they meet, and with the extremes.
+//! These strategies generate encodable values, including extremes. They use few names, so that values
+//! collide.
 
 use std::sync::Arc;
 
@@ -36,7 +37,7 @@ pub(crate) fn replica() -> impl Strategy<Value = ReplicaId> {
     })
 }
 
-/// Small and large: all lengths that an integer can be written in.
+/// Generates integers of every encoded length.
 pub(crate) fn number() -> impl Strategy<Value = u64> {
     (any::<u64>(), 0..64_u32).prop_map(|(number, shift)| number >> shift)
 }
@@ -57,7 +58,7 @@ pub(crate) fn vector() -> impl Strategy<Value = VersionVector> {
     vec((replica(), number()), 0..6).prop_map(VersionVector::from_iter)
 }
 
-/// A vector that is not empty.
+/// Generates a nonempty vector.
 pub(crate) fn cut() -> impl Strategy<Value = VersionVector> {
     (vector(), dot()).prop_map(|(mut cut, dot)| {
         cut.learn(dot);
@@ -86,7 +87,7 @@ fn tally() -> impl Strategy<Value = Tally> {
     (side(), side(), begun).prop_map(|(up, down, begun)| Tally { up, down, begun })
 }
 
-/// Told by [`Tally`]s that are not nothing.
+/// Generates a map in which every [`Tally`] is nonzero.
 fn tallies() -> impl Strategy<Value = std::collections::BTreeMap<ReplicaId, Tally>> {
     let told = tally().prop_map(|tally| Tally { up: tally.up.max(1), ..tally });
     btree_map(replica(), told, 0..4)
@@ -206,7 +207,7 @@ fn definition() -> impl Strategy<Value = (TableName, TableShape)> {
     })
 }
 
-/// A list of members; the regions that replicas are of take part, or were removed.
+/// Generates a member list from the regions that replicas use. One may be removed.
 pub(crate) fn members() -> impl Strategy<Value = Membership> {
     let address = "[a-z.-]{1,20}:[1-9][0-9]{0,3}";
     let named =
@@ -252,7 +253,7 @@ pub(crate) fn named_request() -> impl Strategy<Value = NamedRequest> {
         .prop_map(|[name, hash]| NamedRequest { name: RequestName(name), hash: RequestHash(hash) })
 }
 
-/// A table as it stands.
+/// Generates a table, possibly altered.
 fn defined() -> impl Strategy<Value = TableDefinition> {
     (table(), definition(), option::of(dot())).prop_map(|(id, (name, shape), altered)| {
         TableDefinition { altered, ..TableDefinition::new(id, name, shape) }
@@ -302,7 +303,7 @@ fn live<T: Clone + core::fmt::Debug>(
     })
 }
 
-/// The same about which something was decided, now and then.
+/// Generates live entries, some with decisions.
 fn disputed<T: Clone + core::fmt::Debug>(
     value: impl Strategy<Value = T>,
 ) -> impl Strategy<Value = Live<T>> {

@@ -1,4 +1,4 @@
-//! A voter's record, and packets with every kind of message.
+//! These fixtures cover a voter's record and every kind of Raft message.
 
 use tombolo_agreement::{
     Command, Entry, GroupId, Log, Message, MessageKind, Packet, Proposal, Report, Role, Seat,

@@ -1,4 +1,4 @@
-//! One change of every body and every delta.
+//! These fixtures cover every kind of change body and delta.
 
 use std::sync::Arc;
 
@@ -124,7 +124,7 @@ fn reset() -> Change {
     change(5, Body::Items(vec![item(4, "n", &[Dot::new(us(), 4)], body)]))
 }
 
-/// A counter of which nothing was left, from then on.
+/// Restarts, increments and resets a fully reset counter.
 fn begun_anew() -> [Change; 3] {
     let count =
         |seq, delta| change(seq, Body::Items(vec![item(4, "n", &[], DeltaBody::Counter(delta))]));
@@ -148,7 +148,7 @@ fn put_in_generation() -> Change {
     change(11, Body::Items(vec![item(1, "k", &[Dot::new(eu(), 70_000)], body)]))
 }
 
-/// Lets one lost write go, and what its ctx names for good.
+/// Dismisses one lost write and removes the write in its `ctx`.
 fn dismiss() -> Change {
     let body = DeltaBody::Register(RegisterDelta(None));
     let mut item = item(1, "k", &[Dot::new(ap(), 5)], body);
@@ -156,7 +156,7 @@ fn dismiss() -> Change {
     change(12, Body::Items(vec![item]))
 }
 
-/// Restores a removing of an element, which covers an adding.
+/// Restores an element's removal, which covers an add.
 fn restore() -> Change {
     let removed = Element::new(&json("1.0")).unwrap();
     let touch = Touch { replaced: Vec::new(), presence: Some(Presence::Removed) };
@@ -168,7 +168,7 @@ fn restore() -> Change {
     change(17, Body::Items(vec![item]))
 }
 
-/// The same under a name, with the record as its answer.
+/// Restores through an idempotent request, with the conflict record as its response.
 fn named_restore() -> Change {
     let item = ItemKey { table: TableId(Dot::new(eu(), 5)), key: Key::new("s").unwrap() };
     let write = |value, dot| RecordedWrite { value, written: Written { stamp: stamp(3), dot } };
@@ -243,7 +243,7 @@ fn alter_named() -> Change {
     Change { idempotency: Some(IdempotencyRecord { request: named(), answer }), ..alter() }
 }
 
-/// After one region was added, another one removed, and the order passed on.
+/// Builds the membership after one region was added and the sequencer was removed.
 pub(crate) fn members() -> Membership {
     let address = |text| MemberAddress::new(text).unwrap();
     let member = |replica: ReplicaId, text, since| {
@@ -258,7 +258,7 @@ pub(crate) fn members() -> Membership {
     Membership::from_parts(2, members, removed).unwrap()
 }
 
-/// Each with the name of its file.
+/// Returns each fixture with its file name.
 pub(crate) fn all() -> Vec<(&'static str, Change)> {
     let define = |seq, name, data_type| {
         change(seq, Body::Define(Box::new(definition(Dot::new(us(), seq), name, data_type))))

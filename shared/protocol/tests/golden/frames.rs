@@ -1,4 +1,4 @@
-//! One frame of every kind, and of every variant within a kind.
+//! These fixtures cover every frame kind and each of its variants.
 
 use std::sync::Arc;
 
@@ -33,13 +33,13 @@ fn welcome(cut: VersionVector, knows_others: bool) -> Frame {
     Frame::Welcome(Welcome { replica, protocol: 1, vector, cut, yours, knows_others })
 }
 
-/// What the golden batch holds.
+/// Returns the changes in the golden batch.
 pub(crate) fn batched() -> Vec<SealedChange> {
     [put(1, "1"), put(2, r#"{"two":2}"#)].map(|change| seal(change).unwrap()).to_vec()
 }
 
-/// A batch that is stored rather than compressed: what a compressor gives is its own affair and
-/// differs from release to release, what every decompressor takes is fixed (RFC 8878).
+/// Builds an uncompressed zstd frame. Compressor output varies between releases, but the decompressor's input
+/// format is fixed (RFC 8878).
 pub(crate) fn batch() -> Frame {
     let mut plain = Vec::new();
     for sealed in batched() {
@@ -49,7 +49,7 @@ pub(crate) fn batch() -> Frame {
     let unpacked_bytes = u32::try_from(plain.len()).unwrap();
     let content_bytes = u8::try_from(plain.len()).unwrap();
     let last_raw_block = (unpacked_bytes << 3 | 1).to_le_bytes();
-    // Magic number; a single segment whose size is told in one byte; one block.
+    // The magic number, a single segment with a one-byte size, and one block.
     let mut packed = vec![0x28, 0xb5, 0x2f, 0xfd, 0x20, content_bytes];
     packed.extend_from_slice(&last_raw_block[..3]);
     packed.extend_from_slice(&plain);
@@ -220,7 +220,7 @@ fn catching_up() -> Vec<(&'static str, Frame)> {
     ]
 }
 
-/// Each with the name of its file.
+/// Returns each fixture with its file name.
 pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     let echo = Echo { sent_us: 1_000_000, wall_us: 1_764_000_000_000_000 };
     let mut all = vec![

@@ -1,4 +1,4 @@
-//! One row of every state that an item can be in.
+//! These fixtures cover every kind of item state.
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
@@ -23,7 +23,7 @@ fn register(seen: &[(ReplicaId, u64)], live: Vec<Entry<Option<JsonText>>>) -> It
     ItemState::from_parts(context(seen), TypeState::Register(RegisterState { live, kept: None }))
 }
 
-/// 7 stands although 3, in the same generation, has replaced it.
+/// 7 wins although 3 has replaced it within the same generation.
 fn kept() -> ItemState {
     let opened = Written { stamp: stamp(1), dot: Dot::new(ap(), 2) };
     let write = |text| Write { value: Some(json(text)), generation: Some(Box::new(opened)) };
@@ -35,7 +35,7 @@ fn kept() -> ItemState {
     ItemState::from_parts(context(&seen), TypeState::Register(state))
 }
 
-/// 1 was dismissed, 2 restored as 4, which covers 3.
+/// 1 was dismissed, and 2 was restored as 4, which covers 3.
 fn settled() -> ItemState {
     let value = |text| Some(json(text));
     let mut state = register(
@@ -58,7 +58,7 @@ fn settled() -> ItemState {
     state
 }
 
-/// A removing that had lost, and of which that was taken back.
+/// Builds a set with a lost removal whose settlement was undone.
 fn undone() -> ItemState {
     let both = vec![entry(us(), 4, 1, Presence::Added), entry(eu(), 5, 1, Presence::Removed)];
     let elements = vec![("\"é\"", both)];
@@ -101,7 +101,7 @@ fn counter(
     ItemState::from_parts(context(seen), TypeState::Counter(state))
 }
 
-/// Each with the name of its file.
+/// Returns each fixture with its file name.
 pub(crate) fn all() -> Vec<(&'static str, ItemState)> {
     let value = |text| Some(json(text));
     let both = [

@@ -1,4 +1,4 @@
-//! What a region keeps beside its rows: a journal frame, a position, a catalog.
+//! These fixtures cover the stored formats other than rows, such as journal frames, positions and catalogs.
 
 use std::sync::Arc;
 
@@ -40,8 +40,7 @@ pub(crate) fn journal_records(changes: &[Arc<[u8]>; 3]) -> [Record<'_>; 4] {
     [Record::Change(one), Record::Change(two), unknown, Record::Change(three)]
 }
 
-/// The third record is of a kind that only a later version writes, so it is put in by hand, and
-/// so is the change behind it.
+/// Builds a frame whose third record has a future kind. That record and the next are appended by hand.
 pub(crate) fn journal_frame() -> Vec<u8> {
     let [one, two, three] = journal_changes();
     let [us_start, eu_start] = journal_starts().try_into().unwrap();
@@ -57,7 +56,7 @@ pub(crate) fn journal_frame() -> Vec<u8> {
     frame
 }
 
-/// The state of an item that was joined, as the journal keeps it: what was settled included.
+/// Builds a joined item that includes conflict decisions.
 pub(crate) fn joined_item() -> JoinedItem {
     let rows = crate::rows::all();
     let (_, state) = rows.into_iter().find(|(name, _)| *name == "row-register-settled").unwrap();
@@ -65,7 +64,7 @@ pub(crate) fn joined_item() -> JoinedItem {
     JoinedItem { item, state }
 }
 
-/// What a region journals that takes what another one shows.
+/// Builds the frame and records that the recipient of a state transfer journals.
 pub(crate) fn taken() -> (Vec<u8>, [Vec<u8>; 4]) {
     let change = crate::changes::put_with_everything();
     let (record, dot, stamp) = (change.idempotency.unwrap(), change.dot, change.stamp);

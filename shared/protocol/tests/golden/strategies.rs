@@ -1,4 +1,4 @@
-//! Stamps with an epoch, definitions of version 2, probes and health checks.
+//! These fixtures cover stamps with an epoch, version 2 definitions, probes and health checks.
 
 use tombolo_causality::{Dot, Epoch, HybridTimestamp};
 use tombolo_datatypes::{
@@ -40,7 +40,7 @@ fn failing_over() -> TableDefinition {
     table(led(Acks::SemiSync(SemiSync { followers: 1 }), Some(1_500)), reign)
 }
 
-/// Each with the name of its file.
+/// Returns each fixture with its file name.
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let define = |table| change(7, Body::Define(Box::new(table)));
     let altered = Some(Dot::new(us(), 30));
@@ -85,7 +85,7 @@ pub(crate) fn probe_reply() -> ProbeReply {
     ProbeReply { replica: eu(), vector: vector(), silence_ms: 1_500 }
 }
 
-/// Each with the name of its file.
+/// Returns each fixture with its file name.
 pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
     let ask = |method: &str, target: &str, body| {
         let (method, target, headers) = (method.to_owned(), target.to_owned(), Vec::new());
