@@ -1,13 +1,11 @@
-//! Who is known to hold what, and whether that is enough.
+//! Acknowledgements track which peers hold a change, and whether they meet a write concern.
 //!
-//! A peer says itself what it has durably and shows; where the way to it is cut, others pass on
-//! what it has told them. Both only ever grow while the peer is the same incarnation; one that
-//! begins anew is believed anew.
+//! A peer reports the changes that it has durably applied. If its link is cut, other peers relay its reports.
+//! Both kinds of report only grow within one incarnation; a new incarnation resets them.
 //!
-//! A change that a peer has set aside it has and does not show, so nobody counts it as a holder. It
-//! names them before it acknowledges them, and a greeting, which comes before both, counts only
-//! towards what the peer has. Others pass on what it shows up to before the first of them: of a
-//! peer that cannot be heard rather too little is known than too much.
+//! A peer never counts as a holder of a change that it has quarantined. It announces such changes before it
+//! acknowledges them. A hello precedes both, so it proves receipt but not visibility. Relayed reports stop
+//! before the first quarantined change, so they can only understate a peer's progress.
 
 use std::collections::BTreeSet;
 
@@ -16,31 +14,31 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use crate::exceptions::before;
 use crate::{Exceptions, circuit_breaker};
 
-/// What one peer is known to have, durably, and to show.
+/// The changes that one peer is known to have stored and applied.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// Who it was when it was last connected.
+    /// The peer's replica on its last connection.
     replica: Option<ReplicaId>,
-    /// What it has said itself that it has.
+    /// The changes that the peer itself reported as stored.
     direct: VersionVector,
-    /// What it has acknowledged after it had named what it does not show of it.
+    /// The changes that it acknowledged after announcing its quarantined ones.
     acknowledged: VersionVector,
-    /// What it has set aside, and who it was when it said so.
+    /// The replica that announced quarantined changes, and their dots.
     set_aside: (Option<ReplicaId>, BTreeSet<Dot>),
-    /// Who it is to others, and what it has said to them.
+    /// The peer's replica and vector, as relayed by others.
     relayed: Option<(ReplicaId, VersionVector)>,
-    /// Whether it said last that it knows of no such member.
+    /// True if the peer last refused this region as an unknown member.
     denies: bool,
-    /// Whether an operator has said since it was last heard that it is gone for good.
+    /// True if an operator has declared the peer lost since its last message.
     is_lost: bool,
 }
 
-/// Whether the peer itself can be heard.
+/// The reachability of a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contact {
-    /// It speaks for itself.
+    /// The peer reports directly.
     Direct,
-    /// The way to it is cut.
+    /// The link to the peer is cut.
     Cut,
 }
 
@@ -51,8 +49,7 @@ impl From<circuit_breaker::State> for Contact {
 }
 
 impl Known {
-    /// A connection begins: the peer is `replica` and has `vector`, which is less than before where
-    /// it has lost its directory.
+    /// Records a new connection to `replica`. Its `vector` may have shrunk if the peer lost its directory.
     pub fn begins(&mut self, replica: ReplicaId, vector: &VersionVector) {
         if self.relayed.as_ref().is_some_and(|(holder, _)| *holder != replica) {
             self.relayed = None;
@@ -66,17 +63,18 @@ impl Known {
         self.acknowledged.meet(vector);
     }
 
-    /// The peer calls as `replica`, and has `vector`; what of it is shown there, it has yet to say. What
-    /// another life says may be late, and lost with it: who lives now is told when it is called back.
+    /// Records an incoming hello, which proves that `vector` is stored but not that it is visible.
+    ///
+    /// A hello from another incarnation is ignored: it may be late, and its changes lost. The outgoing
+    /// connection identifies the current incarnation.
     pub fn greets(&mut self, replica: ReplicaId, vector: &VersionVector) {
         if self.replica.is_none_or(|known| known == replica) {
             self.direct.join(vector);
         }
     }
 
-    /// The peer, as `replica`, has set `dots` aside, which is all that it has. In one life that only
-    /// grows, whichever of its connections says so first; another life has a list of its own. As many
-    /// are remembered as a region sets aside.
+    /// Records the quarantined changes of `replica`, up to the quarantine limit. The list only grows within
+    /// an incarnation, whichever connection reports first. A new incarnation starts a new list.
     pub fn sets_aside(&mut self, replica: ReplicaId, dots: &[Dot]) {
         let (who, known) = &mut self.set_aside;
         if *who != Some(replica) {
@@ -90,8 +88,7 @@ impl Known {
         }
     }
 
-    /// The peer acknowledges `vector`: it has all of it, and shows what it has not set aside;
-    /// answers whether that is news.
+    /// Records that the peer has applied `vector`, apart from quarantined changes. Returns true on progress.
     pub fn says(&mut self, vector: &VersionVector) -> bool {
         let is_news = !self.acknowledged.descends(vector);
         self.is_lost = false;
@@ -100,7 +97,7 @@ impl Known {
         is_news
     }
 
-    /// Somebody says that the peer is `replica` and has `vector`; answers whether that is news.
+    /// Records a relayed report that the peer is `replica` and has `vector`. Returns true on progress.
     pub fn is_said(
         &mut self,
         contact: Contact,
@@ -108,7 +105,7 @@ impl Known {
         vector: &VersionVector,
     ) -> bool {
         if contact == Contact::Direct && self.replica != Some(replica) {
-            // Of an earlier life, which the peer itself knows better.
+            // The report is about an earlier incarnation, and the peer's own reports take precedence.
             return false;
         }
         match &mut self.relayed {
@@ -124,25 +121,25 @@ impl Known {
         }
     }
 
-    /// The peer refuses this region, as one that is no member as far as it has heard.
+    /// Records that the peer refuses this region as an unknown member.
     pub fn is_denied(&mut self) {
         self.denies = true;
     }
 
-    /// Who the peer was when it was last connected.
+    /// Returns the peer's replica on its last connection.
     pub fn replica(&self) -> Option<ReplicaId> {
         self.replica
     }
 
-    /// The peer is gone for good, and its disk with it: nobody waits for what it alone may know.
+    /// Declares the peer and its disk lost, so that nothing waits for changes that only it may hold.
     pub fn is_given_up(&mut self) {
         self.is_lost = true;
     }
 
-    /// Whether the peer is known to have no more than `shown` of the streams of `region`, and of those that
-    /// grow no more: who orders now, or has ordered before and is gone. `living` are those who write now.
+    /// Returns true if the peer is known to have nothing beyond `shown` from any current or former sequencer.
+    /// This covers the streams of `region` and those of all replicas outside `living`.
     ///
-    /// One that does not take the region for a member knows of changes of the list that are not here.
+    /// A peer that denies this region's membership has membership changes that are missing here.
     pub fn has_no_more(
         &self,
         contact: Contact,
@@ -156,17 +153,17 @@ impl Known {
         !self.denies && (has_said || (self.is_lost && contact == Contact::Cut))
     }
 
-    /// What it has set aside, as far as it has said.
+    /// Returns the quarantined changes that the peer has announced.
     pub fn set_aside(&self) -> &BTreeSet<Dot> {
         &self.set_aside.1
     }
 
-    /// What the peer has said itself.
+    /// Returns the changes that the peer itself reported as stored.
     pub fn direct(&self) -> &VersionVector {
         &self.direct
     }
 
-    /// Whether the peer has `dot` and shows it, whoever said so.
+    /// Returns true if a direct or relayed report proves that the peer has applied `dot`.
     pub fn contains(&self, dot: &Dot) -> bool {
         let relayed = self.relayed.as_ref();
         !self.set_aside.1.contains(dot)
@@ -174,7 +171,7 @@ impl Known {
                 || relayed.is_some_and(|(_, vector)| vector.contains(dot)))
     }
 
-    /// All that the peer is known to have.
+    /// Returns all changes that the peer is known to have stored.
     pub fn vector(&self) -> VersionVector {
         let mut vector = self.direct.clone();
         if let Some((_, relayed)) = &self.relayed {
@@ -183,7 +180,7 @@ impl Known {
         vector
     }
 
-    /// What others may be told of the peer: who it is, and what it has and shows.
+    /// Returns the report to relay to others: the peer's replica and its applied changes.
     pub fn to_pass_on(&self) -> Option<(ReplicaId, VersionVector)> {
         match &self.relayed {
             Some((holder, vector)) if Some(*holder) != self.replica => {
@@ -200,31 +197,31 @@ impl Known {
     }
 }
 
-/// A write that is to be held by several regions before it is answered.
+/// A write concern delays a response until enough regions hold the write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteConcern {
-    /// How many regions must have it durably and show it, this one included.
+    /// The number of regions that must have durably applied the write, this one included.
     pub regions_min: usize,
-    /// Until when that is waited for, in monotonic ms.
+    /// The deadline, in monotonic ms.
     pub until_ms: u64,
 }
 
-/// How far a write concern has come.
+/// The status of a write concern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// Enough regions hold the write.
     Met,
-    /// Not yet: look again when a region has acknowledged something, or at this time.
+    /// Check again after the next acknowledgement, or at the deadline.
     Wait {
-        /// When the wait ends, in monotonic ms.
+        /// The deadline, in monotonic ms.
         until_ms: u64,
     },
-    /// Not in time. The write stays.
+    /// The deadline has passed. The write is not rolled back.
     Unmet,
 }
 
 impl WriteConcern {
-    /// How far it has come, where `holders` regions are known to hold the write.
+    /// Returns the status given that `holders` regions hold the write.
     pub fn progress(&self, now_ms: u64, holders: usize) -> Progress {
         if holders >= self.regions_min {
             Progress::Met
@@ -276,15 +273,15 @@ mod tests {
         assert_eq!(known.to_pass_on(), Some((replica("c", 1), VersionVector::new())));
         assert_eq!(known.direct(), &vector(5));
         assert!(known.says(&vector(5)) && known.contains(&dot(5)));
-        // The same life on another connection: what it acknowledged stands.
+        // Acknowledgements survive a reconnection of the same incarnation.
         known.begins(replica("c", 1), &vector(6));
         assert!(known.contains(&dot(5)) && !known.contains(&dot(6)));
-        // Less than before, in the same life, is believed.
+        // A smaller vector from the same incarnation is accepted.
         known.begins(replica("c", 1), &vector(2));
         assert!(known.contains(&dot(2)) && !known.contains(&dot(3)));
     }
 
-    /// Seed 210402: a region waited for what only the lost life had had.
+    /// Otherwise a region would wait for changes that only the lost incarnation had.
     #[test]
     fn a_greeting_of_a_lost_life_that_arrives_late_tells_nothing() {
         let mut known = Known::default();
@@ -302,13 +299,13 @@ mod tests {
         known.says(&vector(6));
         assert!([3, 5, 6].iter().all(|seq| known.contains(&dot(*seq))));
         assert!(!known.contains(&dot(4)));
-        // It has it all the same, and need not be sent it again.
+        // The peer has stored the change, so it needs no resend.
         assert_eq!((known.direct(), known.vector()), (&vector(6), vector(6)));
         assert_eq!(known.to_pass_on(), Some((replica("c", 1), vector(3))));
-        // Whoever has been told less, or more, does not count it either.
+        // A relayed report does not override the quarantine.
         known.is_said(Contact::Cut, replica("c", 1), &vector(9));
         assert!(!known.contains(&dot(4)) && known.contains(&dot(9)));
-        // Another life speaks for itself, also before this region has dialled it.
+        // A new incarnation has its own list, even before this region dials it.
         known.sets_aside(replica("c", 2), &[dot(2)]);
         known.begins(replica("c", 2), &vector(4));
         known.says(&vector(4));
@@ -372,7 +369,7 @@ mod tests {
             known.has_no_more(Contact::Cut, (b, &living), &VersionVector::new())
         };
         assert!(has_no_more(&[dot(1).replica]));
-        // It was removed, or has begun another life.
+        // The author was removed or has a new incarnation.
         assert!(!has_no_more(&[]));
     }
 
@@ -384,7 +381,7 @@ mod tests {
         known.begins(replica("c", 2), &vector(1));
         assert!(known.says(&vector(1)));
         assert!(known.contains(&dot(1)) && !known.contains(&dot(2)));
-        // Somebody has not heard of it yet.
+        // The relay does not know the new incarnation yet.
         assert!(!known.is_said(Contact::Direct, replica("c", 1), &vector(9)));
         assert!(!known.contains(&dot(2)));
         assert_eq!(known.to_pass_on(), Some((replica("c", 2), vector(1))));

@@ -1,5 +1,4 @@
-//! The tables that exist, by id and by name, who the members are, and up to where removals are
-//! forgotten: what one region orders.
+//! The catalog holds the cluster's totally ordered metadata: tables, members and the collection horizon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,57 +7,57 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{Collected, Consistency, Membership, Streams, TableDefinition, TableId, TableName};
 
-/// All defined tables, the members, and the cut. Cloning shares the definitions.
+/// The tables, the members and the collection horizon. Clones share the definitions.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Catalog {
     by_id: BTreeMap<TableId, Arc<TableDefinition>>,
-    /// Several where two lives that knew nothing of each other have defined them: the last stands.
+    /// A name has several ids if two incarnations defined it concurrently. The largest id wins.
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
     members: Option<Arc<Membership>>,
     collected: Option<Arc<Collected>>,
 }
 
-/// Where nothing was ever forgotten.
+/// The horizon before any garbage collection.
 static NOTHING: VersionVector = VersionVector::new();
 
 impl Catalog {
-    /// How many tables a cluster may have.
+    /// The maximum number of tables in a cluster.
     pub const TABLES_MAX: usize = 10_000;
 
-    /// The table of that id.
+    /// Looks a table up by id.
     pub fn by_id(&self, id: &TableId) -> Option<&Arc<TableDefinition>> {
         self.by_id.get(id)
     }
 
-    /// The table of that name.
+    /// Looks a table up by name.
     pub fn by_name(&self, name: &str) -> Option<&Arc<TableDefinition>> {
         self.by_name.get(name)?.last().and_then(|id| self.by_id.get(id))
     }
 
-    /// All tables, by name.
+    /// Iterates over the tables in name order.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<TableDefinition>> {
         self.by_name.values().flatten().filter_map(|id| self.by_id.get(id))
     }
 
-    /// The members, once the list has changed since the cluster began.
+    /// Returns the membership, or `None` if it has never changed.
     pub fn members(&self) -> Option<&Arc<Membership>> {
         self.members.as_ref()
     }
 
-    /// Takes a list of members, unless a later one is here.
+    /// Replaces the membership if `members` has a later epoch.
     pub fn take_members(&mut self, members: Membership) {
         if self.members.as_ref().is_none_or(|before| before.epoch() < members.epoch()) {
             self.members = Some(Arc::new(members));
         }
     }
 
-    /// The same with the members of `other`.
+    /// Returns this catalog with the membership of `other`.
     #[must_use]
     pub fn with_members_of(self, other: &Self) -> Self {
         Self { members: other.members.clone(), ..self }
     }
 
-    /// Whether `replica` has ordered something of what there is.
+    /// Returns true if `replica` authored a change that the catalog refers to.
     pub fn is_ordered_by(&self, replica: ReplicaId) -> bool {
         self.dots().any(|dot| dot.replica == replica)
     }
@@ -73,30 +72,27 @@ impl Catalog {
         tables.chain(members).flatten()
     }
 
-    /// The cut up to which removals are forgotten, and what has agreed on it; nothing
-    /// before the first.
+    /// Returns the latest agreed horizon and its change, or `None` before the first.
     pub fn collected(&self) -> Option<&Arc<Collected>> {
         self.collected.as_ref()
     }
 
-    /// The cut itself: what is empty forgets nothing.
+    /// Returns the collection horizon. An empty horizon collects nothing.
     pub fn cut(&self) -> &VersionVector {
         self.collected.as_ref().map_or(&NOTHING, |collected| &collected.cut)
     }
 
-    /// The same for the items of one table, which may forget nothing.
+    /// Returns the horizon for `table`, which is empty if the table keeps its tombstones.
     pub fn cut_in(&self, table: &TableId) -> &VersionVector {
         let forgets = self.by_id(table).is_none_or(|table| table.forgets_removals());
         if forgets { self.cut() } else { &NOTHING }
     }
 
-    /// Takes in what another region shows, which stands at `other_seen`, where this one stands at `seen`.
+    /// Merges this catalog, as of `seen`, with a peer's, as of `other_seen`.
     ///
-    /// Which tables there are is what the changes of those who order make of them. So of a table that one
-    /// side does not have, that side has either yet to hear, or it has applied its end; and of two
-    /// definitions that stands which the other side has yet to hear of. Where each side has heard of
-    /// what the other has not, both are in what comes of it. The cut stays: removals are forgotten once
-    /// the change is applied that has agreed on it, which is when the streams are adopted.
+    /// A side that lacks a table has either not seen its definition or has dropped it. Of two versions of a
+    /// table, the one that the other side has not seen wins. The result keeps the additions of both sides.
+    /// The horizon is unchanged: it advances only when the streams that agreed on it are adopted.
     #[must_use]
     pub fn joined(&self, seen: &Streams, other: &Self, other_seen: &Streams) -> Self {
         let has = |streams: &Streams, dot: &Dot| streams.get(&dot.replica).seq >= dot.seq;
@@ -127,26 +123,26 @@ impl Catalog {
         joined
     }
 
-    /// Takes a cut, which lies beyond the one before.
+    /// Advances the collection horizon.
     pub fn collect(&mut self, mut collected: Collected) {
         collected.cut.join(self.cut());
         self.collected = Some(Arc::new(collected));
     }
 
-    /// How many tables there are.
+    /// Returns the number of tables.
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// Whether there are no tables.
+    /// Returns true if there are no tables.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    /// Adds a table. Definitions come in one order, from the region that orders them, so a name
-    /// that is taken was dropped before. Should it still be there, two lives of that region have
-    /// defined it, and neither knew of the other: both stay, and whichever came first, the same has
-    /// the name.
+    /// Adds a table.
+    ///
+    /// Definitions are totally ordered, so a name is normally free. If two incarnations of the sequencer
+    /// defined it concurrently, both tables stay, and the same one gets the name in either order of arrival.
     pub fn define(&mut self, definition: TableDefinition) {
         let (id, name) = (definition.id, definition.name.clone());
         self.remove(&id);
@@ -154,7 +150,7 @@ impl Catalog {
         self.by_id.insert(id, Arc::new(definition));
     }
 
-    /// Gives a table, where it is still there, another default consistency, by the change `dot`.
+    /// Sets a table's default consistency as of the change `dot`, if the table still exists.
     pub fn alter(&mut self, id: &TableId, consistency: Consistency, dot: Dot) {
         if let Some(definition) = self.by_id.get_mut(id) {
             let definition = Arc::make_mut(definition);
@@ -174,7 +170,7 @@ impl Catalog {
         }
     }
 
-    /// Removes a table; answers whether it was there.
+    /// Removes a table. Returns true if it existed.
     pub fn remove(&mut self, id: &TableId) -> bool {
         let Some(definition) = self.by_id.remove(id) else { return false };
         if let Some(ids) = self.by_name.get_mut(&definition.name) {
@@ -220,7 +216,8 @@ mod tests {
         assert!(catalog.remove(&definition(2, "a").id) && catalog.by_name("a").is_none());
     }
 
-    /// An old copy of the orderer's directory was put back, after another life had defined it again.
+    /// This happens if an old copy of the sequencer's directory returns after another incarnation reused the
+    /// name.
     #[test]
     fn of_two_tables_of_one_name_the_same_has_it_whichever_came_first() {
         let (one, mut other) = (definition(8, "a"), definition(1, "a"));
@@ -233,7 +230,7 @@ mod tests {
         }
         assert_eq!(here, there);
         assert_eq!(here.by_name("a").map(|table| table.id), Some(other.id));
-        // What was written in the one that is out of sight is still there.
+        // The shadowed table keeps its items.
         assert!(here.by_id(&one.id).is_some());
         assert!(here.remove(&other.id));
         assert_eq!(here.by_name("a").map(|table| table.id), Some(one.id));
@@ -258,7 +255,7 @@ mod tests {
         assert!(catalog.is_empty());
     }
 
-    /// Of one who stands at `seq`.
+    /// Returns streams that have reached `seq`.
     fn at(seq: u64) -> Streams {
         let at = StreamPosition { seq, ..StreamPosition::default() };
         [(definition(1, "a").id.0.replica, at)].into_iter().collect()
@@ -274,7 +271,7 @@ mod tests {
 
     #[test]
     fn a_table_that_one_side_lacks_is_new_to_it_or_has_ended_there() {
-        // The other has applied the end of 1, and the definition of 4.
+        // The peer has dropped table 1 and defined table 4.
         let (ours, theirs) = (of(&[(1, "a"), (2, "b")]), of(&[(2, "b"), (4, "a")]));
         assert_eq!(ours.joined(&at(2), &theirs, &at(4)), theirs);
         assert_eq!(theirs.joined(&at(4), &ours, &at(2)), theirs);
@@ -317,7 +314,7 @@ mod tests {
         after.alter(&id, Consistency::Session, Dot { seq: 3, ..id.0 });
         assert_eq!(before.joined(&at(2), &after, &at(3)), after);
         assert_eq!(after.joined(&at(3), &before, &at(2)), after);
-        // One that came with an earlier head, before its stream.
+        // The definition arrived in an earlier head, ahead of its stream.
         assert_eq!(after.joined(&at(1), &before, &at(2)), after);
     }
 }

@@ -1,17 +1,18 @@
-//! Catching up by state: what a region does that lacks changes which its peers no longer hold.
+//! State transfer catches a region up when its peers' logs no longer hold the changes that it lacks.
 //!
 //! ```text
 //!  Head ─▶ tables ─▶ items, span by span ─▶ answers to requests ─▶ adopt the head's streams ─▶ wait
 //! ```
 //!
-//! It pulls all that a peer shows and joins it with what is here, so nothing that was written here
-//! meanwhile is lost. Each part is of a view of its own; the streams that are adopted at the end are
-//! those of the first, and what the later parts have beyond it comes by the log. Until then items
-//! are here without their causes: the region shows nothing and decides nothing from before the first
-//! part is joined until all that the parts have seen is applied. That goal is remembered, durably,
-//! before a part is joined that needs it.
+//! The recipient pulls the donor's whole state and joins it with its own, so no local write is lost. Each
+//! part comes from its own view. The recipient finally adopts the stream positions of the first part, and the
+//! log delivers any later changes that the other parts have seen.
 //!
-//! One part is pulled while the one before it is being joined.
+//! Until then, items may be present without their causes. The region therefore serves no reads or writes from
+//! the first join until it has applied every change that the parts have seen. It persists this goal before it
+//! joins a part that depends on it.
+//!
+//! The recipient pulls the next part while it joins the previous one.
 
 mod ahead;
 pub mod course;
@@ -34,12 +35,12 @@ pub use self::messages::{Content, Head, Pull, Pulled, RequestPlace, Seen, Wanted
 use crate::reconciler::{Misfit, Span};
 use crate::{Exceptions, Streams};
 
-/// What happens to a region that catches up.
+/// An event for a state transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The peer has answered.
+    /// The donor has responded.
     Pulled(Pulled),
-    /// The connection was lost, or there was none: what was pulled on it does not arrive.
+    /// The connection failed, so the outstanding pull gets no response.
     Lost,
     /// The answer to [`Output::Take`], once it is durable.
     Taken,
@@ -49,34 +50,34 @@ pub enum Input {
     Shown,
 }
 
-/// What it wants done.
+/// An action that a state transfer requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// The network: ask the peer.
+    /// Network: send this request to the donor.
     Pull(Pull),
-    /// Storage, before anything that follows: the region is not to be asked before it shows this.
+    /// Storage: persist the goal before any later action. The region must reach it before serving.
     Remember(Goal),
-    /// The leader: join these items, keep these answers, take these tables.
+    /// Leader: merge these items, idempotency records or tables.
     Take {
         /// The part.
         content: Content,
-        /// Of items, all that the part is of: what is not in it the peer does not show.
+        /// The key range that a part with items covers. The donor has no other items in it.
         span: Option<Span>,
     },
-    /// The leader: these streams are here.
+    /// Leader: adopt these stream positions.
     Adopt(Head),
-    /// Say when this is shown.
+    /// Report when this vector is visible.
     Wait(VersionVector),
-    /// The region may be asked again.
+    /// The region may serve requests again.
     Done,
 }
 
-/// From when on a region that catches up may be asked again.
+/// The condition for a recipient to serve requests again.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Goal {
-    /// What it must show.
+    /// The changes that must be visible.
     pub seen: Seen,
-    /// Whether all parts are here and the streams adopted: the rest comes by the log.
+    /// True if all parts are merged and the streams adopted. The log delivers the rest.
     pub is_adopted: bool,
 }
 
@@ -88,7 +89,7 @@ enum Stage {
     Done,
 }
 
-/// See the module.
+/// The recipient's state machine for a transfer from one donor.
 #[derive(Debug)]
 pub struct CatchUp {
     goal: Goal,
@@ -96,7 +97,7 @@ pub struct CatchUp {
     head: Option<Head>,
     wanted: VecDeque<Wanted>,
     pulling: Option<(u64, Wanted)>,
-    /// What has arrived and waits to be taken.
+    /// A received part that waits to be merged.
     ready: Option<(Content, Option<Span>)>,
     is_taking: bool,
     stage: Stage,
@@ -104,7 +105,7 @@ pub struct CatchUp {
 }
 
 impl CatchUp {
-    /// One that begins, or begins anew with the goal that was remembered.
+    /// Starts a transfer, or resumes one from its persisted goal.
     pub fn new(remembered: Goal) -> Self {
         let stage = if remembered.is_adopted { Stage::Waiting } else { Stage::Pulling };
         let wanted = if remembered.is_adopted { None } else { Some(Wanted::Head) };
@@ -121,35 +122,36 @@ impl CatchUp {
         }
     }
 
-    /// One that takes a whole state, also where the streams of another are adopted already.
+    /// Starts a full transfer, even if another donor's streams are already adopted.
     pub fn anew(remembered: Goal) -> Self {
         let goal = Goal { is_adopted: false, ..remembered.clone() };
         Self { remembered, ..Self::new(goal) }
     }
 
-    /// The goal as it was last to be remembered.
+    /// Returns the goal that was last handed to storage.
     pub fn remembered(&self) -> Goal {
         self.remembered.clone()
     }
 
-    /// All that the parts may have seen, of those as well that have yet to be taken.
+    /// Returns all changes that the received parts may have seen, including parts not yet merged.
     pub fn told(&self) -> &Seen {
         &self.goal.seen
     }
 
-    /// Whether a peer that shows `shown` when a connection with it begins can go on where it was. One
-    /// that has forgotten some of what its first part told of would leave that out of the others; what
-    /// its items may have seen does not tell, since they may be yet to come.
+    /// Returns true if the transfer can resume from a donor that reconnects with `shown`.
+    ///
+    /// A donor that has lost changes since its first part would omit them from later parts. The changes that
+    /// its items may have seen prove nothing, because it may still be waiting for those items itself.
     pub fn can_go_on_with(&self, shown: &VersionVector) -> bool {
         self.head.as_ref().is_none_or(|head| shown.descends(&head.streams.vector()))
     }
 
-    /// Whether the peer has yet to show its first part.
+    /// Returns true if the donor has not sent its first part yet.
     pub fn is_at_the_beginning(&self) -> bool {
         self.head.is_none()
     }
 
-    /// What it wants done first.
+    /// Returns the initial actions.
     pub fn begin(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
         if self.stage == Stage::Waiting {
@@ -159,7 +161,7 @@ impl CatchUp {
         outputs
     }
 
-    /// Takes in one event.
+    /// Handles one event.
     pub fn handle(&mut self, input: Input) -> Result<Vec<Output>, Misfit> {
         let mut outputs = Vec::new();
         match (input, self.stage) {
@@ -245,7 +247,7 @@ impl CatchUp {
                 whole = Some(span);
                 if is_last { None } else { Some(rest.ok_or(misfit)?) }
             }
-            // It was dropped meanwhile; its end comes by the log.
+            // The table was dropped meanwhile. The log delivers the drop.
             (Wanted::Items(_), Content::NoSuchTable) => None,
             (Wanted::Requests { after }, Content::Requests(records)) => {
                 let mut places = records.iter().map(RequestPlace::of);
@@ -266,30 +268,30 @@ impl CatchUp {
     }
 }
 
-/// Why a peer's streams are not adopted.
+/// The reason why a donor's streams cannot be adopted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotAdopted {
-    /// The peer knows another history of a stream, or a longer one of this very replica.
+    /// The donor has a different history of a stream, or a longer history of this replica.
     #[error("the peer knows another history of {origin}")]
     Forked {
         /// The stream.
         origin: ReplicaId,
     },
-    /// The peer shows what is set aside here: its states cannot be told from that.
+    /// The donor applied a change that is quarantined here, and its states may include the effects.
     #[error("the peer shows {dot}, which is set aside here")]
     SetAside {
         /// The change.
         dot: Dot,
     },
-    /// With what the peer has set aside there would be more than there may be.
+    /// The donor's quarantined changes would exceed the local limit.
     #[error("with those of the peer more than {max} changes would be set aside")]
     TooManyExceptions {
-        /// How many may be set aside.
+        /// The maximum number of quarantined changes.
         max: usize,
     },
-    /// The peer lists this region as a member, and has not applied what added it: it catches up itself.
-    /// Who adopted that would be taken for the region of an earlier life.
+    /// The donor lists this region as a member but, still catching up itself, has not applied the addition.
+    /// With its streams, this region would be mistaken for an earlier incarnation.
     #[error("the peer has yet to apply {since}, which added this region")]
     BeforeTheAddition {
         /// The change.
@@ -297,18 +299,18 @@ pub enum NotAdopted {
     },
 }
 
-/// What a region takes over of where a peer stands.
+/// The progress that a recipient adopts from its donor.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Adopted {
-    /// The streams of which the peer has more.
+    /// The streams in which the donor is ahead.
     pub streams: Streams,
-    /// What of that the peer has set aside.
+    /// The donor's quarantined changes in the adopted ranges.
     pub exceptions: Exceptions,
 }
 
 impl Head {
-    /// Of these streams, those of which the region `own`, where they stand at `ours`, has less, with
-    /// what of them is set aside. `set_aside` is what the region has set aside itself.
+    /// Returns the streams in which this head is ahead of `ours`, with their quarantined changes. `set_aside`
+    /// is the recipient's own quarantine.
     pub fn adoptable(
         &self,
         own: ReplicaId,
@@ -344,8 +346,7 @@ impl Head {
         Ok(adopted)
     }
 
-    /// Whether with these streams the region `own`, where it stands at `ours`, has what added it, if
-    /// anything did.
+    /// Checks that this head or `ours` includes the change that added `own`, if there is one.
     pub fn check_addition(&self, own: RegionId, ours: &Streams) -> Result<(), NotAdopted> {
         let since = self.catalog.members().and_then(|members| members.member(own)?.since);
         let has = |streams: &Streams, dot: Dot| streams.get(&dot.replica).seq >= dot.seq;

@@ -1,8 +1,7 @@
-//! The running hash of a stream: what its changes were, in 16 bytes.
+//! A running hash identifies the history of a stream in 16 bytes.
 //!
-//! `h(n) = BLAKE3(h(n-1) ‖ bytes(n))`, cut to 128 bits, over the bytes in which the author encoded
-//! the change. Two regions that agree on it at one sequence agree on everything up to there; where
-//! they differ, the history has forked.
+//! `h(n) = BLAKE3(h(n-1) ‖ bytes(n))`, truncated to 128 bits, over the author's encoding of each change.
+//! Equal hashes at one sequence prove equal histories up to there. Different hashes prove a fork.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -32,7 +31,7 @@ impl fmt::Debug for RunningHash {
     }
 }
 
-/// How far a stream has come, and what it was.
+/// A sequence in a stream, with the hash of the history up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct StreamPosition {
     /// The last sequence.
@@ -42,38 +41,38 @@ pub struct StreamPosition {
 }
 
 impl StreamPosition {
-    /// One change further.
+    /// Returns the position after one more change, encoded as `bytes`.
     #[must_use]
     pub fn after(self, bytes: &[u8]) -> Self {
         Self { seq: self.seq + 1, hash: self.hash.after(bytes) }
     }
 
-    /// This one, unless `other` is further.
+    /// Returns the further position, or `self` on a tie.
     #[must_use]
     pub fn or_further(self, other: Self) -> Self {
         if other.seq > self.seq { other } else { self }
     }
 }
 
-/// How far a region has come in every stream.
+/// A region's position in every stream.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Streams(BTreeMap<ReplicaId, StreamPosition>);
 
 impl Streams {
-    /// How many a region may know, with its own.
+    /// The maximum number of streams that a region tracks, its own included.
     pub const REPLICAS_MAX: usize = 1024;
 
-    /// Where the stream of `replica` stands; the beginning where nothing is known.
+    /// Returns the position of `replica`, which is zero for an unknown stream.
     pub fn get(&self, replica: &ReplicaId) -> StreamPosition {
         self.0.get(replica).copied().unwrap_or_default()
     }
 
-    /// Sets where a stream stands.
+    /// Sets the position of a stream.
     pub fn set(&mut self, replica: ReplicaId, position: StreamPosition) {
         self.0.insert(replica, position);
     }
 
-    /// One change, encoded as `bytes`, further in the stream of `replica`.
+    /// Advances the stream of `replica` by one change, encoded as `bytes`.
     pub fn advance(&mut self, replica: ReplicaId, bytes: &[u8]) -> StreamPosition {
         let position = self.get(&replica).after(bytes);
         self.set(replica, position);
@@ -85,7 +84,7 @@ impl Streams {
         self.0.iter().map(|(replica, position)| (*replica, *position))
     }
 
-    /// Takes in how far `other` has come where that is further.
+    /// Advances each stream in which `other` is ahead.
     pub fn join(&mut self, other: &Self) {
         for (replica, position) in other.iter() {
             if position.seq > self.get(&replica).seq {
@@ -94,7 +93,7 @@ impl Streams {
         }
     }
 
-    /// The sequences alone.
+    /// Returns the sequences without their hashes.
     pub fn vector(&self) -> VersionVector {
         self.iter().map(|(replica, position)| (replica, position.seq)).collect()
     }

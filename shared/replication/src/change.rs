@@ -1,4 +1,4 @@
-//! A change: what is atomic, ordered, journaled and shipped.
+//! A change is the unit of atomicity, ordering, journaling and shipping.
 
 use std::sync::Arc;
 
@@ -9,29 +9,28 @@ use crate::{
     Consistency, IdempotencyRecord, Key, Membership, SpanContext, TableDefinition, TableId,
 };
 
-/// An atomic group of item deltas with one name, one time and one cause.
+/// An atomic group of item deltas with one dot, one stamp and one set of dependencies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Its name, for ever.
+    /// The permanent identifier.
     pub dot: Dot,
-    /// Its author's hybrid time: larger than that of everything the author had applied.
+    /// The author's hybrid time, later than every write that the author had seen of the same item.
     pub stamp: HybridTimestamp,
-    /// What its author had applied of the other streams; of its own, everything before it. Orders
-    /// delivery, decides nothing.
+    /// The changes of other streams that the author had applied; its own earlier changes are implied. They
+    /// order delivery and resolve no conflicts.
     pub deps: Arc<VersionVector>,
-    /// Up to where its author had forgotten removals. Nothing so far: cuts are agreed in the log
-    /// ([`Body::Collect`]), so that `deps` tells.
+    /// The author's collection horizon. It is always empty, because horizons are agreed in the log
+    /// ([`Body::Collect`]) and follow from `deps`.
     pub cut: Arc<VersionVector>,
-    /// What it does.
+    /// The effect.
     pub body: Body,
-    /// The answer to the request that it does, where the client gave that a name.
+    /// The recorded response, if the request had an idempotency key.
     pub idempotency: Option<IdempotencyRecord>,
-    /// The span of the request that made it, where that is traced. Whoever applies it may link to
-    /// it; it decides nothing.
+    /// The span of the request, if it is traced. It serves only for trace links.
     pub span: Option<SpanContext>,
 }
 
-/// What a change does.
+/// The effect of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// Writes items, each at most once.
@@ -44,33 +43,33 @@ pub enum Body {
     Alter {
         /// The table.
         table: TableId,
-        /// What a read of it counts on from then on, where it does not say.
+        /// The level for reads that specify none.
         consistency: Consistency,
     },
     /// Changes the strategy or the reign of a table: the definition after it.
     Redefine(Box<TableDefinition>),
     /// Adds or removes a member: the list after it.
     Members(Box<Membership>),
-    /// Agrees that removals are forgotten up to this vector, which every member has applied.
+    /// Advances the collection horizon to this vector, which every member has applied.
     Collect(VersionVector),
     /// Wrote items of tables that the receiver does not hold: no keys, no values.
     Stub(Vec<TableId>),
 }
 
-/// What a change does to one item.
+/// The effect of a change on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemDelta {
     /// The item's table, by id.
     pub table: TableId,
     /// The item's key.
     pub key: Key,
-    /// What is done to it.
+    /// The modification.
     pub delta: Delta,
 }
 
-/// A change with the bytes in which its author encoded it.
+/// A change with its author's encoding.
 ///
-/// Encoded once, and verbatim ever after: in every journal, on every link, under the running hash.
+/// A change is encoded once. Every journal, link and running hash uses those bytes verbatim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SealedChange {
     /// The change.

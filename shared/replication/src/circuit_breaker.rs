@@ -1,8 +1,8 @@
-//! The circuit breaker of a link: stops trying what does not answer, and tries again with jitter.
+//! A circuit breaker stops using an unresponsive link and retries it with jittered backoff.
 //!
-//! A link is judged by what is heard from the peer, not by connecting, and by what comes of it: a peer may
-//! answer and then refuse what it is sent, again and again. Closed: in use. Open: not tried until a time.
-//! Half-open: one attempt is under way.
+//! A connection alone does not prove health. The breaker judges a link by the peer's messages and refusals,
+//! because a peer may connect and then refuse every batch. A closed breaker is in use, an open one waits, and
+//! a half-open one has an attempt in progress.
 
 mod history;
 mod requests;
@@ -15,22 +15,22 @@ pub use self::requests::{FAILURES_MAX, RequestBreaker};
 /// Bounds of a breaker.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Silence after which a link in use is given up.
+    /// The silence after which a link counts as failed.
     pub silence_ms_max: u64,
     /// The wait after the first failure.
     pub backoff_ms_min: u64,
-    /// The longest wait. A link that has lasted as long has been of use.
+    /// The longest wait. A link that stays up this long counts as healthy.
     pub backoff_ms_max: u64,
 }
 
-/// What a breaker says of its link.
+/// The state of a breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     /// The link is in use.
     Closed,
-    /// Not before this time, in monotonic ms, is it tried again.
+    /// The link waits for its next attempt.
     Open {
-        /// When it may be tried.
+        /// The earliest time of that attempt, in monotonic ms.
         until_ms: u64,
     },
     /// An attempt is under way.
@@ -47,14 +47,14 @@ impl fmt::Display for State {
     }
 }
 
-/// See the module.
+/// The circuit breaker of one replication link.
 #[derive(Debug)]
 pub struct CircuitBreaker {
     limits: Limits,
     state: State,
-    /// Attempts in vain since the peer has answered.
+    /// The number of failures since the peer last responded.
     failures: u32,
-    /// Links that the peer has ended by refusing, since one was of use.
+    /// The number of links that ended in a refusal since the last healthy one.
     refusals: u32,
     heard_at_ms: u64,
 }
@@ -66,12 +66,12 @@ impl CircuitBreaker {
         Self { limits, state, failures: 0, refusals: 0, heard_at_ms: 0 }
     }
 
-    /// What it says now.
+    /// Returns the current state.
     pub fn state(&self) -> State {
         self.state
     }
 
-    /// When it may be tried next; nothing while it is in use or being tried.
+    /// Returns the time of the next attempt, or `None` unless the breaker is open.
     pub fn attempt_at_ms(&self) -> Option<u64> {
         match self.state {
             State::Open { until_ms } => Some(until_ms),
@@ -79,35 +79,35 @@ impl CircuitBreaker {
         }
     }
 
-    /// An attempt begins.
+    /// Records the start of an attempt.
     pub fn attempt(&mut self) {
         self.state = State::HalfOpen;
     }
 
-    /// Something was heard from the peer: it answers.
+    /// Records a message from the peer, which closes the breaker.
     pub fn heard(&mut self, now_ms: u64) {
         self.state = State::Closed;
         self.failures = 0;
         self.heard_at_ms = now_ms;
     }
 
-    /// The peer refuses what it was sent on a link that was up, and would refuse it again: this end of the
-    /// link, and those that follow until one was of use, are waited after ever longer.
+    /// Records a refusal that a retry would repeat. Each one lengthens the backoff until a link proves
+    /// healthy.
     pub fn refused(&mut self) {
         if self.state == State::Closed {
             self.refusals = self.refusals.saturating_add(1);
         }
     }
 
-    /// When silence will have lasted too long.
+    /// Returns the time at which the silence timeout expires.
     pub fn silent_at_ms(&self) -> u64 {
         self.heard_at_ms + self.limits.silence_ms_max
     }
 
-    /// The attempt or the link failed; `jitter` is any random number.
+    /// Records a failed attempt or link. `jitter` is any random number.
     ///
-    /// The wait doubles from failure to failure and is drawn from its upper half, so that peers
-    /// that lost a region together do not come back together.
+    /// The backoff doubles with each failure. The wait is drawn from its upper half, so that peers that lost
+    /// a region together do not reconnect together.
     pub fn failed(&mut self, now_ms: u64, jitter: u64) {
         let up_ms = now_ms.saturating_sub(self.heard_at_ms);
         if self.state == State::Closed && up_ms >= self.limits.backoff_ms_max {
@@ -121,7 +121,7 @@ impl CircuitBreaker {
         self.state = State::Open { until_ms };
     }
 
-    /// Whoever paused or feared for the link says it may be tried at once.
+    /// Resets the backoff and allows an immediate attempt.
     pub fn try_now(&mut self, now_ms: u64) {
         (self.failures, self.refusals) = (0, 0);
         if let State::Open { .. } = self.state {
@@ -170,7 +170,7 @@ mod tests {
         assert_eq!([999; 6].map(|up_ms| ends_after(up_ms, false)), [50; 6]);
         let waits = [999; 6].map(|up_ms| ends_after(up_ms, true));
         assert_eq!(waits, [50, 100, 200, 400, 500, 500]);
-        // One that has lasted was of use.
+        // A link that stays up resets the backoff.
         assert_eq!([1_000, 999, 999].map(|up_ms| ends_after(up_ms, true)), [50, 50, 100]);
     }
 

@@ -1,47 +1,46 @@
-//! How far a peer's wall clock is ahead of this region's.
+//! The skew estimator measures how far a peer's wall clock is ahead of this region's.
 //!
-//! As NTP does it (RFC 5905, sections 8 and 10): the peer tells its clock in the middle of a round
-//! trip, and of the last eight round trips the shortest is believed, because what made another one
-//! longer has mostly made one of its two ways longer. An estimate is wrong by half of its round trip
-//! at most. Nothing but what is shown and what is forgotten depends on it: no clock, however wrong, keeps
-//! a region from writing.
+//! It follows NTP (RFC 5905, sections 8 and 10). The peer reads its clock in the middle of a round trip. The
+//! shortest of the last eight round trips gives the estimate, because extra delay is usually asymmetric. The
+//! error is at most half of that round trip. Only reporting and expiry use the estimate: a wrong clock never
+//! blocks writes.
 
 use std::collections::VecDeque;
 
 use tombolo_causality::RegionId;
 
-/// One round trip on which the peer told its clock.
+/// One round trip that sampled the peer's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RoundTrip {
-    /// How long it took by a clock that does not jump, in µs.
+    /// The duration on the monotonic clock, in µs.
     pub rtt_us: u64,
     /// The peer's wall clock when it answered, in µs since 1970.
     pub peer_wall_us: u64,
     /// This region's wall clock when the answer arrived, in µs since 1970.
     pub wall_us: u64,
-    /// When that was by the clock that does not jump, in µs.
+    /// The arrival time on the monotonic clock, in µs.
     pub now_us: u64,
 }
 
-/// See the module.
+/// The skew estimator for one peer.
 #[derive(Debug, Default)]
 pub struct ClockSkew {
     /// Round trip and skew, in µs, the oldest first.
     samples: VecDeque<(u64, i64)>,
-    /// The peer's wall clock when it was told last, and when that was by the clock that does not jump.
+    /// The peer's wall time and the local monotonic time at the last sample, in µs.
     last: Option<(u64, u64)>,
 }
 
-/// As many as NTP's clock filter has: a clock that was set is believed after as many heartbeats.
+/// The size of NTP's clock filter. The estimate follows a clock step within this many heartbeats.
 const SAMPLES: usize = 8;
 
 impl ClockSkew {
-    /// The peer has told its clock.
+    /// Records a sample.
     pub fn told(&mut self, RoundTrip { rtt_us, peer_wall_us, wall_us, now_us }: RoundTrip) {
         self.last = Some((peer_wall_us.saturating_add(rtt_us / 2), now_us));
         let peer_now_us = i128::from(peer_wall_us) + i128::from(rtt_us / 2);
         let skew_us = peer_now_us - i128::from(wall_us);
-        // A peer may claim any time: one that fits in no answer becomes the furthest that does.
+        // A peer may claim any time, so saturate on overflow.
         let furthest = if skew_us < 0 { i64::MIN } else { i64::MAX };
         if self.samples.len() == SAMPLES {
             self.samples.pop_front();
@@ -49,51 +48,51 @@ impl ClockSkew {
         self.samples.push_back((rtt_us, i64::try_from(skew_us).unwrap_or(furthest)));
     }
 
-    /// The peer's wall clock at `now_us` by the clock that does not jump, in ms since 1970.
-    /// This region's wall clock has no part in it.
+    /// Estimates the peer's wall time at the monotonic time `now_us`, in ms since 1970. The local wall clock
+    /// does not affect the result.
     pub fn peer_ms(&self, now_us: u64) -> Option<u64> {
         let (wall_us, told_us) = self.last?;
         Some(wall_us.saturating_add(now_us.saturating_sub(told_us)) / 1_000)
     }
 
-    /// The peer's wall clock less this region's, in ms; nothing until the peer has told it.
+    /// Returns the peer's wall time minus this region's, in ms, or `None` before the first sample.
     pub fn ms(&self) -> Option<i64> {
-        // Of equals the latest: the first of the reversed.
+        // Reverse the samples so that the latest wins a tie.
         let shortest = self.samples.iter().rev().min_by_key(|(rtt_us, _)| *rtt_us);
         shortest.map(|(_, skew_us)| skew_us / 1_000)
     }
 }
 
-/// The clocks of several regions at one moment. One that is wrong among three decides nothing.
+/// The clocks of several regions at one moment. Two correct clocks outvote a wrong one.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Clocks {
     /// In ms since 1970, ascending by region.
     shown: Vec<(RegionId, u64)>,
-    /// Whether the region has no peers, whose clocks would have to agree.
+    /// True if the region has no peers to confirm its clock.
     is_alone: bool,
 }
 
 impl Clocks {
-    /// Takes this region's clock and those of the peers that have told theirs, in ms since 1970.
-    /// A region without peers `is_alone`.
+    /// Collects the local clock and the known peer clocks, in ms since 1970. A region without peers
+    /// `is_alone`.
     pub fn new(shown: impl IntoIterator<Item = (RegionId, u64)>, is_alone: bool) -> Self {
         let mut shown: Vec<_> = shown.into_iter().collect();
         shown.sort_unstable();
         Self { shown, is_alone }
     }
 
-    /// The times that they show, ascending by region.
+    /// Returns the readings, ascending by region.
     pub fn shown(&self) -> &[(RegionId, u64)] {
         &self.shown
     }
 
-    /// Whether the region had no peers.
+    /// Returns true if the region had no peers.
     pub fn is_alone(&self) -> bool {
         self.is_alone
     }
 
-    /// How long ago `then` was, in ms: what most of the clocks say that are known of both moments, and
-    /// of two the shorter time. Nothing where this region's is the only one, unless it is alone.
+    /// Returns the ms since `then`: the lower median over the clocks known at both moments. Returns `None` if
+    /// the region has peers but only one clock qualifies.
     pub fn passed_since(&self, then: &Self) -> Option<u64> {
         let passed = self.shown.iter().filter_map(|(region, now_ms)| {
             let at = then.shown.binary_search_by_key(region, |(region, _)| *region).ok()?;
@@ -103,8 +102,8 @@ impl Clocks {
         if passed.len() < 2 && !self.is_alone { None } else { lower_median(passed) }
     }
 
-    /// The time that most of them have reached, in ms since 1970. Nothing where this region's is the only
-    /// one, unless it is alone.
+    /// Returns the time that a majority of clocks has reached, in ms since 1970. Returns `None` if the region
+    /// has peers but knows only its own clock.
     pub fn reached_ms(&self) -> Option<u64> {
         if self.shown.len() < 2 && !self.is_alone {
             return None;
@@ -118,20 +117,20 @@ fn lower_median(mut values: Vec<u64>) -> Option<u64> {
     values.get(values.len().saturating_sub(1) / 2).copied()
 }
 
-/// Whose clock is wrong, where this region's and a peer's differ by more than is allowed.
+/// The clock at fault when the skew to a peer exceeds the limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WrongClock {
     /// This region's: most others agree with the peer.
     Own,
     /// The peer's: most others agree with this region.
     Peer,
-    /// One of the two: the others cannot tell, or there are none.
+    /// Either clock: no majority decides.
     Either,
 }
 
 impl WrongClock {
-    /// Judges a peer that is ahead by `skew_ms`; `all_ms` tells the same of every peer whose clock is
-    /// known, that one included. Nothing where the two clocks agree to `skew_ms_max`.
+    /// Judges a peer that is ahead by `skew_ms`. `all_ms` lists the known skews of all peers, including this
+    /// one. Returns `None` if the skew is within `skew_ms_max`.
     pub fn find(skew_ms: i64, all_ms: &[i64], skew_ms_max: u64) -> Option<Self> {
         let agree = |one: i64, other: i64| one.abs_diff(other) <= skew_ms_max;
         if agree(skew_ms, 0) {
@@ -192,7 +191,7 @@ mod tests {
 
     const NOW_US: u64 = 1_764_000_000_000_000;
 
-    /// What is estimated after round trips of (way there, way back, true skew), in ms.
+    /// Returns the estimate after round trips of (outbound delay, return delay, true skew), in ms.
     fn estimated(trips: &[(u64, u64, i64)]) -> Option<i64> {
         let mut skew = ClockSkew::default();
         for (there_ms, back_ms, skew_ms) in trips {

@@ -1,16 +1,15 @@
-//! Up to where removals may be forgotten: the cut that the region which orders tables proposes.
+//! The sequencer proposes the collection horizon, up to which tombstones may be garbage collected.
 //!
 //! ```text
 //!  heartbeats ─▶ Said (one for each peer) ─▶ cut() ─▶ leader ─▶ Body::Collect ─▶ every catalog
 //! ```
 //!
-//! The cut is what all members have said to show, each in a heartbeat of which everything is
-//! shown here as well. So whatever is not here yet was written after that, by somebody who had
-//! applied the whole cut. The change that agrees on it depends on all that is here; causal
-//! delivery sees to it that whoever applies it has every change that could be concurrent with a
-//! removal within the cut.
+//! The horizon is the minimum of the members' watermarks. A watermark counts only once all of it is visible
+//! here, so the author of any change still missing here had applied the whole horizon. The change that
+//! announces the horizon depends on everything visible here. Causal delivery thus ensures that a region that
+//! applies it has every change concurrent with a removal within the horizon.
 //!
-//! It costs no region its availability: whoever is away holds the cut back, and nothing else.
+//! Collection never reduces availability: an unreachable member only delays the horizon.
 
 use std::collections::BTreeSet;
 
@@ -19,17 +18,17 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use crate::Membership;
 use crate::exceptions::before;
 
-/// A cut that was agreed on.
+/// An agreed collection horizon.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Collected {
-    /// Removals are forgotten up to here.
+    /// The vector up to which tombstones are collected.
     pub cut: VersionVector,
-    /// The change that has agreed on it.
+    /// The change that announced the horizon.
     pub by: Dot,
 }
 
 impl Collected {
-    /// Whether nothing lies within `cut` that is not known to be forgotten or to remove nothing.
+    /// Returns true if `cut` adds nothing to this horizon except the change that announced it.
     pub(crate) fn covers(&self, cut: &VersionVector) -> bool {
         let mut covered = self.cut.clone();
         if covered.get(&self.by.replica) + 1 == self.by.seq {
@@ -39,10 +38,9 @@ impl Collected {
     }
 }
 
-/// What one peer has said itself that it shows.
+/// The latest watermark of one peer that is fully visible here.
 ///
-/// Of its heartbeats one at a time is waited for until all that it names is shown here: how
-/// long that takes makes no difference to memory, and the next one follows.
+/// Only one watermark is pending at a time, so memory stays constant however long its changes take to arrive.
 #[derive(Clone, Debug, Default)]
 pub struct Said {
     replica: Option<ReplicaId>,
@@ -51,9 +49,10 @@ pub struct Said {
 }
 
 impl Said {
-    /// The peer, as `replica`, says that it shows `watermark`; `visible` is shown here.
-    /// Answers whether it is another life than before: it may have forgotten what it has
-    /// said, and others may still pass on what its earlier life had written.
+    /// Records a heartbeat from `replica` while this region has applied `visible`.
+    ///
+    /// Returns true if the incarnation changed. The peer may then have lost acknowledged data, and others may
+    /// still relay writes of its earlier incarnation.
     pub fn heard(
         &mut self,
         replica: ReplicaId,
@@ -68,8 +67,7 @@ impl Said {
         begins_anew
     }
 
-    /// The peer is `replica` now, as it says or, where it cannot be heard, as others say. Answers whether
-    /// that is another life.
+    /// Records the peer's current replica, from a direct or relayed report. Returns true if it changed.
     pub fn lives_as(&mut self, replica: ReplicaId) -> bool {
         let begins_anew = self.replica.is_some_and(|before| before != replica);
         if begins_anew {
@@ -79,20 +77,21 @@ impl Said {
         begins_anew
     }
 
-    /// A region begins: what was said before counts no more.
+    /// Discards the watermarks, because a region's start invalidates them.
     pub fn forget(&mut self) {
         (self.waited_for, self.shown) = (None, None);
     }
 
-    /// The latest of what it has said of which everything is shown here.
+    /// Returns the latest watermark that is fully visible here.
     pub fn shown(&self) -> Option<&VersionVector> {
         self.shown.as_ref()
     }
 }
 
-/// The cut that the region `own`, which shows `visible`, may propose: what every one of `members`
-/// shows. Nothing where one of them has not said anything, or has not applied a removal from
-/// the list: it might still let something in of who was removed.
+/// Returns the horizon that `own` may propose: the changes that all `members` have applied.
+///
+/// Returns `None` if a member has not reported, or has not applied the removal of a region and might still
+/// accept its changes.
 pub fn cut(
     own: RegionId,
     visible: &VersionVector,
@@ -110,8 +109,8 @@ pub fn cut(
     Some(cut)
 }
 
-/// What of `cut` lies before the first change that some regions have set aside and others have
-/// not, as each of `set_aside` tells of one: what it removed is still there in some of them.
+/// Truncates `cut` before the first change that only some regions have quarantined, because those regions
+/// still hold the data that it removed. `set_aside` has one entry per region.
 pub fn undisputed(cut: &VersionVector, set_aside: &[BTreeSet<Dot>]) -> VersionVector {
     let is_disputed = |dot: &&Dot| !set_aside.iter().all(|of_one| of_one.contains(*dot));
     before(cut, set_aside.iter().flatten().filter(is_disputed))
@@ -141,7 +140,7 @@ mod tests {
         Membership::founding(names.iter().map(|name| (region(name), address.clone())))
     }
 
-    /// It was cut off and lost its directory: what its earlier life had said to show it no longer did.
+    /// A partitioned peer that loses its directory no longer has the changes that it reported.
     #[test]
     fn what_an_earlier_life_has_said_counts_no_more_once_others_tell_of_another() {
         let mut said = Said::default();
@@ -156,7 +155,7 @@ mod tests {
         let b = replica("b", 1);
         assert!(!said.heard(b, &vector(&[("b", 5)]), &vector(&[("b", 4)])));
         assert_eq!(said.shown(), None);
-        // Later ones wait until the first has had its turn.
+        // Later watermarks are skipped while one is pending.
         said.heard(b, &vector(&[("b", 9)]), &vector(&[("b", 6)]));
         assert_eq!(said.shown(), Some(&vector(&[("b", 5)])));
         said.heard(b, &vector(&[("b", 10)]), &vector(&[("b", 9)]));

@@ -1,9 +1,7 @@
-//! The conflict log of an item: one record for each live write that does not stand, or did not when
-//! it was settled.
+//! An item's conflict log has one record for each live write that loses, or was losing when it was settled.
 //!
-//! A pure function of the item's state and its table's resolver, so that equal vectors have equal
-//! logs: nothing is kept beside the state that could differ. A record goes with a write that names
-//! what has lost.
+//! The log is a pure function of the item's state and the table's resolver, so equal vectors give equal logs.
+//! A record disappears when a write replaces the losing write.
 
 use core::fmt;
 use core::str::FromStr;
@@ -13,47 +11,47 @@ use tombolo_resolvers::{Reason, ResolverKind, Shown, ShownValue, Told};
 
 use crate::{ItemKey, Key, TableId};
 
-/// A conflict by its name, the same in every region.
+/// The identifier of a conflict, equal in every region.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConflictId(pub [u8; 16]);
 
-/// A write as a record tells of it.
+/// One write in a conflict record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedWrite {
-    /// What it wrote; nothing where it removed.
+    /// The value, or `None` for a removal.
     pub value: Option<JsonText>,
-    /// The change, and when.
+    /// The dot and stamp.
     pub written: Written,
 }
 
-/// A write that has lost, and what stands in its place now.
+/// A losing write and the write that currently wins over it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictRecord {
-    /// Its name: a hash of table, key, path and the change that lost.
+    /// A hash of the table, key, path and losing dot.
     pub id: ConflictId,
-    /// Where in the item it was written: empty for the item itself, or a slash and the element of
-    /// a set, escaped as in a JSON pointer (RFC 6901).
+    /// The location in the item: empty for the item itself, or a slash and a set element, escaped as in a
+    /// JSON pointer (RFC 6901).
     pub path: String,
     /// The element of a set that the path names.
     pub element: Option<Element>,
-    /// What has lost.
+    /// The losing write.
     pub lost: RecordedWrite,
-    /// What stands.
+    /// The winning write.
     pub kept: RecordedWrite,
-    /// What decided.
+    /// The resolver that picked the winner.
     pub resolver: ResolverKind,
-    /// Why.
+    /// The reason for its choice.
     pub reason: Reason,
-    /// What was decided about it: open, restored or dismissed.
+    /// The status: open, restored or dismissed.
     pub outcome: Outcome,
 }
 
-/// Why a text does not name a conflict.
+/// The error for a malformed conflict id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a conflict is named by 32 hexadecimal digits")]
 pub struct ConflictIdError;
 
-/// The conflicts of an item, open and settled, by (stamp, dot) of what has lost, then by id.
+/// Returns an item's open and settled conflicts, ordered by the losing write's (stamp, dot), then by id.
 pub fn conflicts(
     table: &TableId,
     key: &Key,
@@ -74,8 +72,8 @@ pub fn conflicts(
     records
 }
 
-/// The record of the conflict that `settlement` has settled: as it is `after`, or, where it is then
-/// a conflict no more, as it was `before`, with what came of it.
+/// Returns the record that `settlement` settled. If `after` no longer has it, the record comes from `before`,
+/// with the new outcome.
 pub(crate) fn settled(
     item: &ItemKey,
     (before, after): (&ItemState, &ItemState),
@@ -112,7 +110,7 @@ pub(crate) fn path(element: Option<&Element>) -> String {
 }
 
 impl ConflictRecord {
-    /// The record of the `lost` write of an item, or of an element, beside the one that is `kept`.
+    /// Creates the record of a `lost` write and the `kept` winner, for an item or a set element.
     pub fn new(
         (table, key): (&TableId, &Key),
         element: Option<Element>,
@@ -125,7 +123,7 @@ impl ConflictRecord {
         Self { id, path, element, lost, kept, resolver, reason, outcome }
     }
 
-    /// Where it stands among the records of its item.
+    /// Returns the record's sort key within its item.
     pub fn place(&self) -> (Written, ConflictId) {
         (self.lost.written, self.id)
     }
@@ -135,7 +133,7 @@ impl ConflictId {
     fn of(table: &TableId, key: &Key, path: &str, lost: Written) -> Self {
         let mut hasher = blake3::Hasher::new();
         for part in [&*table.to_string(), key.as_str(), path, &*lost.dot.to_string()] {
-            // Length first, so that no two sequences of parts have the same bytes.
+            // The length prefix makes the encoding unambiguous.
             hasher.update(&(part.len() as u64).to_be_bytes());
             hasher.update(part.as_bytes());
         }

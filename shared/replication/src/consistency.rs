@@ -1,36 +1,36 @@
-//! What a read may count on.
+//! A consistency level states the guarantee of a read.
 
 use core::str::FromStr;
 
 use crate::Strategy;
 
-/// How far a region must have come before it answers.
+/// The changes that a region must have applied before it answers a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Consistency {
-    /// As far as it happens to be.
+    /// No requirement.
     #[default]
     Eventual,
-    /// As far as this session's writes.
+    /// The session's writes.
     ReadYourWrites,
-    /// As far as what this session has read.
+    /// The changes that the session has read.
     MonotonicReads,
-    /// Both, and this session's writes come after what it has read.
+    /// The session's writes and reads. Its writes also follow its reads.
     Session,
-    /// As far as every region was a given time ago.
+    /// The changes that any region had a given time ago.
     Bounded,
-    /// As far as R regions are now.
+    /// The changes that R regions have now.
     Quorum,
-    /// As far as the confirmed home is now: linearizable.
+    /// The changes that the confirmed home has now: linearizable.
     Strong,
 }
 
-/// No consistency of that name is known here.
+/// The error for an unknown level name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("no such consistency is known here")]
 pub struct UnknownConsistency;
 
 impl Consistency {
-    /// All of them.
+    /// All levels.
     pub const ALL: [Self; 7] = [
         Self::Eventual,
         Self::ReadYourWrites,
@@ -46,12 +46,12 @@ impl Consistency {
         if matches!(strategy, Strategy::Quorum(_)) { Self::Quorum } else { Self::Eventual }
     }
 
-    /// Whether a table of `strategy` can promise it.
+    /// Returns true if a table with `strategy` supports this level.
     pub fn fits(self, strategy: Strategy) -> bool {
         self != Self::Strong || strategy.home().is_some()
     }
 
-    /// Whether regions that speak protocol 2 or less cannot read it as a table's default.
+    /// Returns true if regions on protocol 2 or lower cannot decode this level as a table's default.
     pub fn needs_upgrade(self) -> bool {
         matches!(self, Self::Bounded | Self::Quorum | Self::Strong)
     }

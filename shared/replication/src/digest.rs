@@ -1,4 +1,4 @@
-//! The digest of what a region holds: equal vectors mean equal digests.
+//! A digest summarizes a region's data. Equal vectors imply equal digests.
 
 use core::fmt;
 
@@ -20,11 +20,10 @@ impl fmt::Debug for Digest {
     }
 }
 
-/// Takes in items in the order of their keys.
+/// A digester hashes items in key order.
 ///
-/// Covers data types, values and live dots, never what only remembers (removals, tombstones, bases,
-/// contexts), which regions may forget at different times. An item that shows and keeps nothing
-/// leaves no trace.
+/// It covers data types, values and live dots. It excludes removals, tombstones, bases and contexts, which
+/// regions may collect at different times. An item with no live data does not affect the digest.
 #[derive(Debug, Default)]
 pub struct Digester {
     hasher: blake3::Hasher,
@@ -32,7 +31,7 @@ pub struct Digester {
 }
 
 impl Digester {
-    /// Takes in the next item; `key` is its whole key, table included.
+    /// Adds the next item. `key` is its full key, including the table.
     pub fn add(&mut self, key: &[u8], state: &ItemState) {
         if !leaves_a_trace(state) {
             return;
@@ -71,12 +70,12 @@ impl Digester {
         }
     }
 
-    /// How many items left a trace.
+    /// Returns the number of items that affected the digest.
     pub fn items(&self) -> u64 {
         self.items
     }
 
-    /// The digest of all that was taken in.
+    /// Returns the digest of all added items.
     pub fn finish(&self) -> Digest {
         let mut out = [0; 16];
         out.copy_from_slice(&self.hasher.finalize().as_bytes()[..16]);
@@ -105,7 +104,7 @@ fn leaves_a_trace(state: &ItemState) -> bool {
     }
 }
 
-/// Length first, so that no two sequences of parts have the same bytes.
+/// Hashes `bytes` with a length prefix, which makes the encoding unambiguous.
 fn part(hasher: &mut blake3::Hasher, bytes: &[u8]) {
     hasher.update(&(bytes.len() as u64).to_be_bytes());
     hasher.update(bytes);

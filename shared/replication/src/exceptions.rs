@@ -1,25 +1,25 @@
-//! Changes that a region has and cannot apply: set aside, named, and counted by nobody.
+//! A region quarantines changes that it cannot apply. It announces them and never counts as their holder.
 //!
-//! Such a change is journaled as it came, its stream goes on behind it, and what depends on it is
-//! applied as far as it can be. All of it is set aside or none: what is atomic for readers stays so.
-//! The same changes in the same order set the same aside, so a replay finds what was decided live.
-//! Beyond [`Exceptions::CHANGES_MAX`] no more are taken in.
+//! A quarantined change is journaled verbatim, its stream continues, and its dependants are applied if
+//! possible. Quarantine covers the whole change, which preserves atomicity. It is deterministic, so replay
+//! reaches the same decisions. A region quarantines at most [`Exceptions::CHANGES_MAX`] changes and refuses
+//! further ones.
 
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{Dot, VersionVector};
 
-/// Why a change could not be applied.
+/// The reason why a change cannot be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum SetAside {
-    /// A delta is of another data type than its table.
+    /// A delta's data type differs from its table's.
     WrongType,
-    /// It names a write that its author had not seen: where that has arrived already, and where it
-    /// has not, it would come to different things.
+    /// The change refers to a write that its author had not seen, so its effect would depend on arrival
+    /// order.
     Unseen,
-    /// It defines a table where there are as many as there may be.
+    /// The change defines a table beyond the table limit.
     TooManyTables,
 }
 
@@ -43,15 +43,15 @@ impl fmt::Display for SetAside {
     }
 }
 
-/// The changes that a region has set aside. They only grow in number.
+/// A region's quarantined changes. The set only grows.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Exceptions(BTreeMap<Dot, SetAside>);
 
 impl Exceptions {
-    /// How many changes a region sets aside.
+    /// The maximum number of quarantined changes.
     pub const CHANGES_MAX: usize = 1_000;
 
-    /// Whether there is room for no more.
+    /// Returns true if the limit is reached.
     pub fn is_full(&self) -> bool {
         self.0.len() >= Self::CHANGES_MAX
     }
@@ -61,34 +61,34 @@ impl Exceptions {
         self.0.insert(dot, reason);
     }
 
-    /// Whether a change was set aside.
+    /// Returns true if the change is quarantined.
     pub fn contains(&self, dot: &Dot) -> bool {
         self.0.contains_key(dot)
     }
 
-    /// How many of `within` are set aside here or by who has set `theirs` aside, and not by both.
+    /// Counts the changes in `within` that are quarantined here or in `theirs`, but not in both.
     pub fn differing(&self, theirs: &[Dot], within: &VersionVector) -> usize {
         let theirs: BTreeSet<_> = theirs.iter().filter(|dot| within.contains(dot)).collect();
         let ours: BTreeSet<_> = self.0.keys().filter(|dot| within.contains(dot)).collect();
         ours.symmetric_difference(&theirs).count()
     }
 
-    /// Their names, ascending.
+    /// Iterates over the dots in ascending order.
     pub fn dots(&self) -> impl ExactSizeIterator<Item = Dot> + '_ {
         self.0.keys().copied()
     }
 
-    /// All of them, by dot.
+    /// Iterates over the dots and their reasons in ascending order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (Dot, SetAside)> + '_ {
         self.0.iter().map(|(dot, reason)| (*dot, *reason))
     }
 
-    /// How many there are.
+    /// Returns the number of quarantined changes.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Returns true if no change is quarantined.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -100,7 +100,7 @@ impl FromIterator<(Dot, SetAside)> for Exceptions {
     }
 }
 
-/// `vector` as far as it says nothing of `dots`: each stream up to before the first of them.
+/// Truncates each stream of `vector` just before its first dot in `dots`.
 pub(crate) fn before<'a>(
     vector: &VersionVector,
     dots: impl IntoIterator<Item = &'a Dot>,
@@ -150,7 +150,7 @@ mod tests {
             (&[one], &[two], 2),
             (&[], &[one], 1),
             (&[one], &[], 1),
-            // The other has not come to it yet.
+            // The other region has not reached this change yet.
             (&[three], &[], 0),
             (&[], &[three], 0),
         ] {

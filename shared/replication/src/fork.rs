@@ -1,4 +1,4 @@
-//! The way out of a forked history.
+//! Fork recovery rescues the writes of a replica whose history has diverged.
 //!
 //! ```text
 //!                 ┌─ c+1 … m   what the peers have seen, for ever
@@ -6,15 +6,13 @@
 //!                 └─ c+1 … n   what an old copy of the directory wrote before it met them
 //! ```
 //!
-//! A directory that was put back from a copy and written to before it met its peers has named changes
-//! that mean something else elsewhere. [`CommonPoint`] finds where the two histories part, and
-//! [`Reauthoring`] gives what was written after it new names under a new replica: the same writes,
-//! at the same times, upon the same causes, so that they are concurrent with what the peers have, as
-//! they were. Where the region has begun another life since, what it wrote in that rests on names that
-//! are exchanged, so it is given new ones as well.
+//! A directory that is restored from a copy and written to before it meets its peers reuses dots.
+//! [`CommonPoint`] finds where the histories diverge. [`Reauthoring`] moves the later changes to a new
+//! replica. They keep their values, stamps and causes, so they stay concurrent with the peers' history.
+//! Changes of later incarnations depend on the replaced dots and are reauthored too.
 //!
-//! Deliberately absent: undoing. A state in which both histories could be mixed is given up whole;
-//! the peers give it anew.
+//! Recovery deliberately undoes nothing. It discards any state that could mix both histories, and the peers
+//! supply a new one.
 
 mod common_point;
 mod reauthoring;

@@ -1,35 +1,35 @@
-//! Why an item shows what it shows: the writes that live in it, as they were written.
+//! An item's history lists the live writes that explain its visible value.
 
 use tombolo_datatypes::{Element, ItemState, JsonText, Presence, TypeState, Written};
 use tombolo_resolvers::ResolverKind;
 
 use crate::conflicts::path;
 
-/// A write that lives in an item.
+/// A live write of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryWrite {
-    /// Where in the item, as in a [`ConflictRecord`](crate::ConflictRecord).
+    /// The location in the item, as in a [`ConflictRecord`](crate::ConflictRecord).
     pub path: String,
-    /// The change, and when.
+    /// The dot and stamp.
     pub written: Written,
-    /// What it wrote.
+    /// The effect of the write.
     pub wrote: Wrote,
-    /// Whether it stands; if not, it is an open conflict.
+    /// True if the write wins. Otherwise it is an open conflict.
     pub stands: bool,
 }
 
-/// What a write wrote.
+/// The effect of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wrote {
     /// This value.
     Value(JsonText),
-    /// Nothing: it removed.
+    /// A removal.
     Removal,
     /// A part of a sum.
     Part,
 }
 
-/// At most `max` of the writes that live in `state`: of the item, or element by element.
+/// Returns at most `max` live writes of `state`. A set lists them element by element.
 pub fn history(state: &ItemState, resolver: ResolverKind, max: usize) -> Vec<HistoryWrite> {
     let lost = resolver.resolver().lost(state);
     let told = |element: Option<&Element>, written, wrote| HistoryWrite {

@@ -1,8 +1,6 @@
-//! What was answered to requests that their clients gave a name, so that a repetition is answered
-//! and not done again.
+//! Idempotency records store responses, so that a repeated request is answered without being executed again.
 //!
-//! A record is part of the change that it answers: it is as durable, goes wherever the change goes,
-//! and is found again by whoever replays the log.
+//! A record is part of its request's change. It is journaled, shipped and replayed with that change.
 
 mod identity;
 mod ledger;
@@ -17,62 +15,61 @@ pub use self::identity::RequestIdentity;
 pub use self::ledger::{Known, Ledger, LedgerLimits};
 use crate::{ConflictRecord, ItemKey, TableDefinition};
 
-/// The name of one request: a hash of its method, its canonical path and the name that the client
-/// gave it.
+/// A hash of a request's method, canonical path and idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestName(pub [u8; 16]);
 
-/// A hash of everything else that a request says: its body and its conditions.
+/// A hash of a request's body and conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RequestHash(pub [u8; 16]);
 
-/// A request that its client has given a name.
+/// A request with an idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NamedRequest {
-    /// Its name.
+    /// The hashed key.
     pub name: RequestName,
-    /// What it says.
+    /// The hash of its content.
     pub hash: RequestHash,
 }
 
-/// The answer to a named request, in the change that it answers.
+/// An idempotent request and its response, stored in the request's change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdempotencyRecord {
     /// The request.
     pub request: NamedRequest,
-    /// Its answer.
+    /// The response.
     pub answer: GivenAnswer,
 }
 
-/// What was answered.
+/// The data needed to repeat a response.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct GivenAnswer {
-    /// Whether the item showed a value before, or the table was there.
+    /// True if the item had a visible value before, or the table existed.
     pub existed: bool,
-    /// The item's context after it: its version. Empty where it was about a table.
+    /// The item's version after the request. It is empty for a request on a table.
     pub context: VersionVector,
-    /// What else was told.
+    /// The rest of the response.
     pub told: Told,
 }
 
-/// What an answer tells of what it was about, as that was after the request was done.
+/// The state that a response reported after its request was executed.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum Told {
-    /// Nothing: it is done, or the table is gone.
+    /// No content: the request succeeded, or the table is gone.
     #[default]
     Nothing,
-    /// What the item showed.
+    /// The item's visible value.
     Shown(JsonText),
-    /// A counter that merging has taken out of the range that is shown: the nearest to it.
+    /// The nearest valid value of a counter that merging has pushed out of range.
     Clamped(i64),
-    /// How many values had lost to what the item showed, which may have been told as well.
+    /// The item had open conflicts.
     Contested {
-        /// At least 1: the item's open conflicts.
+        /// The number of open conflicts, at least 1.
         conflicts: u64,
-        /// What it showed.
+        /// The visible value, if the response included it.
         shown: Option<JsonText>,
     },
-    /// The values that stood side by side.
+    /// The sibling values.
     Siblings(Box<RegisterState>),
     /// The conflict that was settled.
     Settled(Box<GivenRecord>),
@@ -81,7 +78,7 @@ pub enum Told {
 }
 
 impl Told {
-    /// Whether that has what the item showed.
+    /// Returns true if the response includes the item's value.
     pub fn has_value(&self) -> bool {
         match self {
             Self::Shown(_) | Self::Clamped(_) | Self::Siblings(_) => true,
@@ -91,7 +88,7 @@ impl Told {
     }
 }
 
-/// The record of a conflict, as it was answered to who settled it.
+/// A conflict record as returned to the client that settled it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GivenRecord {
     /// The item.
@@ -100,19 +97,19 @@ pub struct GivenRecord {
     pub record: ConflictRecord,
 }
 
-/// A record with the change in which it is.
+/// An idempotency record with the dot and stamp of its change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptRecord {
     /// The record.
     pub record: IdempotencyRecord,
-    /// The change that did what was asked for.
+    /// The change that executed the request.
     pub dot: Dot,
-    /// When.
+    /// The stamp of that change.
     pub stamp: HybridTimestamp,
 }
 
 impl KeptRecord {
-    /// What its answer tells of the item.
+    /// Returns the item's value as the response reported it.
     pub fn shown(&self) -> Shown<'_> {
         let written = Written { dot: self.dot, stamp: self.stamp };
         match &self.record.answer.told {

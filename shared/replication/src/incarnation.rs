@@ -1,50 +1,49 @@
-//! Whether a data directory goes on as the replica that it was, and whether two histories are one.
+//! The identity check decides whether a starting region keeps its incarnation, and detects forks.
 //!
-//! A directory may have forgotten what others have seen of it: its disk has lied, or it was put
-//! back from a copy. Each peer says how much of its stream it knows. Going on under the old name
-//! would give names a second time that mean something else elsewhere.
+//! A directory may have lost changes that peers have seen, through a faulty disk or a restore from a copy.
+//! Keeping the incarnation would then reuse dots. Each peer therefore reports how much of the region's stream
+//! it knows.
 
 use tombolo_causality::{ReplicaId, VersionVector};
 
 use crate::{RunningHash, StreamPosition};
 
-/// What a peer says of the stream of a region that starts.
+/// One peer's evidence about the stream of a starting region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Testimony {
-    /// It knows no more than is here.
+    /// The peer knows no more than the directory holds.
     Confirms,
-    /// It knows more: of this stream, or of another life of the region.
+    /// The peer knows more of this stream, or of another incarnation of the region.
     KnowsMore,
-    /// It knows another history: of this stream, or of one of an earlier life of the region.
+    /// The peer knows a different history of this or an earlier incarnation.
     KnowsOtherwise,
-    /// It has not answered, or knows a member that has not been asked.
+    /// The peer has not responded, or knows a member that was not asked.
     Silent,
     /// The region was removed from its cluster.
     Removed,
-    /// It hears another process of the same region, which goes on speaking.
+    /// The peer is connected to another live process of the same region.
     Running,
 }
 
-/// What becomes of the incarnation of a region that starts on a directory that it has used before.
+/// The outcome of the identity check for a previously used directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// It lives on.
+    /// The incarnation continues.
     LivesOn,
-    /// Another begins: somebody has not answered, or not been asked.
+    /// A new incarnation starts, because a peer did not respond or was not asked.
     Unanswered,
-    /// Another begins: somebody knows more, so what is here is not all that there was.
+    /// A new incarnation starts, because a peer knows changes that the directory lacks.
     Outdated,
-    /// The region does not start: somebody knows another history. A new name would leave both as they are,
-    /// under the old one, and the regions would differ for good.
+    /// The region does not start, because a peer knows a different history. A new incarnation would leave
+    /// both histories under the old dots, and the regions would diverge permanently.
     Forked,
-    /// Another begins, which will write nothing: the region was removed. What is here need not be all
-    /// that there was.
+    /// A new incarnation starts but never writes, because the region was removed. Its data may be incomplete.
     Removed,
-    /// Another process goes on as this replica, so that this one ends.
+    /// This process exits, because another one runs as the same replica.
     Running,
 }
 
-/// What a peer that knows `theirs` says to a region that has `here`.
+/// Compares the local position `here` with a peer's position `theirs`.
 pub fn testimony(here: StreamPosition, theirs: StreamPosition) -> Testimony {
     if theirs.seq > here.seq {
         Testimony::KnowsMore
@@ -56,19 +55,19 @@ pub fn testimony(here: StreamPosition, theirs: StreamPosition) -> Testimony {
 }
 
 impl Testimony {
-    /// The same of a peer that may know others, members of which the region has not heard: what it has
-    /// forgotten may include them, and what it had told them alone.
+    /// Voids a confirmation from a peer that knows members unknown here. The region may have lost both their
+    /// addition and changes that it sent only to them.
     #[must_use]
     pub fn unless(self, knows_others: bool) -> Self {
         if self == Self::Confirms && knows_others { Self::Silent } else { self }
     }
 
-    /// The same of a peer that has `theirs`, for `own`, which has `ours`. Where it has more of another life
-    /// of the region, that has gone on since under another name, and what is here is an old copy: no name
-    /// would be given a second time, but what was ordered in that life would be ordered again.
+    /// Extends the check to all incarnations of the region. A peer with more of another incarnation proves
+    /// that this directory is an old copy. It would reuse no dots, but could sequence catalog changes a
+    /// second time.
     ///
-    /// A life that has written nothing is none that could be gone back to, such as that of a restored
-    /// backup: it goes on, and asks before it orders anything.
+    /// An incarnation without writes, such as that of a restored backup, cannot have been rolled back. It
+    /// continues, and consults its peers before it sequences anything.
     #[must_use]
     pub fn of_all_lives(
         self,
@@ -90,8 +89,8 @@ impl Testimony {
     }
 }
 
-/// What the peers' testimonies come to. However the region has stopped, all must have answered: also what
-/// was left in good order can be a copy, and be older than what peers have seen.
+/// Combines the evidence of all peers. All must respond even after a clean shutdown, because a cleanly closed
+/// directory can still be an outdated copy.
 pub fn verdict(testimonies: impl IntoIterator<Item = Testimony>) -> Verdict {
     let each = testimonies.into_iter().map(|testimony| match testimony {
         Testimony::Confirms => Verdict::LivesOn,
@@ -104,8 +103,8 @@ pub fn verdict(testimonies: impl IntoIterator<Item = Testimony>) -> Verdict {
     each.max().unwrap_or(Verdict::LivesOn)
 }
 
-/// Whether what a peer knows of this stream is another history than the one here. `here_then` is
-/// the running hash here where the peer stands; nothing where the log no longer tells.
+/// Returns true if the peer's history of this stream differs from the local one. `here_then` is the local
+/// running hash at the peer's sequence, or `None` if the log no longer has it.
 pub fn is_forked(
     here: StreamPosition,
     theirs: StreamPosition,
@@ -132,7 +131,7 @@ mod tests {
         assert_eq!(testimony(at(5, 1), at(6, 1)), Testimony::KnowsMore);
     }
 
-    /// Seed 101477: an old copy of the region that orders defined a table a second time.
+    /// Otherwise an old copy of the sequencer could define a table twice.
     #[test]
     fn a_peer_that_has_more_of_another_life_of_the_region_knows_more() {
         let [own, other] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
@@ -149,13 +148,13 @@ mod tests {
             |testimony: Testimony, theirs: &[(RegionId, u64, u64)]| said_to(1, testimony, theirs);
         assert_eq!(said(Testimony::Confirms, &[(own, 1, 3), (own, 2, 2)]), Testimony::KnowsMore);
         assert_eq!(said(Testimony::Confirms, &[(own, 1, 2), (other, 2, 2)]), Testimony::Confirms);
-        // Restored from a backup of the first life, and new itself.
+        // This new incarnation was restored from a backup of the first.
         assert_eq!(said_to(3, Testimony::Confirms, &[(own, 1, 9)]), Testimony::Confirms);
         let otherwise = said(Testimony::KnowsOtherwise, &[(own, 2, 2)]);
         assert_eq!(otherwise, Testimony::KnowsOtherwise);
     }
 
-    /// Seed 602263: an old copy went on under its name, of which only a newer member knew more.
+    /// Only a newer member may know that the directory is an old copy.
     #[test]
     fn a_peer_that_knows_others_confirms_nothing() {
         use Testimony::{Confirms, KnowsMore, Silent};

@@ -1,12 +1,11 @@
-//! The intake: what arrives from peers, in the order in which it may be shown.
+//! The intake orders incoming changes causally.
 //!
-//! A change is handed to the leader only when everything in its `deps` has been handed over before
-//! it. Until then it is held back, and what is missing is asked of the peer that sent it, by name:
-//! that peer has it, because it had applied it. Every stream is contiguous and its running hash is
-//! checked at the seam, so a gap, a replay or a forked history never reaches the leader.
+//! It delivers a change to the leader only after all of its `deps`. Until then it holds the change back and
+//! requests the missing ones from the sender, which must have applied them. Streams are contiguous, and each
+//! batch must continue the running hash, so no gap, duplicate or fork reaches the leader.
 //!
-//! Held-back changes are bounded in bytes: past the bound the furthest are dropped and asked for
-//! again later.
+//! Held-back changes are bounded in bytes. Beyond the bound, the furthest are dropped and requested again
+//! later.
 
 mod asking;
 mod forgetting;
@@ -29,23 +28,23 @@ use crate::{RunningHash, SealedChange, Streams};
 /// The bounds of an intake.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Held-back changes, by the memory that they take, over all streams.
+    /// The memory limit for held-back changes, over all streams.
     pub held_back_bytes_max: usize,
-    /// How long an origin is silent before others are asked for its changes.
+    /// The silence of an origin after which other peers are asked for its changes.
     pub silence_ms_max: u64,
-    /// How long an unanswered request for missing changes stands before it is made again.
+    /// The timeout after which a request for missing changes is repeated.
     pub ask_again_ms: u64,
-    /// How long nobody is asked for a stream of which something was refused: longer than its region waits
-    /// before it comes again.
+    /// The pause in requests for a refused stream. It exceeds the reconnection backoff of the stream's
+    /// region.
     pub refused_ms: u64,
-    /// How many streams there may be. One more would be more than can be written down.
+    /// The maximum number of streams. The encoding cannot represent more.
     pub streams_max: usize,
 }
 
 /// Consecutive changes of one stream, as one peer sent them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// Whose changes.
+    /// The stream.
     pub origin: ReplicaId,
     /// The running hash just before the first of them.
     pub hash_before: RunningHash,
@@ -54,77 +53,76 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// How long its changes are, all together.
+    /// Returns the total encoded size of the changes.
     pub fn change_bytes(&self) -> usize {
         self.changes.iter().map(|sealed| sealed.bytes.len()).sum()
     }
 }
 
-/// What happens to an intake.
+/// An event for the intake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// A batch arrived over the link with `peer`.
     Received {
-        /// Who sent it.
+        /// The sender.
         peer: RegionId,
-        /// What it sent.
+        /// The batch.
         batch: Batch,
     },
     /// A heartbeat: `peer` is alive and has applied `vector`.
     Heard {
-        /// Who sent it.
+        /// The sender.
         peer: RegionId,
-        /// What it has applied.
+        /// The changes that it has applied.
         vector: VersionVector,
     },
-    /// A peer no longer has what it was asked for.
+    /// A peer's log no longer holds the requested changes.
     OutOfLog(EndOfLog),
-    /// States are taken from here on: as for [`Intake::awaiting_states`], nothing of the log is before
-    /// streams were adopted.
+    /// A state transfer starts. As with [`Intake::awaiting_states`], batches are dropped until streams are
+    /// adopted.
     AwaitsStates,
-    /// These streams have come so far by other ways than the log, all of it applied; none where the log is
-    /// to help first.
+    /// A state transfer has applied these streams. They are empty if the log should be tried first.
     Adopted {
         /// The streams.
         streams: Streams,
     },
     /// The link with `peer` was lost: requests made there will not be answered.
     Lost {
-        /// Whose link.
+        /// The disconnected peer.
         peer: RegionId,
     },
 }
 
-/// A change that is handed over.
+/// A change that is ready for the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Handed {
-    /// Who has sent it: of a peer that was removed nothing more is taken, whoever wrote it.
+    /// The sender. The leader accepts nothing from a removed peer, regardless of the author.
     pub sender: RegionId,
     /// The change.
     pub sealed: SealedChange,
 }
 
-/// What the intake wants done.
+/// An action that the intake requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// The leader: apply these, in this order.
+    /// Leader: apply these changes in order.
     Apply(Vec<Handed>),
-    /// The network: ask `peer` for the changes of `origin` after `after` up to `up_to`.
+    /// Network: request a range of one stream from `peer`.
     Ask {
-        /// Who is asked.
+        /// The peer to ask.
         peer: RegionId,
-        /// Whose changes.
+        /// The stream.
         origin: ReplicaId,
-        /// Everything up to here is here.
+        /// The last sequence already received.
         after: u64,
-        /// Everything up to here is needed.
+        /// The last sequence needed.
         up_to: u64,
     },
-    /// The link with `peer`: close it with this reason; nothing of the batch was taken.
+    /// Network: close the link to `peer`. The whole batch was refused.
     Refuse {
-        /// Whose link.
+        /// The sender of the batch.
         peer: RegionId,
-        /// Why.
+        /// The reason for the refusal.
         reason: Refusal,
     },
 }
@@ -136,32 +134,32 @@ struct Asked {
     at_ms: u64,
 }
 
-/// See the module.
+/// The state machine that delivers remote changes in causal order.
 #[derive(Debug)]
 pub struct Intake {
     own: ReplicaId,
     limits: Limits,
     streams: BTreeMap<ReplicaId, Stream>,
-    /// What has been handed to the leader, in order.
+    /// The changes delivered to the leader.
     handed: VersionVector,
-    /// Up to where changes were not kept, and who had sent them: after a gap, or for want of room.
+    /// The sender and last sequence of changes dropped after a gap or for lack of space.
     dropped: BTreeMap<ReplicaId, (RegionId, u64)>,
     asked: BTreeMap<ReplicaId, Asked>,
-    /// Streams of which something was refused, and until when nobody is asked for them.
+    /// The refused streams, and the time at which requests for each may resume.
     refused: BTreeMap<ReplicaId, u64>,
     heard_at_ms: BTreeMap<RegionId, u64>,
-    /// When its own region has last brought a stream on.
+    /// The time at which each stream's own region last shipped it.
     shipped_at_ms: BTreeMap<ReplicaId, u64>,
     forgetting: Forgetting,
     holders: Holders,
     duplicates: u64,
     gaps: u64,
-    /// Whether nothing is taken before streams were adopted.
+    /// True while batches are dropped until streams are adopted.
     awaits_states: bool,
 }
 
 impl Intake {
-    /// An intake of the replica `own`, which has applied `streams`.
+    /// Creates the intake of the replica `own`, which has applied `streams`.
     pub fn new(own: ReplicaId, streams: &Streams, limits: Limits) -> Self {
         Self {
             own,
@@ -181,16 +179,17 @@ impl Intake {
         }
     }
 
-    /// The same, which takes nothing before streams were adopted. For a region that may have forgotten
-    /// what it had said to have: the states that it takes no longer tell what was removed of that, so
-    /// the log would bring it back.
+    /// Makes the intake drop batches until streams are adopted.
+    ///
+    /// A region that may have lost acknowledged data needs this. The transferred states lack collected
+    /// tombstones, so the log would resurrect deleted data.
     #[must_use]
     pub fn awaiting_states(self) -> Self {
         Self { awaits_states: true, ..self }
     }
 
-    /// Takes in one event. `now_ms` is monotonic. Stamps are taken as they are: a peer's clock, however
-    /// wrong, holds up no stream.
+    /// Handles one event. `now_ms` is monotonic. Stamps are not checked, so a peer's wrong clock blocks no
+    /// stream.
     pub fn handle(&mut self, now_ms: u64, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
         match input {
@@ -222,7 +221,7 @@ impl Intake {
             }
             Input::OutOfLog(end) => self.ask_another(now_ms, end, &mut outputs),
             Input::AwaitsStates => {
-                // What answers these is dropped, and asked for anew.
+                // The responses will be dropped, so these requests must be repeated later.
                 self.asked.clear();
                 self.awaits_states = true;
             }
@@ -237,11 +236,11 @@ impl Intake {
         outputs
     }
 
-    /// Goes on from `streams`, where the leader stands after it has refused to take `dot` of `sender`: what
-    /// was handed over beyond is given up, with all that is held back, since it may rest on it. Others'
-    /// changes are asked for again at once, and so are those of the same stream where nothing was wrong but
-    /// who had sent them. Otherwise they come with its next connection, and are not asked of anybody until a
-    /// request would be made again.
+    /// Rewinds to the leader's position `streams` after the leader refused `dot` from `sender`.
+    ///
+    /// All later delivered and held-back changes are dropped, because they may depend on `dot`. Other streams
+    /// are requested again at once, as is the refused stream if only its sender was at fault. Otherwise that
+    /// stream resumes with its region's next connection, and is not requested before the retry timeout.
     pub fn go_back(
         &mut self,
         now_ms: u64,
@@ -269,17 +268,17 @@ impl Intake {
         out
     }
 
-    /// About how much memory takes what is held back.
+    /// Returns the approximate memory use of the held-back changes.
     pub fn held_bytes(&self) -> usize {
         self.streams.values().map(Stream::held_bytes).sum()
     }
 
-    /// Changes that arrived again and were without effect.
+    /// Returns the number of duplicate changes ignored.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
     }
 
-    /// Batches that began beyond what was here, and were asked for again.
+    /// Returns the number of batches that arrived after a gap.
     pub fn gaps(&self) -> u64 {
         self.gaps
     }
@@ -292,7 +291,7 @@ impl Intake {
         let stream = self.streams.entry(origin).or_default();
         let here = stream.accepted().seq;
         if first > here + 1 {
-            // A gap: nothing of it can be checked, so nothing is kept, and all of it is asked for.
+            // A batch after a gap cannot be verified, so drop it and request the whole range.
             self.gaps += 1;
             let last = first - 1 + batch.changes.len() as u64;
             self.drop_up_to(peer, origin, last);
@@ -304,7 +303,7 @@ impl Intake {
         if known < batch.changes.len() {
             self.refused.remove(&origin);
         }
-        // An answer is no sign that its region ships the stream, unless it was here already.
+        // A response does not prove that the origin is shipping the stream, unless it contains duplicates.
         let is_asked = self.asked.get(&origin).is_some_and(|asked| asked.peer == peer);
         let is_shipped = if is_asked { known > 0 } else { known < batch.changes.len() };
         if peer == origin.region && is_shipped {
@@ -315,7 +314,7 @@ impl Intake {
         }
         let has_moved = self.release(out);
         self.shed();
-        // Asked for after every change that goes, it would arrive, and be dropped, again and again.
+        // Wait until half of the space is free, or the same changes would be fetched and dropped repeatedly.
         if has_moved && was_full && self.held_bytes() <= half {
             self.ask_again_for_the_dropped(now_ms, out);
         }
@@ -323,7 +322,7 @@ impl Intake {
         self.ask_for_what_holds_back(now_ms, out);
     }
 
-    /// What a catch-up by state has brought.
+    /// Advances to the positions that a state transfer has reached.
     fn adopt(&mut self, now_ms: u64, streams: &Streams, out: &mut Vec<Output>) {
         for (origin, at) in streams.iter() {
             let stream = self.streams.entry(origin).or_default();
@@ -333,7 +332,7 @@ impl Intake {
                 self.asked.remove(&origin);
             }
         }
-        // What was refused may be taken from there.
+        // A refused stream may be acceptable from its new position.
         self.refused.clear();
         self.release(out);
         if core::mem::take(&mut self.awaits_states) {
@@ -342,8 +341,7 @@ impl Intake {
         self.ask_for_what_holds_back(now_ms, out);
     }
 
-    /// Hands over everything whose `deps` are here, until nothing more moves; answers whether
-    /// anything did.
+    /// Delivers changes whose `deps` are met, until none is left. Returns true if it delivered any.
     fn release(&mut self, out: &mut Vec<Output>) -> bool {
         let mut ready = Vec::new();
         loop {
@@ -369,9 +367,9 @@ impl Intake {
         is_any
     }
 
-    /// Drops the furthest of what is held back until the bound holds: the one with the most changes
-    /// before it. A change has more before it than any that it waits for, so the change that can be
-    /// handed over next is never dropped for one that waits for it.
+    /// Drops the held-back changes with the most predecessors until the memory bound holds. A change has more
+    /// predecessors than any of its dependencies, so a dependency is never dropped in favour of its
+    /// dependant.
     fn shed(&mut self) {
         while self.held_bytes() > self.limits.held_back_bytes_max {
             let furthest = self.streams.values_mut().max_by_key(|stream| stream.furthest());
@@ -381,15 +379,15 @@ impl Intake {
         }
     }
 
-    /// How far the stream of `origin` has come, with what is held back. That is still to be shown: its
-    /// region must not give those names again, should it have forgotten them.
+    /// Returns the position of `origin`, including held-back changes. Those will become visible, so their
+    /// region must not reuse their dots even if it has lost them.
     pub fn stream_position(&self, origin: &ReplicaId) -> crate::StreamPosition {
         self.streams.get(origin).map(Stream::accepted).unwrap_or_default()
     }
 }
 
-/// What `deps` names and `handed` lacks. That the own stream is here goes without saying: a peer
-/// can only depend on what this replica has written.
+/// Returns the entries of `deps` that `handed` lacks. The local stream is skipped, because a peer can depend
+/// only on changes that this replica has written.
 fn missing<'a>(
     own: ReplicaId,
     handed: &'a VersionVector,

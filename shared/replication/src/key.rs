@@ -1,4 +1,4 @@
-//! How items and tables are named.
+//! Validated keys, names and ids identify items and tables.
 
 use core::borrow::Borrow;
 use core::fmt;
@@ -10,17 +10,17 @@ use tombolo_causality::Dot;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(Arc<str>);
 
-/// Why a text is not a key.
+/// The reason why a string is not a valid key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum KeyError {
     /// Empty, or more than [`Key::BYTES_MAX`] bytes.
     #[error("a key has 1 to {max} bytes, this one {actual}", max = Key::BYTES_MAX)]
     Length {
-        /// How many bytes it had.
+        /// The length in bytes.
         actual: usize,
     },
-    /// `.` or `..`, which paths give another meaning.
+    /// `.` or `..`, which have a special meaning in paths.
     #[error("`.` and `..` are not keys")]
     Dots,
 }
@@ -29,7 +29,7 @@ impl Key {
     /// The longest key, in bytes.
     pub const BYTES_MAX: usize = 512;
 
-    /// Checks `text` and takes it.
+    /// Validates `text` as a key.
     pub fn new(text: &str) -> Result<Self, KeyError> {
         match text {
             "." | ".." => Err(KeyError::Dots),
@@ -56,11 +56,11 @@ impl fmt::Debug for Key {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableName(Arc<str>);
 
-/// Why a text is not a table's name.
+/// The error for an invalid table name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{name:?} is not a table's name: 1 to 63 of a-z, 0-9, _ and -, the first a letter")]
 pub struct TableNameError {
-    /// The text, cut to what a log line bears.
+    /// The rejected text, truncated to fit a log line.
     pub name: String,
 }
 
@@ -68,7 +68,7 @@ impl TableName {
     /// The longest name, in bytes.
     pub const BYTES_MAX: usize = 63;
 
-    /// Checks `text` and takes it.
+    /// Validates `text` as a table name.
     pub fn new(text: &str) -> Result<Self, TableNameError> {
         let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_' || b == b'-';
         let fits = text.len() <= Self::BYTES_MAX
@@ -105,7 +105,7 @@ impl fmt::Debug for TableName {
     }
 }
 
-/// A table for ever: the dot of its definition. A name can be given again, an id cannot.
+/// A table's permanent id: the dot of its definition. Unlike a name, it is never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableId(pub Dot);
 

@@ -1,41 +1,38 @@
-//! Lag that tells the truth, also while nothing arrives.
+//! Lag measures how far this region is behind a peer, and keeps growing while nothing arrives.
 //!
-//! Each heartbeat says "by now I have written up to here". The lag to a peer is the time since it
-//! stood where all that it had written is visible here. It is never a difference of two regions'
-//! clocks: a heartbeat is dated by its arrival here, less half a round trip. What a peer has lost
-//! with its directory is no longer something that it has: its later heartbeats do not name it.
+//! Each heartbeat carries a watermark of the peer's writes. The lag is the age of the newest watermark that
+//! is fully visible here. It never compares two regions' clocks: a heartbeat is dated by its local arrival,
+//! minus half a round trip. Changes that a peer has lost stop counting once its watermark omits them.
 //!
-//! For a bound that nothing may exceed, the same is kept of the answers to this region's own heartbeats,
-//! each dated by when the heartbeat was sent.
+//! For a strict upper bound, a second tracker uses the responses to local heartbeats, dated by when each
+//! heartbeat was sent.
 
 use std::collections::VecDeque;
 
 use tombolo_causality::VersionVector;
 
-/// How far behind one peer this region is.
+/// The lag tracker for one peer.
 #[derive(Debug)]
 pub struct Lag {
-    /// When the peer stood where all that it had is visible here, in local monotonic ms.
+    /// The time of the newest visible watermark, in local monotonic ms.
     caught_up_at_ms: u64,
-    /// For how long it had not, where that was before anything was heard.
+    /// The initial lag, which counts until a watermark becomes visible.
     behind_ms: u64,
     /// Heartbeats whose watermark is not visible yet, oldest first.
     waiting: VecDeque<(u64, VersionVector)>,
 }
 
-/// Heartbeats that wait for what they name; beyond it every second one is forgotten, which makes
-/// the lag coarser, never smaller.
+/// The maximum number of pending heartbeats. At the limit every second one is dropped, which can only
+/// overstate the lag.
 const WAITING_MAX: usize = 256;
 
 impl Lag {
-    /// Nothing has been heard of the peer since `now_ms`, when this region had been behind it for `behind_ms`:
-    /// as an earlier process has noted, or not at all.
+    /// Starts tracking at `now_ms`. `behind_ms` is the lag that an earlier process recorded, or 0.
     pub fn new(now_ms: u64, behind_ms: u64) -> Self {
         Self { caught_up_at_ms: now_ms, behind_ms, waiting: VecDeque::new() }
     }
 
-    /// A heartbeat arrived: about `one_way_ms` ago the peer had written up to `watermark`;
-    /// `visible` is what this region shows.
+    /// Records a `watermark` that the peer sent about `one_way_ms` ago. This region has applied `visible`.
     pub fn heard(
         &mut self,
         now_ms: u64,
@@ -55,7 +52,7 @@ impl Lag {
         self.visible(visible);
     }
 
-    /// This region now shows `visible`.
+    /// Records that this region has applied `visible`.
     pub fn visible(&mut self, visible: &VersionVector) {
         while let Some((at_ms, watermark)) = self.waiting.front()
             && visible.descends(watermark)

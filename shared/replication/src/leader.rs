@@ -1,9 +1,8 @@
-//! The leader: the only writer of a region's state.
+//! The leader is the only writer of a region's state.
 //!
-//! Local commands become changes; changes of other regions are joined. Both need the present
-//! states of the items they touch, which the caller reads (staged, then overlay, then redb) and
-//! hands in, and whose successors it stages. Nothing here is durable: the caller journals the
-//! change before anyone may see it or be told of it.
+//! It turns local commands into changes and joins the changes of other regions. The caller supplies each
+//! item's current state (staged, then overlay, then redb) and stages the result. Nothing here is durable: the
+//! caller must journal a change before publishing or acknowledging it.
 
 mod applier;
 mod collecting;
@@ -31,21 +30,21 @@ use crate::catch_up::{Adopted, RequestPlace};
 use crate::idempotency::{IdempotencyRecord, KeptRecord, Known, RequestIdentity};
 use crate::{Body, Catalog, Change, Exceptions, ItemDelta, ItemKey, Streams, conflicts};
 
-/// See the module.
+/// The state machine that decides local writes and applies remote ones.
 #[derive(Debug)]
 pub struct Leader {
     replica: ReplicaId,
     applier: Applier,
-    /// What is applied without the own stream, shared by the changes that depend on it.
+    /// The applied vector without the local stream, shared by the changes that depend on it.
     deps: Arc<VersionVector>,
     cut: Arc<VersionVector>,
     limits: ItemLimits,
-    /// Changes that have been here for as long as conflicts are kept.
+    /// The changes that have been here for the whole conflict retention period.
     old: VersionVector,
 }
 
 impl Leader {
-    /// The leader of `replica`, going on from what was recovered.
+    /// Creates the leader of `replica` from the recovered state.
     pub fn resume(replica: ReplicaId, recovered: Applier) -> Self {
         let mut leader = Self {
             replica,
@@ -59,34 +58,34 @@ impl Leader {
         leader
     }
 
-    /// The same, with other limits for items.
+    /// Sets the limits for items.
     #[must_use]
     pub fn with_limits(self, limits: ItemLimits) -> Self {
         Self { limits, ..self }
     }
 
-    /// The same, whose clock may run so far ahead of the wall clock.
+    /// Sets how far the hybrid clock may run ahead of the wall clock.
     #[must_use]
     pub fn with_clock_ahead_max(self, ahead_ms_max: u64) -> Self {
         Self { applier: self.applier.with_clock_ahead_max(ahead_ms_max), ..self }
     }
 
-    /// Who it writes as.
+    /// Returns the replica that authors local changes.
     pub fn replica(&self) -> ReplicaId {
         self.replica
     }
 
-    /// Everything applied, what is not yet durable included.
+    /// Returns all applied changes, including staged ones.
     pub fn applied(&self) -> &VersionVector {
         self.applier.applied()
     }
 
-    /// The tables, those not yet durable included.
+    /// Returns the catalog, including staged changes.
     pub fn catalog(&self) -> &Arc<Catalog> {
         self.applier.catalog()
     }
 
-    /// The record of a named request that has been done, which is then not to be decided again.
+    /// Returns the record of an idempotent request that was already executed and must not be decided again.
     pub fn repeated(
         &mut self,
         request: &RequestIdentity,
@@ -99,15 +98,14 @@ impl Leader {
         }
     }
 
-    /// Forgets what has been here for long enough: answers to named requests in `aged.requests` now,
-    /// and conflicts in `aged.conflicts` with the next write to their items. Answers which records
-    /// went, so that they are removed from what is stored.
+    /// Expires the idempotency records in `aged.requests` now, and the conflicts in `aged.conflicts` at their
+    /// items' next writes. Returns the records to delete from storage.
     pub fn forget(&mut self, aged: Aged) -> Vec<RequestPlace> {
         self.old = aged.conflicts;
         self.applier.forget_requests(aged.now_ms, &aged.requests)
     }
 
-    /// Whether another replica is the home of `item`, or a takeover is under way.
+    /// Returns true if another replica is the home of `item`, or a takeover is in progress.
     pub fn is_fenced(&self, item: &ItemKey) -> bool {
         self.catalog().by_id(&item.table).is_some_and(|table| !table.is_writable_by(self.replica))
     }
@@ -138,7 +136,7 @@ impl Leader {
             Operation::Settle(settlement) => Some((settlement.clone(), state.clone())),
             _ => None,
         };
-        // A deleted item has conflicts, and a version to settle them by.
+        // A deleted item can still have conflicts, and settling them may be conditional on its version.
         let has_version =
             existed || settles.is_some() && matches!(condition, Some(Condition::Versions(_)));
         let is_present = |version: &VersionVector| state.has_version(version, cut);
@@ -156,8 +154,8 @@ impl Leader {
         let floor = state.latest_stamp().unwrap_or_default().in_epoch(epoch);
         let written = self.next_name(now_ms, Some(floor))?;
         resolver.join(&mut state, written, &delta);
-        // The version that is answered names all that stands side by side, so whoever may go on with it is shown
-        // all of that.
+        // The returned version covers all siblings, so the client must see them before it writes on that
+        // version.
         let tells_value =
             tells_value || is_put && matches!(resolver.shown(&state), Shown::Siblings(_));
         let settled = settles.and_then(|(settlement, before)| {
@@ -176,7 +174,7 @@ impl Leader {
         Ok(decided)
     }
 
-    /// What `operation` does to an item in a state, or to the version of it that it builds upon.
+    /// Computes the delta of `operation` on `state`, or on the `version` that the operation builds on.
     fn delta(
         &self,
         resolver: &dyn Resolver,
@@ -187,13 +185,13 @@ impl Leader {
         let mut limits = self.limits;
         let mut remembered = 0;
         if is_named {
-            // What is left beside it is remembered with its answer, which is a part of the change.
+            // The remaining siblings are recorded with the response, which is part of the change.
             limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
             remembered = set_bytes(resolver, state, &operation);
         }
         let mut delta = resolver.operate(state, self.replica, operation, version, &limits)?;
         let bytes_max = limits.value_bytes_max;
-        // Regions may have made the set longer together than one may.
+        // Concurrent additions may have grown the set beyond the limit for one region.
         if remembered > 0 && remembered + delta.bytes() > ItemLimits::CHANGE_VALUES_MAX * bytes_max
         {
             return Err(OperationError::TooLarge { bytes_max });
@@ -210,8 +208,8 @@ impl Leader {
         }
     }
 
-    /// Joins a change of another replica; see [`Applier::apply`]. How far this one has written only the
-    /// leader knows, so that the intake has let pass what `change` says of it.
+    /// Joins a remote change; see [`Applier::apply`]. It also checks the dependency on the local stream,
+    /// whose position the intake does not know.
     pub fn apply<E>(
         &mut self,
         change: &Change,
@@ -228,29 +226,30 @@ impl Leader {
         Ok(applied)
     }
 
-    /// Takes a peer's tables in the place of its own.
+    /// Replaces the catalog with one from a state transfer.
     pub fn take_catalog(&mut self, catalog: Arc<Catalog>) {
         self.applier.take_catalog(catalog);
     }
 
-    /// Keeps the answer to a named request that another region has told of.
+    /// Adds an idempotency record from another region.
     pub fn keep(&mut self, kept: KeptRecord) {
         self.applier.keep(kept);
     }
 
-    /// What is set aside, what is not yet durable included.
+    /// Returns the quarantined changes, including staged ones.
     pub fn exceptions(&self) -> &Exceptions {
         self.applier.exceptions()
     }
 
-    /// Takes in that what is adopted has been applied by joining states; see [`Applier::adopt`].
+    /// Marks the adopted streams as applied by state transfer; see [`Applier::adopt`].
     pub fn adopt(&mut self, adopted: &Adopted, stamp_floor: HybridTimestamp) {
         self.applier.adopt(&adopted.streams, stamp_floor);
         self.applier.adopt_exceptions(&adopted.exceptions);
         self.refresh_deps();
     }
 
-    /// Names the next change, later than all that its item has `seen`: what is refused is refused before.
+    /// Allocates the next dot, and a stamp later than `seen`. The caller must not refuse the command
+    /// afterwards.
     fn next_name(
         &mut self,
         now_ms: u64,
@@ -280,18 +279,18 @@ impl Leader {
     }
 }
 
-/// Changes that have been here for so long that they may be forgotten, whatever their stamps say.
+/// The changes that have outlived their retention periods here, regardless of their stamps.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Aged {
-    /// The time, as far as it is certain, in ms since 1970.
+    /// The confirmed time, in ms since 1970.
     pub now_ms: u64,
-    /// Changes whose answers to named requests are over.
+    /// The changes whose idempotency records have expired.
     pub requests: VersionVector,
-    /// Changes whose conflicts need not be kept.
+    /// The changes whose conflicts have expired.
     pub conflicts: VersionVector,
 }
 
-/// How long a set is that `operation` changes in part, and whose elements are then told.
+/// Returns the size of the set that the response to an element operation includes, or 0 for other operations.
 fn set_bytes(resolver: &dyn Resolver, state: &ItemState, operation: &Operation) -> usize {
     match (operation, resolver.shown(state).value()) {
         (Operation::Elements { .. }, Some(ShownValue::Set(set))) => {

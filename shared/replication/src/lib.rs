@@ -1,4 +1,4 @@
-//! The sans-IO machines of one region.
+//! This crate holds the sans-IO state machines of one region.
 //!
 //! ```text
 //!  client ─ Command ─▶ leader ─ Change ─▶ (journal) ─▶ shipper ─ batch ─▶ … another region …
@@ -6,9 +6,9 @@
 //!                        └────────── Apply ◀── intake ◀──────── batch ──────────┘
 //! ```
 //!
-//! Each machine takes (now, input) and returns outputs; it never waits, never looks at a clock and
-//! never does I/O. The same code runs in production, in simulation and in tests. An output says
-//! whom it is for; whoever drives a machine only delivers.
+//! Each state machine takes the time and an input, and returns outputs. It never blocks, reads a clock or
+//! does I/O, so the same code runs in production, simulation and tests. Each output names its destination,
+//! and the driver only delivers it.
 
 pub mod acknowledgements;
 mod catalog;

@@ -1,16 +1,14 @@
-//! Who is a member: the list that all regions agree on, and what comes of a change of it.
+//! The membership is the agreed list of a cluster's regions.
 //!
-//! Membership is a part of the catalog and travels as table definitions do: the first member orders
-//! it, each change of it is a change in that region's stream, and carries the whole list after it.
-//! So lists come in one order, and each has an epoch that is larger by one than that of the list
-//! before. The region that orders may remove itself: that is the last it orders. The next in the
-//! list goes on once it has applied it, so that whatever it orders names the removal as its cause,
-//! and no region sees the two in another order.
+//! It is part of the catalog and replicates like table definitions. The first member is the sequencer. Each
+//! membership change carries the whole new list and raises the epoch by one. Epoch 0 is the list from the
+//! settings.
 //!
-//! Until the first change the list is the one of the settings, of epoch 0.
+//! A sequencer may remove itself as its last change. The next member takes over after applying that removal,
+//! so its changes depend on it and all regions see the same order.
 //!
-//! Who was removed comes back only with a directory that began after that: one that has writes which
-//! nobody else has, or has items that the others have forgotten the removal of, is never joined.
+//! A removed region can return only with a new directory. Its old one may hold stranded writes, or deleted
+//! items whose tombstones the others have collected.
 
 mod agreement;
 mod attendance;
@@ -24,12 +22,12 @@ pub use self::attendance::Attendance;
 pub use self::decision::{MemberCommand, Plan};
 pub use self::levelling::Levelling;
 
-/// Where a member is dialled: `host:port`, not resolved and not parsed here. Port 0 says that it is
-/// not known, which only the settings say of the region that they are for.
+/// A member's unresolved `host:port`. Port 0 means unknown, and appears only in a region's settings for
+/// itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberAddress(String);
 
-/// A text that is no member's address.
+/// The error for an invalid member address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a member's address has the form host:port and at most {max} bytes", max = MemberAddress::ADDRESS_BYTES_MAX)]
 pub struct MemberAddressError;
@@ -38,7 +36,7 @@ impl MemberAddress {
     /// The longest address, in bytes: a host name of 253, brackets, a colon and a port.
     pub const ADDRESS_BYTES_MAX: usize = 261;
 
-    /// Checks `text` as far as is needed to keep it, and takes it.
+    /// Validates the form and length of `text`.
     pub fn new(text: &str) -> Result<Self, MemberAddressError> {
         let is_kept = text.len() <= Self::ADDRESS_BYTES_MAX
             && text.bytes().all(|b| b.is_ascii_graphic())
@@ -54,18 +52,18 @@ impl MemberAddress {
     }
 }
 
-/// A region that takes part.
+/// A region in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// Its name.
     pub region: RegionId,
-    /// Where the others dial it.
+    /// The address that peers dial.
     pub address: MemberAddress,
-    /// The change that added it; nothing where it is one of those that the cluster began with.
+    /// The change that added it, or `None` for a founding member.
     pub since: Option<Dot>,
 }
 
-/// A region that took part and no longer does.
+/// A former member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Removed {
     /// Its name.
@@ -74,7 +72,7 @@ pub struct Removed {
     pub by: Dot,
 }
 
-/// See the module.
+/// The current and recently removed members at one epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Membership {
     epoch: u64,
@@ -82,21 +80,21 @@ pub struct Membership {
     removed: Vec<Removed>,
 }
 
-/// What becomes of a region that calls.
+/// The membership's decision about a connecting region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// It takes part.
+    /// The region is a member.
     Member,
-    /// It is a member, and its directory is empty: it takes what the others show before anything is
-    /// shipped to it, since the log also tells of its earlier lives.
+    /// The region was added and has an empty directory. It needs a state transfer first, because the log also
+    /// covers its earlier incarnations.
     Newcomer,
-    /// It is no member, as far as is known here; it may become one.
+    /// The region is not a known member, but may become one.
     Unknown,
-    /// It was removed, or its directory is that of a life that was: it will never be let in with it.
+    /// The directory belongs to a removed incarnation and is never admitted again.
     Removed,
 }
 
-/// A peer runs on the directory of a life of its region that is over.
+/// The error for a peer that runs on the directory of a removed incarnation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{region} runs on the directory of a life that was removed")]
 pub struct LifeIsOver {
@@ -104,20 +102,19 @@ pub struct LifeIsOver {
     pub region: RegionId,
 }
 
-/// Why a list was not taken for one.
+/// The error for an invalid membership list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a list of members breaks the rule: {rule}")]
 pub struct MembershipFlaw {
-    /// The rule.
+    /// The violated rule.
     pub rule: &'static str,
 }
 
 impl Membership {
-    /// How many members a cluster may have.
+    /// The maximum number of members.
     pub const MEMBERS_MAX: usize = 64;
 
-    /// Of how many removed regions it is remembered that they were; then the earliest is forgotten,
-    /// and is refused as one that was never heard of.
+    /// The number of removed regions that are remembered. Earlier ones are refused as unknown.
     pub const REMOVED_MAX: usize = 64;
 
     /// The list that the cluster begins with.
@@ -126,7 +123,7 @@ impl Membership {
         Self { members: members.into_iter().map(member).collect(), ..Self::default() }
     }
 
-    /// A list as it was written down.
+    /// Validates a decoded list.
     pub fn from_parts(
         epoch: u64,
         members: Vec<Member>,
@@ -151,22 +148,22 @@ impl Membership {
         Ok(Self { epoch, members, removed })
     }
 
-    /// How many times it has changed.
+    /// Returns the number of membership changes so far.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// The members, the one that orders first.
+    /// Returns the members, with the sequencer first.
     pub fn members(&self) -> &[Member] {
         &self.members
     }
 
-    /// Who was removed and has not come back, the latest last.
+    /// Returns the removed regions that have not returned, oldest first.
     pub fn removed(&self) -> &[Removed] {
         &self.removed
     }
 
-    /// The region that orders definitions and members.
+    /// Returns the region that sequences table and membership changes.
     pub fn orderer(&self) -> Option<RegionId> {
         self.members.first().map(|member| member.region)
     }
@@ -176,12 +173,12 @@ impl Membership {
         self.members.iter().find(|member| member.region == region)
     }
 
-    /// Whether a region of that name is a member.
+    /// Returns true if `region` is a member.
     pub fn contains(&self, region: RegionId) -> bool {
         self.member(region).is_some()
     }
 
-    /// What becomes of `region`, which says that it has `vector`.
+    /// Classifies a connecting `region` that reports `vector`.
     pub fn admission(&self, region: RegionId, vector: &VersionVector) -> Admission {
         if let Some(member) = self.member(region) {
             return match member.since {
@@ -192,7 +189,7 @@ impl Membership {
             };
         }
         match self.removed.iter().find(|removed| removed.region == region) {
-            // It knows of its removal, or has begun anew: it waits to be added.
+            // The region knows of its removal or has a new directory, so it waits to be added.
             Some(removed) if vector.is_empty() || vector.contains(&removed.by) => {
                 Admission::Unknown
             }
@@ -201,13 +198,12 @@ impl Membership {
         }
     }
 
-    /// Whether a member has come of which somebody who has `vector` has not heard.
+    /// Returns true if `vector` lacks the addition of a current member.
     pub fn has_news_for(&self, vector: &VersionVector) -> bool {
         self.members.iter().filter_map(|member| member.since).any(|since| !vector.contains(&since))
     }
 
-    /// Whether the directory of `region`, which was dialled and has `vector`, is that of the member that
-    /// was added under its name.
+    /// Checks that a dialled `region` with `vector` does not run on a removed incarnation's directory.
     pub fn check_life(&self, region: RegionId, vector: &VersionVector) -> Result<(), LifeIsOver> {
         match self.admission(region, vector) {
             Admission::Removed => Err(LifeIsOver { region }),

@@ -1,4 +1,4 @@
-//! A read level says what a region must show, and whom it must ask, before it answers.
+//! A read level defines which changes must be visible, and which regions must confirm a read.
 
 mod bounded;
 mod eventual;
@@ -14,7 +14,7 @@ use crate::{Consistency, Strategy};
 
 /// The strategy interface of read levels. The defaults demand nothing.
 pub trait ReadLevel {
-    /// The changes of `session` that the answering region must show.
+    /// Returns the changes of `session` that the serving region must have applied.
     fn required(&self, _session: &Session) -> VersionVector {
         VersionVector::new()
     }
@@ -33,7 +33,7 @@ pub trait ReadLevel {
 /// The regions that vouch for an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// Any one region that shows enough.
+    /// Any one region that has applied the required changes.
     Any,
     /// This many regions, the coordinator included.
     Quorum(usize),

@@ -1,15 +1,13 @@
-//! The read router: where a request is answered that must not meet less than its session has, or nothing
-//! older than it allows.
+//! The read router picks a region that meets a request's session guarantees and staleness bound.
 //!
 //! ```text
 //! this region has it ─▶ Serve
 //! not yet ─▶ Wait ─ time is up ─▶ Forward to the nearest that has it ─ nobody ─▶ Refuse
 //! ```
 //!
-//! Never an older value: what is required is fixed when the request begins, and only a view that
-//! contains all of it answers, but for what is [lost](ReadRouter::let_go). Staleness is measured anew for
-//! each view ([`Shown`]). The receiver of a forwarded request holds it against the same, and passes it no
-//! further.
+//! The required changes are fixed when the request starts. Only a view that contains all of them may respond,
+//! except for changes that are [lost](ReadRouter::let_go). Staleness is measured for each view ([`Shown`]). A
+//! peer checks a forwarded request against the same requirements and never forwards it again.
 
 mod lost;
 
@@ -20,24 +18,24 @@ use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 pub use self::lost::Here;
 use crate::Consistency;
 
-/// The changes that a region must show before it answers a request of `session`.
+/// Returns the changes that a region must have applied to serve a request of `session`.
 pub fn required(consistency: Consistency, session: &Session) -> VersionVector {
     consistency.level().required(session)
 }
 
-/// How a request came here.
+/// The origin of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hop {
     /// From a client.
     First,
-    /// From another region, which has it already: it goes no further.
+    /// From another region. It is not forwarded again.
     Forwarded,
 }
 
 /// The view of this region.
 #[derive(Clone, Copy, Debug)]
 pub struct Shown<'a> {
-    /// The changes that it shows.
+    /// The visible changes.
     pub vector: &'a VersionVector,
     /// An upper bound for the age of acknowledged writes that are missing in it, in ms.
     pub staleness_ms: u64,
@@ -46,52 +44,53 @@ pub struct Shown<'a> {
 /// A peer as the router sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Which.
+    /// Its name.
     pub region: RegionId,
-    /// Who it is, once all that an earlier life of it had sent has arrived, and whoever has it has said so.
+    /// Its current replica, once all changes sent by earlier incarnations have arrived and their holders have
+    /// reported them.
     pub replica: Option<ReplicaId>,
-    /// What it is known to show.
+    /// The changes that it is known to have applied.
     pub vector: VersionVector,
-    /// Whether it can be asked.
+    /// True if it is reachable.
     pub is_usable: bool,
-    /// How far away it is, where that is known.
+    /// The round-trip time, if known.
     pub rtt_us: Option<u64>,
 }
 
-/// What is to be done with a request.
+/// The next step for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
     /// Answer it here and now.
     Serve,
-    /// Look again when this region shows more, or at this time.
+    /// Route again when more changes are visible, or at the deadline.
     Wait {
-        /// When the wait ends, in monotonic ms.
+        /// The deadline, in monotonic ms.
         until_ms: u64,
     },
     /// Have this peer answer it.
     Forward {
-        /// Whom.
+        /// The chosen peer.
         to: RegionId,
     },
-    /// Nobody who can be reached is known to have what is required.
+    /// No reachable region is known to meet the requirements.
     Refuse,
 }
 
-/// See the module. One for each request.
+/// The routing state of one request.
 #[derive(Clone, Debug)]
 pub struct ReadRouter {
     required: VersionVector,
     staleness_ms_max: Option<u64>,
-    /// Of what was lost of it.
+    /// The last surviving sequence of each stream with lost required changes.
     ends: BTreeMap<ReplicaId, u64>,
     until_ms: u64,
     hop: Hop,
-    /// Who was asked in vain.
+    /// The peers that failed to serve the request.
     tried: Vec<RegionId>,
 }
 
 impl ReadRouter {
-    /// A router of a request that requires so much and waits here until `until_ms`.
+    /// Creates a router that waits locally for `required` until `until_ms`.
     pub fn new(required: VersionVector, until_ms: u64, hop: Hop) -> Self {
         let (staleness_ms_max, ends, tried) = (None, BTreeMap::new(), Vec::new());
         Self { required, staleness_ms_max, ends, until_ms, hop, tried }
@@ -103,18 +102,18 @@ impl ReadRouter {
         Self { staleness_ms_max: Some(staleness_ms_max), ..self }
     }
 
-    /// Whether the request has a bound for staleness.
+    /// Returns true if the request has a staleness bound.
     pub fn is_bounded(&self) -> bool {
         self.staleness_ms_max.is_some()
     }
 
-    /// Whether a region with this view may answer.
+    /// Returns true if this view may serve the request.
     pub fn is_met_by(&self, shown: Shown<'_>) -> bool {
         self.has_required(shown.vector)
             && self.staleness_ms_max.is_none_or(|max| shown.staleness_ms <= max)
     }
 
-    /// Whether `vector` contains all that is required, whatever the staleness.
+    /// Returns true if `vector` contains all required changes, regardless of staleness.
     pub fn has_required(&self, vector: &VersionVector) -> bool {
         vector.descends(&self.required)
     }
@@ -136,19 +135,20 @@ impl ReadRouter {
             return Route::Refuse;
         }
         let able = peers.into_iter().filter(|peer| self.can_ask(peer));
-        // One whose distance is not known is the farthest.
+        // A peer with an unknown round-trip time ranks last.
         let nearest = able.min_by_key(|peer| (peer.rtt_us.unwrap_or(u64::MAX), peer.region));
         nearest.map_or(Route::Refuse, |peer| Route::Forward { to: peer.region })
     }
 
-    /// `peer` was asked and could not answer: it is not asked again.
+    /// Excludes a peer that failed to serve the request.
     pub fn failed(&mut self, peer: RegionId) {
         self.tried.push(peer);
     }
 
-    /// Whether `peer` can be reached and should have what is required. What its own replicas wrote
-    /// it is taken to have, though it has not been heard since: it looks again itself. How old is what it
-    /// shows only it can tell.
+    /// Returns true if `peer` is reachable, untried and expected to have the required changes.
+    ///
+    /// A peer is assumed to have its own region's writes even without a report. It verifies that itself,
+    /// along with its staleness.
     fn can_ask(&self, peer: &Peer) -> bool {
         let has = |(replica, seq): (ReplicaId, u64)| {
             replica.region == peer.region || seq <= peer.vector.get(&replica)

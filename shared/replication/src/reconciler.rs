@@ -1,17 +1,16 @@
-//! The reconciler: finds where a peer holds something else, and has both join what the other holds.
+//! The reconciler finds the items that differ from a peer's and repairs them in both regions.
 //!
 //! ```text
 //!  Read ─▶ storage ─▶ Compare ─▶ peer: the same │ its list ─▶ Load ─▶ storage ─▶ Offer ─▶ peer joins
 //!                                                                                  Join ◀─ its states
 //! ```
 //!
-//! It is the asking end; the peer only answers ([`to_join`]). Nothing is kept between two runs: a
-//! tree of digests could be wrong by itself. What is still on its way by the log is no difference
-//! ([`verdict()`]): it is looked at again, a few times, and then counted. What differs is repaired by
-//! joining states in both regions, never by copying one over the other.
+//! It initiates the comparison, and the peer only responds ([`to_join`]). It keeps no state between runs,
+//! because a stored digest tree could itself be corrupt. A change in flight is no difference ([`verdict()`]):
+//! its item is rechecked a few times and then counted. A repair joins both states and never overwrites one
+//! with the other.
 //!
-//! Bounded are the spans under way, the items of each, and the rounds; nothing here knows how long
-//! anything takes.
+//! The outstanding spans, the items per span and the rounds are bounded. The caller handles all timing.
 
 mod findings;
 mod messages;
@@ -41,31 +40,31 @@ pub use self::verdict::{Seen, Verdict, to_join, verdict};
 pub use self::whole::{Conclusion, Whole};
 use crate::{Digest, TableId};
 
-/// The peer has answered what does not fit what it was asked.
+/// The error for a response that does not match its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{what} does not fit what was asked")]
 pub struct Misfit {
-    /// What it answered.
+    /// The kind of response.
     pub what: &'static str,
 }
 
-/// How a table stands that the peer has said it does not have.
+/// The status of a table that the peer lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Absence {
-    /// Its end may be on the way here: what the peer shows is waited for.
+    /// The drop may be in flight, so the reconciler waits for the peer's vector.
     Awaited,
-    /// It has been waited for, and the table is asked for again.
+    /// The wait has ended, and the table is compared again.
     AskedAgain,
-    /// It is missing there.
+    /// The peer has lost the table.
     Certain,
 }
 
-/// See the module.
+/// The initiator's state machine for a comparison with one peer.
 #[derive(Debug)]
 pub struct Reconciler {
     limits: Limits,
     speaks_for: Vec<RegionId>,
-    /// What the peer has set aside and this region has not: it joins no state that may show it.
+    /// The changes that only the peer has quarantined. It joins no state that may include them.
     unwelcome: Vec<Dot>,
     spans: VecDeque<Span>,
     is_reading: bool,
@@ -78,8 +77,7 @@ pub struct Reconciler {
 }
 
 impl Reconciler {
-    /// One that compares all of `tables`, and speaks for the writes of `speaks_for` where the peer
-    /// tells otherwise of them.
+    /// Creates a reconciler for `tables`, backed in disputes by the regions in `speaks_for`.
     pub fn new(
         limits: Limits,
         tables: impl IntoIterator<Item = TableId>,
@@ -100,20 +98,20 @@ impl Reconciler {
         }
     }
 
-    /// The same where the peer has set these changes aside, and this region has not.
+    /// Sets the changes that only the peer has quarantined.
     #[must_use]
     pub fn with_unwelcome(self, unwelcome: Vec<Dot>) -> Self {
         Self { unwelcome, ..self }
     }
 
-    /// What it wants done first.
+    /// Returns the initial actions.
     pub fn begin(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
         self.go_on(&mut outputs);
         outputs
     }
 
-    /// Takes in one event.
+    /// Handles one event.
     pub fn handle(&mut self, input: Input) -> Result<Vec<Output>, Misfit> {
         let mut outputs = Vec::new();
         let out_of_turn = Misfit { what: "an answer" };
@@ -231,10 +229,10 @@ impl Reconciler {
     }
 
     fn without_table(&mut self, table: TableId, vector: VersionVector) -> Option<Output> {
-        // One of its spans is enough.
+        // One span is enough to detect a missing table.
         self.spans.retain(|span| span.table != table);
         if !vector.contains(&table.0) {
-            // It has not heard of the definition either.
+            // The peer has not received the definition yet.
             return None;
         }
         match self.absent.get(&table) {

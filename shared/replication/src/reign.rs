@@ -1,11 +1,11 @@
-//! A reign is the time in which one replica accepts the writes of a table. Its epoch fences the one before.
+//! A reign is the period in which one replica accepts a table's writes. Its epoch fences the previous reign.
 //!
 //! ```text
 //! serving ─ a majority agrees on a home ─▶ taking over ─ it has the former reign's writes ─▶ serving
 //! ```
 //!
-//! Both steps are changes of the catalog. A follower that shows the first step no longer counts for the
-//! former home. The new home asks enough of those followers to meet every acknowledged write.
+//! Both steps are catalog changes. A follower that has applied the first no longer counts for the former
+//! home. The new home asks enough of those followers to find every acknowledged write.
 
 mod failure_detector;
 mod reconfiguration;
@@ -18,7 +18,7 @@ pub use self::failure_detector::successor;
 pub use self::reconfiguration::{Opening, Reconfiguration};
 use crate::{Acks, Membership};
 
-/// See the module. The default belongs to a table that never had a home.
+/// The leadership state of a table. The default belongs to a table that never had a home.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Reign {
     /// The fencing number. Every write of the table carries it in its stamp.
@@ -55,7 +55,7 @@ pub struct Holder {
     pub epoch: u32,
     /// The copies of its acknowledged writes.
     pub redundancy: Redundancy,
-    /// Whether it promised that acknowledged writes outlive it.
+    /// True if it promised that acknowledged writes outlive it.
     pub survives_failover: bool,
 }
 
@@ -77,7 +77,7 @@ pub struct ReignEnd {
     pub replica: ReplicaId,
     /// The last sequence of the holder that the next home had when it began to serve.
     pub accepted: u64,
-    /// The change that fenced the holder, if the holder did not answer. Only then writes can be stranded.
+    /// The change that fenced the holder, if the holder did not respond. Only then can writes be stranded.
     pub fenced_by: Option<Dot>,
 }
 
@@ -90,7 +90,7 @@ impl Reign {
         Self { epoch: 1, takeover: Some(Takeover::First), ..Self::default() }
     }
 
-    /// Whether `replica` serves.
+    /// Returns true if `replica` is the serving home.
     pub fn is_held_by(&self, replica: ReplicaId) -> bool {
         self.takeover.is_none() && self.holder.is_some_and(|holder| holder.replica == replica)
     }
@@ -103,7 +103,7 @@ impl Reign {
         Redundancy { copies: followers + 1, members: members.len() }
     }
 
-    /// Whether `takeover` may complete without all acknowledged writes.
+    /// Returns true if `takeover` may complete without all acknowledged writes.
     pub fn may_strand(&self, takeover: Takeover) -> bool {
         match takeover {
             Takeover::First | Takeover::Forced => true,
@@ -125,7 +125,7 @@ impl Reign {
         }
     }
 
-    /// Whether `replica` alone has every write that the former reign acknowledged and that still exists.
+    /// Returns true if `replica` by itself has every surviving write that the former reign acknowledged.
     pub fn is_complete_at(&self, replica: ReplicaId) -> bool {
         self.holder.is_some_and(|holder| {
             let was_alone = holder.survives_failover && holder.redundancy.copies == 1;
@@ -133,12 +133,12 @@ impl Reign {
         })
     }
 
-    /// Whether the successor of `epoch` is known to have begun without the change `dot`.
+    /// Returns true if the successor of `epoch` is known to have started without the change `dot`.
     pub fn has_stranded(&self, epoch: u32, dot: Dot) -> bool {
         self.ends.iter().any(|end| end.epoch == epoch) && !self.has_inherited(epoch, dot)
     }
 
-    /// Whether the successor of `epoch` had the change `dot` when it began to serve.
+    /// Returns true if the successor of `epoch` had the change `dot` when it began to serve.
     pub fn has_inherited(&self, epoch: u32, dot: Dot) -> bool {
         let end = self.ends.iter().find(|end| end.epoch == epoch);
         end.is_some_and(|end| {

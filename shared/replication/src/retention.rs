@@ -1,8 +1,8 @@
-//! Retention: how much of the journal is kept, and for whom.
+//! Retention decides which journal segments may be deleted.
 //!
-//! A segment is kept until its changes are in redb and every peer has acknowledged them. Past the
-//! limit of the journal's size the log moves on all the same, so that nothing local ever blocks
-//! because a peer is away; that peer then needs a snapshot.
+//! A segment is kept until its changes are in redb and every peer has acknowledged them. Beyond the journal's
+//! size limit, acknowledgements are no longer awaited, so an absent peer never blocks local writes. That peer
+//! then needs a state transfer.
 
 use tombolo_causality::VersionVector;
 
@@ -13,15 +13,14 @@ pub struct Segment {
     pub number: u64,
     /// Its size on disk.
     pub bytes: u64,
-    /// What the region had applied at its end.
+    /// The changes applied at its end.
     pub end: VersionVector,
 }
 
-/// The number before which segments may go.
+/// Returns the number of the first segment to keep.
 ///
-/// `segments` are the closed ones, oldest first; `open` is the number of the one being written and
-/// `open_bytes` its size. Everything before `materialized` is in redb. `acknowledged` is what each
-/// peer has durably.
+/// `segments` are the closed ones, oldest first. `open` and `open_bytes` describe the segment being written.
+/// Segments before `materialized` are in redb. `acknowledged` holds each peer's durable vector.
 pub fn release_before(
     segments: &[Segment],
     open: u64,

@@ -1,74 +1,73 @@
-//! The shipper: what to send next to one peer, for as long as a connection lives.
+//! The shipper decides which changes to send next on one connection to a peer.
 //!
-//! Own changes go from where the peer has durably acknowledged, many to a batch, several batches
-//! in flight within a window of bytes. Each life of the region has a stream and a window of its own:
-//! the peer may hold back all of one for what another has yet to bring. What the peer names as
-//! missing of another origin is relayed on request and never otherwise, so that nothing echoes.
-//! Reading the journal is the caller's.
+//! It sends local changes in pipelined batches, from the peer's last durable acknowledgement and within a
+//! window of bytes. Each incarnation has its own stream and window, because the peer may hold one stream back
+//! until another arrives. Other origins are relayed only on request, so changes never echo. The caller reads
+//! the journal.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-/// How much may be under way to one peer.
+/// The flow control limits for one peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Unacknowledged bytes of one stream, after which it waits.
+    /// The unacknowledged bytes at which a stream pauses.
     pub window_bytes_max: usize,
 }
 
-/// What happens to a shipper.
+/// An event for the shipper.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The peer has `vector` durably: as it says once it is connected, and whenever it has more.
+    /// The peer has durably stored `vector`. It reports this on connecting and after any progress.
     Acknowledged {
-        /// What the peer has.
+        /// The peer's durable changes.
         vector: VersionVector,
     },
-    /// The own log now reaches to `vector`, durably.
+    /// The local log is now durable up to `vector`.
     Appended {
-        /// What this region has.
+        /// This region's durable changes.
         vector: VersionVector,
     },
-    /// The peer misses changes of `origin`.
+    /// The peer requests missing changes.
     Asked {
-        /// Whose changes.
+        /// The stream.
         origin: ReplicaId,
-        /// It has everything up to here.
+        /// The last sequence that the peer has.
         after: u64,
-        /// It needs everything up to here.
+        /// The last sequence that it needs.
         up_to: u64,
     },
     /// The answer to [`Output::Load`].
     Loaded {
         /// The stream read.
         origin: ReplicaId,
-        /// The last sequence read and what the batch weighs.
+        /// The end and size of the batch.
         read: Read,
     },
-    /// The answer to [`Output::Load`] where the journal does not hold it, or no longer.
+    /// The answer to [`Output::Load`] if the journal does not hold the changes.
     Released {
         /// The stream.
         origin: ReplicaId,
-        /// What was wanted follows this sequence.
+        /// The sequence after which changes were requested.
         after: u64,
     },
 }
 
-/// What was read for one batch.
+/// The end and size of one batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Read {
     /// The last sequence in the batch.
     pub last: u64,
-    /// Its weight against the window.
+    /// The size that counts against the window.
     pub bytes: usize,
 }
 
-/// What the shipper wants done.
+/// An action that the shipper requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Storage: read changes of `origin` after `after`, up to `up_to`, as one batch; send it to
-    /// the peer and answer with [`Input::Loaded`], before anything else is handed in.
+    /// Storage: read one batch from this range and send it to the peer. Answer with [`Input::Loaded`] before
+    /// any other input.
     Load {
         /// The stream.
         origin: ReplicaId,
@@ -77,28 +76,28 @@ pub enum Output {
         /// The last sequence wanted.
         up_to: u64,
     },
-    /// Supervision: the peer needs what the journal no longer holds.
+    /// Supervision: the peer needs changes that the journal no longer holds.
     NeedsSnapshot {
         /// The stream.
         origin: ReplicaId,
         /// The last sequence that it has.
         after: u64,
     },
-    /// The peer: what it has asked for of another origin the journal no longer holds.
+    /// Network: report that the requested changes are not available from the journal.
     NotHeld {
         /// The stream.
         origin: ReplicaId,
-        /// It has asked for what follows this sequence.
+        /// The sequence after which changes were requested.
         after: u64,
     },
 }
 
-/// What was sent of an own stream on this connection.
+/// The send window of one local stream on this connection.
 #[derive(Debug, Default)]
 struct Window {
-    /// Up to where.
+    /// The last sequence sent.
     sent: u64,
-    /// What of it is not acknowledged.
+    /// The unacknowledged batches.
     in_flight: VecDeque<Read>,
     in_flight_bytes: usize,
 }
@@ -110,7 +109,7 @@ impl Window {
         self.in_flight_bytes += read.bytes;
     }
 
-    /// The peer has everything up to `seq`.
+    /// Releases the batches up to `seq`.
     fn acknowledge(&mut self, seq: u64) {
         while let Some(read) = self.in_flight.pop_front_if(|read| read.last <= seq) {
             self.in_flight_bytes -= read.bytes;
@@ -118,23 +117,23 @@ impl Window {
     }
 }
 
-/// See the module.
+/// The sending state machine of one connection.
 #[derive(Debug)]
 pub struct Shipper {
     region: RegionId,
     limits: Limits,
-    /// Without it the peer is to take states before anything is shipped to it.
+    /// The change that added the peer. A peer without it needs a state transfer first.
     begins_with: Option<Dot>,
-    /// What this region has, durably.
+    /// This region's durable changes.
     tail: VersionVector,
-    /// What the peer has, durably.
+    /// The peer's durable changes.
     acknowledged: VersionVector,
     windows: BTreeMap<ReplicaId, Window>,
     needs_snapshot: bool,
 }
 
 impl Shipper {
-    /// A shipper of the streams of `region`, whose log reaches to `tail`, on a new connection.
+    /// Creates a shipper for a new connection from `region`, whose log ends at `tail`.
     pub fn new(region: RegionId, tail: VersionVector, limits: Limits) -> Self {
         Self {
             region,
@@ -147,21 +146,21 @@ impl Shipper {
         }
     }
 
-    /// The same for a peer that was added by the change `since`, where it was: until it has that it is
-    /// told that the log does not reach back far enough.
+    /// Sets the change that added the peer, if any. The log is reported as truncated until the peer has that
+    /// change.
     #[must_use]
     pub fn beginning_with(self, since: Option<Dot>) -> Self {
         Self { begins_with: since, ..self }
     }
 
-    /// Takes in one event: first what the peer has.
+    /// Handles one event. The first must be the peer's acknowledgement.
     pub fn handle(&mut self, input: Input) -> Option<Output> {
         match input {
             Input::Acknowledged { vector } => self.acknowledge(&vector),
             Input::Appended { vector } => self.tail.join(&vector),
             Input::Asked { origin, after, up_to } => return self.answer(origin, after, up_to),
             Input::Loaded { origin, read } => {
-                // Of a relayed stream the peer asks for what is still missing.
+                // Relayed streams need no window, because the peer requests each batch.
                 if origin.region == self.region {
                     self.windows.entry(origin).or_default().send(read);
                 }
@@ -174,22 +173,22 @@ impl Shipper {
         self.next()
     }
 
-    /// What the peer has, durably.
+    /// Returns the peer's durable changes.
     pub fn acknowledged(&self) -> &VersionVector {
         &self.acknowledged
     }
 
-    /// Whether the peer needs what the journal no longer holds.
+    /// Returns true if the peer needs changes that the journal no longer holds.
     pub fn needs_snapshot(&self) -> bool {
         self.needs_snapshot
     }
 
-    /// Sent and not yet acknowledged, in bytes.
+    /// Returns the bytes sent but not yet acknowledged.
     pub fn in_flight_bytes(&self) -> usize {
         self.windows.values().map(|window| window.in_flight_bytes).sum()
     }
 
-    /// What goes next of the own streams.
+    /// Picks the next batch from the local streams.
     fn next(&mut self) -> Option<Output> {
         if self.is_newcomer() {
             let (origin, _) = self.own_streams().next()?;
@@ -207,12 +206,12 @@ impl Shipper {
         })
     }
 
-    /// What the peer has asked for, as far as it is here.
+    /// Serves a request as far as the local log reaches.
     fn answer(&self, origin: ReplicaId, after: u64, up_to: u64) -> Option<Output> {
         if self.is_newcomer() {
             return Some(Output::NotHeld { origin, after });
         }
-        // It may have had to wait, and more have arrived in the meantime, of which the log is then gone.
+        // The request may be stale. Skip changes acknowledged since, which the log may have released.
         let after = after.max(self.acknowledged.get(&origin));
         let up_to = up_to.min(self.tail.get(&origin));
         (after < up_to).then_some(Output::Load { origin, after, up_to })
@@ -222,7 +221,7 @@ impl Shipper {
         self.begins_with.is_some_and(|since| !self.acknowledged.contains(&since))
     }
 
-    /// Says once that the own streams cannot be shipped.
+    /// Reports once that the local streams cannot be shipped.
     fn refuse_log(&mut self, origin: ReplicaId, after: u64) -> Option<Output> {
         let is_said = core::mem::replace(&mut self.needs_snapshot, true);
         (!is_said).then_some(Output::NeedsSnapshot { origin, after })
@@ -234,7 +233,7 @@ impl Shipper {
 
     fn acknowledge(&mut self, vector: &VersionVector) {
         let was_newcomer = self.is_newcomer();
-        // A peer that got on by other ways may need nothing any more that is not here.
+        // A peer that advanced by relay or state transfer may be within the log again.
         let own = |(replica, seq): (ReplicaId, u64)| {
             replica.region == self.region && seq > self.acknowledged.get(&replica)
         };
@@ -299,7 +298,7 @@ mod tests {
         assert_eq!(shipper.in_flight_bytes(), 0);
     }
 
-    /// The peer held back all of the later life for the earlier one, which then came on request alone.
+    /// The peer may hold the later incarnation's changes back until the earlier one's arrive.
     #[test]
     fn a_life_of_the_region_does_not_wait_for_the_window_of_another() {
         let lives = [1, 2].map(|life| ReplicaId::new(replica("a").region, Incarnation(life)));
@@ -316,7 +315,7 @@ mod tests {
         assert_eq!(shipper.handle(loaded(later, 4)), load(earlier, 0, 5));
         assert_eq!(shipper.handle(loaded(earlier, 3)), None);
         assert_eq!(shipper.in_flight_bytes(), 200);
-        // What was sent later is acknowledged first.
+        // The later batch is acknowledged first.
         let vector = [(earlier, 3)].into_iter().collect();
         assert_eq!(shipper.handle(Input::Acknowledged { vector }), load(earlier, 3, 5));
         assert_eq!(shipper.in_flight_bytes(), 100);
@@ -342,7 +341,7 @@ mod tests {
         assert_eq!(shipper.in_flight_bytes(), 0);
     }
 
-    /// The log of what has arrived may be gone, and the peer would be told that it needs more than that.
+    /// The log may have released the acknowledged changes, and loading them would report a false truncation.
     #[test]
     fn who_has_asked_before_it_had_it_is_sent_the_rest() {
         let mut shipper = shipper(&[("a", 9), ("b", 8)]);
@@ -363,7 +362,7 @@ mod tests {
         assert_eq!(shipper.handle(more), None);
         assert!(shipper.needs_snapshot());
 
-        // Of another origin's changes the peer is told each time, since others may have them.
+        // For a relayed stream every request gets a report, because other peers may have the changes.
         let ask = || Input::Asked { origin: replica("b"), after: 3, up_to: 9 };
         shipper.handle(Input::Appended { vector: vector(&[("b", 9)]) });
         for _ in 0..2 {
@@ -373,7 +372,7 @@ mod tests {
             assert_eq!(shipper.handle(Input::Released { origin, after }), not_held);
         }
 
-        // Others relayed what was missing: shipping goes on from there.
+        // Other peers relayed the missing changes, so shipping resumes.
         assert_eq!(shipper.handle(acknowledged(&[("a", 8)])), load("a", 8, 10));
         assert!(!shipper.needs_snapshot());
     }
@@ -391,7 +390,7 @@ mod tests {
         let ask = Input::Asked { origin: replica("b"), after: 0, up_to: 8 };
         let not_held = Output::NotHeld { origin: replica("b"), after: 0 };
         assert_eq!(shipper.handle(ask), Some(not_held));
-        // It took what another region shows, which had nothing of this one.
+        // The peer adopted a donor's state that had no changes of this region.
         assert_eq!(shipper.handle(acknowledged(&[("b", 5)])), load("a", 0, 10));
         assert!(!shipper.needs_snapshot());
     }

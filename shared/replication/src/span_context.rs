@@ -1,4 +1,4 @@
-//! The trace that a change belongs to.
+//! A span context links a change to the trace of its request.
 
 /// The span of the request that made a change, as W3C Trace Context names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

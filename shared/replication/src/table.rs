@@ -1,4 +1,4 @@
-//! What a table is.
+//! A table definition fixes a table's identity, data type and replication settings.
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
@@ -6,21 +6,22 @@ use tombolo_resolvers::ResolverKind;
 
 use crate::{Consistency, Reign, Strategy, TableId, TableName};
 
-/// What a definition asks for: two equal shapes are the same table asked for twice.
+/// The settings that a client requests for a table. Repeating a definition with an equal shape changes
+/// nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableShape {
     /// The data type of its items. Never changes.
     pub data_type: DataType,
-    /// What decides among concurrent writes.
+    /// The resolver for concurrent writes.
     pub resolver: ResolverKind,
-    /// How writes are replicated.
+    /// The replication strategy.
     pub strategy: Strategy,
-    /// What a read counts on where it does not say.
+    /// The level for reads that specify none.
     pub consistency: Consistency,
 }
 
 impl TableShape {
-    /// Whether regions that speak protocol 2 or less cannot read it.
+    /// Returns true if regions on protocol 2 or lower cannot decode this shape.
     pub fn needs_upgrade(&self) -> bool {
         self.strategy != Strategy::MultiLeader || self.consistency.needs_upgrade()
     }
@@ -33,9 +34,9 @@ pub struct TableDefinition {
     pub id: TableId,
     /// The name by which clients call it.
     pub name: TableName,
-    /// What it is.
+    /// Its settings.
     pub shape: TableShape,
-    /// The change that altered it last, where one has.
+    /// The change that last altered it, if any.
     pub altered: Option<Dot>,
     /// The reign of its home. Its epoch outlives a change to another strategy.
     pub reign: Reign,
@@ -48,24 +49,25 @@ impl TableDefinition {
         Self { id, name, shape, altered: None, reign }
     }
 
-    /// Whether `replica` may write its items. Under a home only the holder of the open reign may.
+    /// Returns true if `replica` may write its items. With a home, only the holder of the open reign may.
     pub fn is_writable_by(&self, replica: ReplicaId) -> bool {
         self.shape.strategy.home().is_none() || self.reign.is_held_by(replica)
     }
 
-    /// Whether removals in it are forgotten once all have applied them. Where the largest or the smallest
-    /// value stands a deletion opens a generation, which decides for ever after, also between writes that
-    /// come with another region's state: there it is remembered for as long.
+    /// Returns true if the table's tombstones are garbage collected.
+    ///
+    /// Under `max` and `min` they are kept forever: a deletion starts a generation that ranks all later
+    /// writes, including those that arrive in a peer's state.
     pub fn forgets_removals(&self) -> bool {
         !self.shape.resolver.ranks()
     }
 
-    /// The change by which it is what it is: who has it knows the table as it stands.
+    /// Returns the change that last defined or altered the table.
     pub fn settled_by(&self) -> Dot {
         self.altered.unwrap_or(self.id.0)
     }
 
-    /// Its version, written as an item's is.
+    /// Returns the table's version, in the same form as an item's.
     pub fn version(&self) -> VersionVector {
         let Dot { replica, seq } = self.settled_by();
         [(replica, seq)].into_iter().collect()

@@ -1,20 +1,19 @@
-//! When changes were applied here, by clocks that confirm each other.
+//! The timeline records when changes were applied here, using clocks that confirm each other.
 //!
-//! Conflicts and answers to named requests are kept for a time. A stamp cannot say how old they are: it
-//! is as wrong as its author's clock was. So a region marks now and then what it has applied, with what
-//! every clock shows that it knows. A mark is as old as these clocks say that time has passed since, and
-//! a change is as old as the first mark that holds it. That a clock is wrong does not matter, only that
-//! it was set meanwhile, and then the others outvote it.
+//! Conflicts and idempotency records expire by age, but a stamp is only as accurate as its author's clock. A
+//! region therefore periodically marks its applied vector with all known clock readings. These clocks measure
+//! a mark's age, and a change is as old as the first mark that contains it. A constant clock error cancels
+//! out, and the other clocks outvote a step.
 //!
-//! Marks become sparser with age, so a change can be taken for younger than it is, by up to a third.
-//! It is never taken for older.
+//! Marks become sparser with age, so an age may be underestimated by up to a third. It is never
+//! overestimated.
 
 use tombolo_causality::VersionVector;
 
 use crate::clock_skew::Clocks;
 
-/// How much sparser marks are than they are old: two neighbours are at most a quarter of their age apart,
-/// or next to each other when they were made.
+/// The ratio of age to spacing. Thinning leaves neighbouring marks at most a quarter of their age apart,
+/// unless they were created further apart.
 const AGE_PER_GAP: u64 = 4;
 
 /// The changes that a region had applied at some time.
@@ -26,7 +25,7 @@ pub struct Mark {
     pub applied: VersionVector,
 }
 
-/// See the module.
+/// A sequence of marks that dates the applied changes.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Timeline {
     /// Oldest first.
@@ -34,10 +33,10 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// The most marks that there are, at the longest retention and the shortest interval.
+    /// The maximum number of marks, at the longest retention and the shortest interval.
     pub const MARKS_MAX: usize = 256;
 
-    /// From stored marks, the oldest first.
+    /// Restores a timeline from stored marks, oldest first.
     pub fn from_marks(marks: Vec<Mark>) -> Self {
         Self { marks }
     }
@@ -47,9 +46,8 @@ impl Timeline {
         &self.marks
     }
 
-    /// Marks that `applied` is applied `now`, and forgets marks that no question for an age of
-    /// `age_ms_max` or less needs. Answers whether anything was marked: not where nothing was applied
-    /// since.
+    /// Adds a mark and drops those not needed for ages up to `age_ms_max`. Returns false, and does nothing,
+    /// if `applied` is unchanged.
     pub fn mark(&mut self, now: &Clocks, applied: &VersionVector, age_ms_max: u64) -> bool {
         if self.marks.last().is_some_and(|last| last.applied == *applied) {
             return false;
@@ -61,19 +59,19 @@ impl Timeline {
         true
     }
 
-    /// The changes applied `age_ms` ago, as far as marks say so.
+    /// Returns the changes known to have been applied at least `age_ms` ago.
     pub fn applied_before(&self, now: &Clocks, age_ms: u64) -> Option<&VersionVector> {
         let count = self.older_than(now, age_ms);
         count.checked_sub(1).map(|last| &self.marks[last].applied)
     }
 
-    /// How many marks are certainly as old as `age_ms`.
+    /// Counts the marks that are certainly at least `age_ms` old.
     fn older_than(&self, now: &Clocks, age_ms: u64) -> usize {
         self.ages(now).take_while(|age| *age >= age_ms).count()
     }
 
-    /// The age of each mark, oldest first: none is older than one that was made before it. So a clock
-    /// that stood in 1970 for a while, as after a start without a battery, makes nothing old.
+    /// Returns the age of each mark, oldest first, capped by the age of its predecessor. A clock that briefly
+    /// read 1970, as after a boot without a battery, thus ages nothing.
     fn ages(&self, now: &Clocks) -> impl Iterator<Item = u64> {
         (0..self.marks.len()).scan(u64::MAX, |least, at| {
             // A mark from other members' time may share too few clocks. It is as old as a later one, at least.
@@ -112,7 +110,7 @@ mod tests {
         [(replica, seq)].into_iter().collect()
     }
 
-    /// What the clocks of `a`, `b` and so on show.
+    /// Returns readings for the clocks of `a`, `b` and so on.
     fn clocks(shown: &[u64]) -> Clocks {
         let named = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).into_iter();
         let is_alone = shown.len() == 1;

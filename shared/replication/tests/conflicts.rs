@@ -1,4 +1,4 @@
-//! Conflict records and digests of two regions that wrote at the same time.
+//! These tests check the conflict records and digests of two regions that write concurrently.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -53,7 +53,7 @@ fn an_id_is_the_same_for_ever() {
     assert_eq!(pair.records()[0].id.to_string(), ID);
 }
 
-/// What clients have kept: never to change.
+/// Clients store conflict ids, so this value must never change.
 const ID: &str = "716d97e91452ffc167a72f7e1bb42cf5";
 
 #[test]
@@ -97,7 +97,7 @@ fn what_is_beyond_the_number_is_let_go_by_the_next_writer() {
     for value in ["1", "2", "3", "4"] {
         pair.contend(put(value), put(value));
     }
-    // What the two writers of a round have not seen of each other comes on top.
+    // The last round adds a conflict that neither writer has seen.
     assert_eq!(pair.records().len(), 3);
     pair.at_a(put("5"));
     let lost: Vec<_> = pair.told().into_iter().map(|(_, lost, _)| lost.unwrap()).collect();
@@ -128,7 +128,7 @@ fn what_is_too_long_or_too_old_is_let_go_as_well() {
     assert_eq!(old.told(), []);
 }
 
-/// What a clock says that stood a month behind is no sign of age.
+/// A stamp from a clock that is a month behind does not make a conflict old.
 #[test]
 fn what_lost_under_a_clock_that_was_behind_is_kept_like_any_other() {
     let mut pair = pair(DataType::Register, ResolverKind::LastWriteWins, ItemLimits::default());
@@ -145,7 +145,7 @@ fn a_digest_covers_what_lives_and_not_what_is_only_remembered() {
     let before = pair.a.digest();
     pair.at_a(remove("2"));
     let after = pair.a.digest();
-    // The set exists by another change.
+    // A different change now keeps the set in existence.
     assert_ne!(before.0, after.0);
     assert_eq!(after.1, 1);
     pair.at_a(Operation::Delete);

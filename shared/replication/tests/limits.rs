@@ -1,4 +1,4 @@
-//! What one region may hold: the last one is taken, and one more refused.
+//! These tests check that a region accepts requests up to each limit and refuses the next.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -18,7 +18,7 @@ fn replica(life: u64) -> ReplicaId {
     ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(life))
 }
 
-/// The first life of a region, which has applied what `others` have written.
+/// Returns the leader of a region's first incarnation, which has applied `others`.
 fn leader(others: VersionVector) -> Leader {
     let applier = Applier::resume(others, HybridTimestamp::ZERO, Catalog::default());
     Leader::resume(replica(1), applier)
@@ -47,13 +47,13 @@ fn one_table_more_than_there_may_be_is_refused_until_one_is_dropped() {
     let one_more = name(Catalog::TABLES_MAX);
     let refused = leader.define(1_000, &one_more, &shape);
     assert_eq!(refused.unwrap_err(), Refusal::TooManyTables);
-    // An equal definition of one that is there is none more.
+    // Repeating an existing definition adds no table.
     assert_eq!(leader.define(1_000, &name(0), &shape).unwrap(), None);
     leader.drop_table(1_000, "t0").unwrap();
     assert!(leader.define(1_000, &one_more, &shape).unwrap().is_some());
 }
 
-/// What cannot be written down ended the process, and each that followed.
+/// A vector that cannot be encoded would stop the process, and again at every restart.
 #[test]
 fn a_region_writes_as_the_last_replica_that_there_may_be_and_not_as_one_more() {
     let shape = register(ResolverKind::LastWriteWins);
@@ -66,7 +66,7 @@ fn a_region_writes_as_the_last_replica_that_there_may_be_and_not_as_one_more() {
     assert_eq!(*one_more.applied(), others(max));
 }
 
-/// So many come together where regions that do not meet each let some stand side by side.
+/// Partitioned regions can accumulate this many siblings between them.
 #[test]
 fn a_write_replaces_as_many_siblings_as_one_may_name_and_not_one_more() {
     let mut leader = leader(VersionVector::new());
@@ -92,7 +92,7 @@ fn a_write_replaces_as_many_siblings_as_one_may_name_and_not_one_more() {
     assert_eq!(put(max as u64).unwrap().change.dot, Dot::new(replica(1), 2));
 }
 
-/// So long it becomes where regions that do not meet each add to it. A change that no frame holds would end its stream.
+/// Partitioned regions can grow a set this large. A change that fits in no frame would block its stream.
 #[test]
 fn what_a_named_change_would_remember_of_a_long_set_is_bounded() {
     let mut leader = leader(VersionVector::new());

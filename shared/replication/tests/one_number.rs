@@ -1,7 +1,7 @@
-//! 5 and 5.0 are one number to clients, and are stored and compared as they always were.
+//! Clients see 5 and 5.0 as one number, but storage and digests keep them distinct.
 //!
-//! Regions of two versions may hold the same item. Were one of them to store or digest it otherwise,
-//! each would take the other for damaged.
+//! Regions on different releases may hold the same item. If they stored or digested it differently, each
+//! would consider the other damaged.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 

@@ -1,14 +1,13 @@
-//! Whether other regions have data that a region lacks which begins with an empty directory, or with
-//! one that was restored from a backup.
+//! A region with an empty or restored directory checks whether a peer is ahead of it.
 //!
-//! Such a region would answer 404 for what its cluster has. So it takes a peer's state before it is
-//! asked anything. A region that merely was away is not held up: it shows an earlier state, and the log
-//! brings the rest.
+//! Such a region would answer 404 for data that the cluster has, so it transfers a peer's state before
+//! serving. A region that was only offline does not wait: it serves an older state while the log delivers the
+//! rest.
 
 use tombolo_causality::{RegionId, VersionVector};
 
-/// The peer whose state such a region takes first that shows `visible`, of `peers` with what they show.
-/// Nothing where nobody has more: the regions of a new cluster begin at once.
+/// Picks the donor for a region that has applied `visible`. Returns `None` if no peer is ahead, so the
+/// regions of a new cluster start at once.
 pub fn furthest_ahead<'a>(
     peers: impl IntoIterator<Item = (RegionId, &'a VersionVector)>,
     visible: &VersionVector,

@@ -1,5 +1,5 @@
-//! The course of catching up by state, from the first word that a log ends too late until the region
-//! is asked again: with whom, what is tried again and when, and when it is over.
+//! The coordinator drives state transfer from the first report of a truncated log until the region serves
+//! again. It picks donors, schedules retries and detects completion.
 //!
 //! ```text
 //!  out of log ─▶ ask a peer ─▶ does the log bring it after all? ─▶ silent ─▶ take, adopt ─▶ shown
@@ -7,17 +7,16 @@
 //!                   └──────────────── lost, refused ◀────────────────┘
 //! ```
 //!
-//! Nothing ends it but its success: whatever goes wrong is tried again, since a region that has taken
-//! a part of a state cannot go back to what it showed before. As long as it has taken nothing, it
-//! answers and decides as ever.
+//! The region serves normally until it merges the first part. From then on it cannot return to its earlier
+//! state, so every failure is retried until the transfer succeeds.
 //!
-//! What a peer has told may end with its process: one that is put back to an old copy of its directory
-//! gives the same names a second time. So whoever starts and asks what is known of it hears of all that
-//! has been [told](Course::told) here, and an answer to what was asked before that start is dropped.
+//! A donor that restarts from an old copy of its directory could reuse dots. The identity check of a starting
+//! region therefore covers all [reported](Course::told) changes, and responses to pulls sent before that
+//! start are dropped.
 //!
-//! What the parts had seen may be lost before the log has brought it: the disk of the peer that showed
-//! it has failed, and nobody else had it yet. Then what was taken is all that is left of it, and the
-//! region goes on with that; the others take it from there.
+//! Changes that the parts have seen may be lost with the donor's disk before any log delivers them. The
+//! merged states are then their only trace. The region continues with those states, and its peers get them
+//! from it.
 
 mod here;
 mod steps;
@@ -33,41 +32,39 @@ pub use self::steps::{Action, BrokenOff, Event};
 use super::ends::Ends;
 use super::{CatchUp, Content, Giver, Goal, Input, Output, Pulled, Seen};
 
-/// How long it is waited after a failure; each time twice as long, at most so long.
+/// The bounds of the retry backoff, which doubles after each failure.
 const AGAIN_MS_MIN: u64 = 250;
 const AGAIN_MS_MAX: u64 = 15_000;
 
-/// How long it is waited whether the log brings what is missing after all.
+/// The time that the log gets to deliver the missing changes before a transfer starts.
 const LOG_MS_MAX: u64 = 2_000;
 
-/// How long nobody must have what is waited for, before it is taken to be lost: what is on its way
-/// arrives by then.
+/// The time for which no peer must have a change before it counts as lost. Changes in flight arrive by then.
 const LOST_MS_MIN: u64 = 10_000;
 
-/// How often it is looked whether peers have come to what is missing here.
+/// The interval between checks for peers that have the missing changes.
 const LOOK_EVERY_MS: u64 = 1_000;
 
-/// What the machine waits for beside answers.
+/// The condition that the coordinator waits for, apart from responses.
 #[derive(Debug)]
 enum Waits {
     Nothing,
-    /// It has not begun yet.
+    /// The transfer has not started.
     ToBegin,
-    /// The log may bring what the peer has all the same, since the peer was mistaken, or is not who
-    /// it says.
+    /// The log may still deliver the changes: the peer may be mistaken, or an impostor.
     ForTheLog {
         head: Pulled,
         until_ms: u64,
     },
-    /// What was lost on the way is asked for again.
+    /// A lost pull will be retried.
     ToAskAgain {
         at_ms: u64,
     },
-    /// It begins from the first part, with another peer where there is one.
+    /// The transfer will restart from the first part, with another donor if possible.
     ToBeginAnew {
         at_ms: u64,
     },
-    /// This is to be shown.
+    /// This vector must become visible.
     ForTheGoal {
         vector: VersionVector,
     },
@@ -78,7 +75,7 @@ struct UnderWay {
     giver: Giver,
     machine: CatchUp,
     waits: Waits,
-    /// Where the peer has yet to answer, [`Here::starts`] when it was asked.
+    /// The value of [`Here::starts`] when the outstanding pull was sent.
     asked: Option<u64>,
 }
 
@@ -88,30 +85,30 @@ impl UnderWay {
     }
 }
 
-/// See the module.
+/// The state machine that starts, retries and completes a region's state transfers.
 #[derive(Debug)]
 pub struct Course {
     ends: Ends,
     streams_max: usize,
     under_way: Option<UnderWay>,
     is_silent: bool,
-    /// Whether the leader has yet to answer.
+    /// True while a response from the leader is outstanding.
     is_taking: bool,
     again_ms: u64,
     looked_ms: u64,
-    /// [`Here::starts`] when it was last looked.
+    /// The value of [`Here::starts`] at the last event.
     starts: u64,
-    /// Since when nobody has something that is waited for, where that is so.
+    /// The time since which no peer has had some awaited change.
     lost_since_ms: Option<u64>,
-    /// Whose state has been taken since that was certain.
+    /// The peers whose states were merged since the loss became certain.
     taken: Option<BTreeSet<RegionId>>,
-    /// Whether the streams are adopted of all whose states were taken, and with them up to where these had
-    /// forgotten removals.
+    /// True if the streams, and with them the collection horizons, of all donors so far are adopted.
     has_adopted: bool,
 }
 
 impl Course {
-    /// The course of a region with at most `streams_max` streams, going on with what was remembered.
+    /// Creates a coordinator for at most `streams_max` streams, resuming the persisted transfer if there is
+    /// one.
     pub fn resume(streams_max: usize, begun: Option<(RegionId, Goal)>) -> Self {
         let is_silent = begun.is_some();
         let has_adopted = begun.as_ref().is_some_and(|(_, goal)| goal.is_adopted);
@@ -130,13 +127,13 @@ impl Course {
         }
     }
 
-    /// Whether the region answers and decides nothing.
+    /// Returns true while the region serves no reads or writes.
     pub fn is_silent(&self) -> bool {
         self.is_silent
     }
 
-    /// All that the state which is being taken may have seen, whether anything of that is here yet or
-    /// not: what the items here may have seen beyond what is shown is in it.
+    /// Returns all changes that the transferred state may have seen, merged or not. This covers everything
+    /// that local items may have seen beyond the visible vector.
     pub fn told(&self) -> Seen {
         let Some(under_way) = &self.under_way else { return Seen::default() };
         let mut told = under_way.machine.told().clone();
@@ -146,20 +143,20 @@ impl Course {
         told
     }
 
-    /// Whether it is to hear when more is shown.
+    /// Returns true if the coordinator must be polled when more changes become visible.
     pub fn looks_out(&self) -> bool {
         let waits = self.under_way.as_ref().map(|under_way| &under_way.waits);
         matches!(waits, Some(Waits::ForTheLog { .. } | Waits::ForTheGoal { .. }))
     }
 
-    /// When it wants to be woken, in monotonic ms.
+    /// Returns the time of the next poll, in monotonic ms.
     pub fn due_ms(&self) -> Option<u64> {
         let look_ms = self.looked_ms + LOOK_EVERY_MS;
         let Some(under_way) = &self.under_way else {
             return (!self.ends.are_none()).then_some(look_ms);
         };
         match under_way.waits {
-            // The leader's answer is heard by itself.
+            // The leader's response wakes the coordinator.
             Waits::ToBeginAnew { .. } if self.is_taking => None,
             Waits::ForTheLog { until_ms: at_ms, .. }
             | Waits::ToAskAgain { at_ms }
@@ -170,7 +167,7 @@ impl Course {
         }
     }
 
-    /// Takes in one event.
+    /// Handles one event.
     pub fn handle(&mut self, here: &Here<'_>, event: Event) -> Vec<Action> {
         (self.looked_ms, self.starts) = (here.now_ms, here.starts);
         let mut out = Vec::new();
@@ -195,7 +192,7 @@ impl Course {
         out
     }
 
-    /// The leader has answered: also what was broken off meanwhile.
+    /// Handles a response from the leader, which may belong to an aborted attempt.
     fn answered(&mut self, here: &Here<'_>, input: Input, out: &mut Vec<Action>) {
         self.is_taking = false;
         let is_broken_off = |u: &UnderWay| matches!(u.waits, Waits::ToBeginAnew { .. });
@@ -213,10 +210,11 @@ impl Course {
         }
     }
 
-    /// Whether a peer that shows `shown` can be asked after others of whom parts were taken. One that
-    /// is behind those may still tell of removals that they have forgotten, and beside what was written
-    /// since these would stand as conflicts: up to where they had forgotten them is known here only once
-    /// streams are adopted. Where nobody has come so far any more, anybody will do.
+    /// Returns true if a peer that has applied `shown` can replace earlier donors.
+    ///
+    /// A peer that lags behind them may still hold tombstones that they have collected, and those would
+    /// conflict with later writes. Their horizon is known here only after adoption. If no peer is that far
+    /// any more, any peer qualifies.
     fn can_follow(&mut self, here: &Here<'_>, goal: &Goal, shown: &VersionVector) -> bool {
         if self.has_adopted || shown.descends(&goal.seen.streams.vector()) {
             return true;
@@ -262,7 +260,7 @@ impl Course {
         out.push(Action::HangUp(Some(because)));
     }
 
-    /// Goes on where what was waited for has come.
+    /// Takes the next step if the awaited condition holds.
     fn go_on(&mut self, here: &Here<'_>, out: &mut Vec<Action>) {
         let Some(under_way) = &mut self.under_way else {
             if let Some(from) = self.ends.leave_only(here) {
@@ -276,7 +274,7 @@ impl Course {
                 let outputs = under_way.machine.begin();
                 self.perform(outputs, out);
             }
-            // Nothing was taken yet. Of a region that was removed meanwhile nothing is.
+            // Nothing is merged yet, so cancel if the donor was removed or the log has caught up.
             Waits::ForTheLog { head, .. }
                 if here.peer(from).is_none()
                     || here.shown.descends(&head.until.streams.vector()) =>
@@ -305,8 +303,8 @@ impl Course {
         }
     }
 
-    /// The goal is not shown yet. Where no log brings it a peer's state does; and what nobody has at all
-    /// is given up once everybody's state has been taken: others may have other parts of it.
+    /// Handles a goal that is not yet visible. A peer's state replaces a truncated log. Changes that no peer
+    /// has are given up only after merging every peer's state, because each may hold other parts of them.
     fn look_at_the_lost(&mut self, here: &Here<'_>, goal: Goal, out: &mut Vec<Action>) {
         if self.is_taking {
             return;
@@ -330,7 +328,7 @@ impl Course {
         out.push(Action::GiveUp(lost));
     }
 
-    /// The log has not brought it: from here on there is no way back.
+    /// Starts merging after the log failed to deliver. This step is irreversible.
     fn begin_to_take(&mut self, here: &Here<'_>, head: Pulled, out: &mut Vec<Action>) {
         let Content::Head(content) = &head.content else { return };
         match (here.adoptable)(content) {
@@ -339,9 +337,8 @@ impl Course {
         }
     }
 
-    /// As long as nothing was taken any peer will do. One that is no longer a member, or away while
-    /// others are there, is given up for another: what was taken of it stays, and what that had seen
-    /// is waited for.
+    /// Retries a lost pull. Switches donors if nothing is merged yet, or if the donor was removed or stays
+    /// unreachable while another peer is up. Merged parts and their goal are kept.
     fn ask_again(&mut self, here: &Here<'_>, out: &mut Vec<Action>) {
         let Some(under_way) = &self.under_way else { return };
         let (from, goal) = (under_way.giver.region, under_way.machine.remembered());
@@ -358,7 +355,7 @@ impl Course {
         }
     }
 
-    /// Begins with the first part, whatever was taken before.
+    /// Starts from the first part, regardless of earlier progress.
     fn begin(&mut self, here: &Here<'_>, from: RegionId, goal: Goal, out: &mut Vec<Action>) {
         self.under_way = Some(UnderWay::new(from, CatchUp::anew(goal)));
         out.push(Action::HangUp(None));
@@ -399,7 +396,7 @@ impl Course {
                     out.push(Action::Adopt(head));
                 }
                 Output::Wait(vector) => {
-                    // All that is missing now comes by the log.
+                    // The log delivers all remaining changes.
                     out.push(Action::HangUp(None));
                     under_way.waits = Waits::ForTheGoal { vector };
                     if let Some(taken) = &mut self.taken {

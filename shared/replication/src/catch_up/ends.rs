@@ -1,4 +1,4 @@
-//! What peers say of their logs, and whether it leaves no other way than to catch up by state.
+//! Reports of truncated logs determine when a region needs a state transfer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,24 +9,24 @@ use super::course::{Here, Peer};
 /// A peer no longer has the changes of `origin` after `after`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndOfLog {
-    /// Who says so.
+    /// The reporting peer.
     pub peer: RegionId,
-    /// Whose changes.
+    /// The stream.
     pub origin: ReplicaId,
-    /// It was asked for what follows this sequence.
+    /// The sequence after which changes were requested.
     pub after: u64,
 }
 
-/// See the module.
+/// The truncation reports about changes that are still missing here.
 #[derive(Debug, Default)]
 pub(super) struct Ends {
-    /// Who has said of which origin that it no longer holds what follows that sequence.
+    /// For each origin, a sequence and the peers whose logs lack the changes after it.
     not_held: BTreeMap<ReplicaId, (u64, BTreeSet<RegionId>)>,
 }
 
 impl Ends {
-    /// Takes in what a peer says. Of one origin that counts which was said of where this region
-    /// stands now: what some lack further back or further on, others may have.
+    /// Records a report. Only reports about the current position count, because a peer that lacks one range
+    /// may hold another.
     pub(super) fn are_told(&mut self, end: EndOfLog, shown: &VersionVector, streams_max: usize) {
         self.forget_what_arrived(shown);
         let EndOfLog { peer, origin, after } = end;
@@ -42,14 +42,14 @@ impl Ends {
         lack_it.insert(peer);
     }
 
-    /// A peer whose state is to be taken, where nobody has the log any more. Of its own changes a
-    /// peer has the last word: nobody else is asked for them while it is heard. Those of others
-    /// perhaps another peer still has.
+    /// Returns a donor if no log can deliver some missing changes. A reachable author's report is final,
+    /// because no other peer is asked for its changes. Otherwise all reachable peers that are ahead must lack
+    /// the log.
     pub(super) fn leave_only(&mut self, here: &Here<'_>) -> Option<RegionId> {
         self.forget_what_arrived(here.shown);
         let usable = || here.peers.iter().filter(|peer| peer.is_usable);
         self.not_held.iter().find_map(|(origin, (after, lack_it))| {
-            // One that has lost its directory since has nothing to give.
+            // A peer that has since lost its directory has nothing to donate.
             let shows_it = |peer: &&Peer| peer.has.get(origin) > *after;
             let lacks_it = |peer: &&Peer| lack_it.contains(&peer.region);
             let author = usable().find(|peer| peer.region == origin.region);
@@ -60,8 +60,8 @@ impl Ends {
         })
     }
 
-    /// What `peer` shows is here: it was mistaken, or is not who it says. Should it be so all the same, it
-    /// says so again; what others have said stands.
+    /// Discards the reports of `peer`, whose changes turned out to be here: it was mistaken, or an impostor.
+    /// A valid report will be repeated.
     pub(super) fn are_denied(&mut self, peer: RegionId) {
         self.not_held.retain(|_, (_, lack_it)| {
             lack_it.remove(&peer);
@@ -69,7 +69,7 @@ impl Ends {
         });
     }
 
-    /// Whether nothing is missing that somebody has spoken of.
+    /// Returns true if no report is outstanding.
     pub(super) fn are_none(&self) -> bool {
         self.not_held.is_empty()
     }

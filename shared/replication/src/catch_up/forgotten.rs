@@ -1,27 +1,26 @@
-//! Whether a region that begins has forgotten something that it had said to have.
+//! A starting region checks its peers' collection horizons to detect that it lost acknowledged data.
 //!
-//! Every region has said to have all that lies within a cut. One that lacks some of it may still have
-//! what was removed there, and nobody remembers the removal: it takes a peer's whole state before it
-//! takes part, and gives up what that does not show.
+//! Every region has acknowledged all changes within a horizon. A region that lacks some may still hold
+//! deleted items whose tombstones are collected. It therefore transfers a peer's whole state before it
+//! rejoins, and drops the deleted data that this state omits.
 
 use tombolo_causality::{RegionId, VersionVector};
 
-/// Up to where the peers that have answered have forgotten removals, and one that has.
+/// The furthest collection horizon reported so far, and a peer that reported it.
 #[derive(Clone, Debug, Default)]
 pub struct Forgotten(Option<(RegionId, VersionVector)>);
 
 impl Forgotten {
-    /// `peer` says that it has forgotten removals up to `cut`.
+    /// Records the horizon of `peer`.
     pub fn says(&mut self, peer: RegionId, cut: &VersionVector) {
         match &mut self.0 {
-            // Cuts come in one order.
+            // Horizons are totally ordered.
             Some((_, furthest)) if furthest.descends(cut) => {}
             furthest => *furthest = (!cut.is_empty()).then(|| (peer, cut.clone())),
         }
     }
 
-    /// Whose state a region takes before it takes part that shows `visible`; nothing where it has all
-    /// that it had said to have.
+    /// Returns the donor for a region that has applied `visible`, or `None` if that covers the horizon.
     pub fn giver(&self, visible: &VersionVector) -> Option<RegionId> {
         let (from, cut) = self.0.as_ref()?;
         (!visible.descends(cut)).then_some(*from)

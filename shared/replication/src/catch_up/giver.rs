@@ -1,36 +1,36 @@
-//! Whose state is taken, as the leader must know it that joins a part of it.
+//! The leader needs a description of the donor to merge a part of its state.
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
 use super::Head;
 use crate::reconciler::Span;
 
-/// See the module.
+/// The region that supplies the state in a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Giver {
     /// Its name.
     pub region: RegionId,
-    /// What it showed when it gave its first part; by now it may be more.
+    /// The changes that it had applied at its first part. It may have more by now.
     pub shows: VersionVector,
-    /// What it has set aside, ascending: its states show nothing of that.
+    /// Its quarantined changes, ascending. Its states exclude their effects.
     pub set_aside: Vec<Dot>,
-    /// Of a part with items, all that the part is of.
+    /// The key range that a part with items covers.
     pub span: Option<Span>,
 }
 
 impl Giver {
-    /// One of which nothing is known yet.
+    /// Creates a donor that has not reported yet.
     pub fn new(region: RegionId) -> Self {
         Self { region, shows: VersionVector::new(), set_aside: Vec::new(), span: None }
     }
 
-    /// It says where it stands.
+    /// Records the position that `head` reports.
     pub(super) fn says(&mut self, head: &Head) {
         self.shows = head.streams.vector();
         self.set_aside = head.exceptions.dots().collect();
     }
 
-    /// The same for a part of that span.
+    /// Returns a copy for a part that covers `span`.
     pub(super) fn of_part(&self, span: Option<Span>) -> Self {
         Self { span, ..self.clone() }
     }

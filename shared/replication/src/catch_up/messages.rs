@@ -1,4 +1,4 @@
-//! What a region that catches up asks, and what it is answered.
+//! The recipient and the donor of a state transfer exchange these messages.
 
 use std::sync::Arc;
 
@@ -9,110 +9,110 @@ use crate::idempotency::{KeptRecord, RequestName};
 use crate::reconciler::Span;
 use crate::{Catalog, Exceptions, Key, StreamPosition, Streams, TableId};
 
-/// Send me this.
+/// A request for one part of the donor's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pull {
-    /// Chosen by the asker, ascending on a connection.
+    /// The request id, ascending on a connection.
     pub request: u64,
-    /// What.
+    /// The requested part.
     pub what: Wanted,
 }
 
-/// What is asked for.
+/// A selector for one part of a state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wanted {
-    /// Where the streams stand, and the tables.
+    /// The stream positions and the catalog.
     Head,
-    /// The items of a span, with all that is remembered of them.
+    /// The items of a span, with their tombstones and metadata.
     Items(Span),
-    /// The answers to named requests, in the order of their places, behind this one.
+    /// Idempotency records, in position order.
     Requests {
-        /// All from the first where there is none.
+        /// The exclusive lower bound, or `None` to start at the first record.
         after: Option<RequestPlace>,
     },
 }
 
-/// Where the answer to a named request stands among the others.
+/// The sort key of an idempotency record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestPlace {
-    /// When it was given.
+    /// The stamp of the record's change.
     pub stamp: HybridTimestamp,
     /// The request.
     pub name: RequestName,
 }
 
-/// A part of what a region shows.
+/// One part of the donor's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pulled {
     /// The request.
     pub request: u64,
-    /// All that the part may have seen.
+    /// All changes that the part may have seen.
     pub until: Seen,
     /// The part.
     pub content: Content,
-    /// Whether it is the last of what was asked for.
+    /// True if this part completes the request.
     pub is_last: bool,
 }
 
-/// What items may have seen: how far each stream had come, and the largest stamp.
+/// An upper bound on the changes that items may have seen.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Seen {
-    /// The streams.
+    /// The position of each stream.
     pub streams: Streams,
-    /// The stamp.
+    /// The largest stamp.
     pub stamp_floor: HybridTimestamp,
 }
 
 impl Seen {
-    /// Takes in what others have seen.
+    /// Extends this bound to cover `other`.
     pub fn join(&mut self, other: &Self) {
         self.streams.join(&other.streams);
         self.stamp_floor = self.stamp_floor.max(other.stamp_floor);
     }
 
-    /// How much is known of the stream of `replica`, of which `shown` is shown: also what only items
-    /// have seen. Told less, its region might give names a second time that these have.
+    /// Returns the furthest known position of `replica`: `shown`, or a later one that only items have seen.
+    /// Reporting less could let its region reuse dots that those items contain.
     pub fn known(&self, replica: &ReplicaId, shown: StreamPosition) -> StreamPosition {
         shown.or_further(self.streams.get(replica))
     }
 }
 
-/// What is in a part.
+/// The payload of a part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Where the streams stand, and the tables.
+    /// The stream positions and the catalog.
     Head(Head),
     /// Items, in the order of their keys.
     Items {
         /// Their table.
         table: TableId,
-        /// Up to where removals are forgotten in them. Their region has applied all of that, so what it
-        /// does not show of it was removed.
+        /// Their collection horizon. The donor has applied all of it, so any write within it that is absent
+        /// was removed.
         cut: VersionVector,
         /// The items.
         items: Vec<(Key, Arc<ItemState>)>,
     },
     /// There is no such table.
     NoSuchTable,
-    /// Answers to named requests, in the order of their places.
+    /// Idempotency records, in position order.
     Requests(Vec<KeptRecord>),
 }
 
-/// Where a region stands.
+/// The first part of a state: the donor's progress and catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Head {
-    /// How far it has come in every stream.
+    /// Its position in every stream.
     pub streams: Streams,
     /// The largest stamp that it has applied.
     pub stamp_floor: HybridTimestamp,
     /// Its tables.
     pub catalog: Arc<Catalog>,
-    /// What of the streams it has set aside.
+    /// Its quarantined changes.
     pub exceptions: Arc<Exceptions>,
 }
 
 impl RequestPlace {
-    /// The place of a record.
+    /// Returns the position of a record.
     pub fn of(kept: &KeptRecord) -> Self {
         Self { stamp: kept.stamp, name: kept.record.request.name }
     }

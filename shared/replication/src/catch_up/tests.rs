@@ -1,4 +1,4 @@
-//! Exact outputs of a region that catches up.
+//! These tests check the exact outputs of a state transfer.
 
 use std::sync::Arc;
 
@@ -105,11 +105,11 @@ fn all_of_a_peer_is_taken_before_its_first_position_is_adopted() {
     let expected = [remember(&first, false), taken, pull(2, Wanted::Items(all.clone()))];
     assert_eq!(outputs, expected);
 
-    // A part that arrives while the one before it is being taken waits, and so does the next pull.
+    // A part waits while the previous one is merged, and so does the next pull.
     assert_eq!(catch_up.handle(part(2, &later, items(&["a", "b"]), false)).unwrap(), []);
     let outputs = catch_up.handle(Input::Taken).unwrap();
     let rest = Span { after: Some(key("b")), ..all.clone() };
-    // Of what lies between its items the peer shows nothing.
+    // The donor has no other items in the span.
     let span = Some(Span { to: Some(key("b")), ..all });
     let taken = Output::Take { content: items(&["a", "b"]), span };
     assert_eq!(outputs, [remember(&later, false), taken, pull(3, Wanted::Items(rest.clone()))]);
@@ -141,7 +141,7 @@ fn after_a_crash_it_begins_anew_or_waits_for_the_log_alone() {
     let before = Goal { seen: seen(&goal), is_adopted: false };
     let mut catch_up = CatchUp::new(before);
     assert_eq!(catch_up.begin(), [pull(1, Wanted::Head)]);
-    // What was to be reached before is still to be reached.
+    // The earlier goal still applies.
     let less = vector(&[("a", 4)]);
     let head = head(&[], &[("a", 4)]);
     let outputs = catch_up.handle(part(1, &less, Content::Head(head.clone()), true)).unwrap();
@@ -170,7 +170,7 @@ fn what_was_lost_on_the_way_is_pulled_again_and_nothing_else() {
     catch_up.handle(part(3, &shown, items(&["a"]), false)).unwrap();
     let rest = Wanted::Items(Span { after: Some(key("a")), ..Span::of(table(1)) });
     assert_eq!(catch_up.handle(Input::Lost).unwrap(), [pull(5, rest)]);
-    // The answer to the pull that was lost does not count.
+    // A response to the lost pull is refused.
     assert!(catch_up.handle(part(4, &shown, items(&["b"]), true)).is_err());
 }
 
@@ -189,14 +189,14 @@ fn a_part_that_was_not_asked_for_is_refused() {
         part(1, &nothing, items(&["a"]), true),
         part(2, &nothing, Content::Requests(vec![]), true),
         part(2, &nothing, other, true),
-        // It goes on, and does not say from where.
+        // The part is not the last, but has no key to continue from.
         part(2, &nothing, items(&[]), false),
         Input::Adopted,
         Input::Shown,
     ] {
         assert!(asked().handle(input.clone()).is_err(), "{input:?}");
     }
-    // What was behind once does not come again.
+    // Keys must not go backwards.
     let mut catch_up = asked();
     catch_up.handle(Input::Taken).unwrap();
     catch_up.handle(part(2, &nothing, items(&["b"]), false)).unwrap();
@@ -209,7 +209,7 @@ fn a_part_that_was_not_asked_for_is_refused() {
     assert!(catch_up.handle(part(3, &nothing, disordered, true)).is_err());
 }
 
-/// An old copy of `a`'s directory would go on at 6, which is in items here already.
+/// An old copy of `a`'s directory would reuse sequence 6, which local items already contain.
 #[test]
 fn what_only_items_have_seen_is_known_as_well() {
     let goal = seen(&vector(&[("a", 9), ("b", 1)]));
@@ -228,7 +228,7 @@ fn of_a_peers_streams_those_are_adopted_that_lead_further() {
     let adopted = adoptable(&[("a", 2), ("b", 8), ("c", 3)], "c");
     assert_eq!(adopted, Ok(streams(&[("a", 9)])));
     assert_eq!(adoptable(&[], "d"), Ok(theirs.streams.clone()));
-    // This very replica has not written that, or something else.
+    // The donor has more of this replica's stream, or a different history of another.
     let forked = |name| NotAdopted::Forked { origin: replica(name) };
     assert_eq!(adoptable(&[("c", 2)], "c"), Err(forked("c")));
     let mut ours = streams(&[]);
@@ -239,7 +239,7 @@ fn of_a_peers_streams_those_are_adopted_that_lead_further() {
 
 #[test]
 fn a_newcomer_adopts_no_streams_that_are_without_its_addition() {
-    // The peer has taken the list of another, and stands where it stood.
+    // The donor has merged another region's membership without advancing its streams.
     let (since, address) = (Dot::new(replica("a"), 9), MemberAddress::new("x:1").unwrap());
     let founding = Membership::founding([(region("a"), address.clone())]);
     let members = founding.after(MemberCommand::Add { region: region("d"), address }, since);
@@ -261,7 +261,7 @@ fn what_a_peer_has_set_aside_of_a_stream_is_adopted_with_it() {
     let aside = |dots: &[Dot]| -> Exceptions {
         dots.iter().map(|dot| (*dot, SetAside::WrongType)).collect()
     };
-    // Of `a` one that is here already, and was applied; of `b` one that no stream reaches.
+    // Change 2 of `a` is already applied here, and change 8 of `b` is beyond the stream.
     let exceptions = aside(&[dot("a", 2), dot("a", 3), dot("a", 9), dot("b", 8)]);
     let theirs = Head { exceptions: exceptions.into(), ..head(&[1], &[("a", 9), ("b", 7)]) };
     let adopt = |set_aside: &Exceptions| {
@@ -271,9 +271,9 @@ fn what_a_peer_has_set_aside_of_a_stream_is_adopted_with_it() {
     let expected =
         Adopted { streams: streams(&[("a", 9)]), exceptions: aside(&[dot("a", 3), dot("a", 9)]) };
     assert_eq!(adopt(&Exceptions::default()), Ok(expected.clone()));
-    // What the peer has set aside as well, or has not come to, is no hindrance.
+    // Changes that the donor has also quarantined, or has not reached, do not block adoption.
     assert_eq!(adopt(&aside(&[dot("a", 2), dot("c", 5)])), Ok(expected));
-    // What it shows and this region does not would come here with its items.
+    // The donor's items would bring in the effects of the quarantined change.
     let shown = dot("b", 7);
     assert_eq!(adopt(&aside(&[shown])), Err(NotAdopted::SetAside { dot: shown }));
 

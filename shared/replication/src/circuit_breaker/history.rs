@@ -1,6 +1,6 @@
-//! The record of why and when a breaker opened and closed.
+//! A breaker's history records when and why it opened and closed.
 //!
-//! Failed retries are not recorded, so a long outage does not push its own beginning out.
+//! Failed retries are not recorded, so a long outage does not evict its own beginning.
 
 use core::fmt;
 use std::collections::VecDeque;
@@ -40,7 +40,7 @@ impl fmt::Display for Cause {
     }
 }
 
-/// Why a breaker is open.
+/// The reason why a breaker is open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The kind, for programs.
@@ -113,7 +113,7 @@ impl History {
         self.transitions.iter()
     }
 
-    /// How often `cause` has opened the breaker.
+    /// Returns the number of times that `cause` has opened the breaker.
     pub fn openings(&self, cause: Cause) -> u64 {
         self.openings[cause as usize]
     }

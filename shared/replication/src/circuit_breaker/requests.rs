@@ -1,4 +1,4 @@
-//! The circuit breaker for one kind of request to one peer.
+//! A request breaker guards one kind of request to one peer.
 //!
 //! Only a closed breaker admits requests. The trial of a half-open breaker is a health check, never a
 //! client's request: a failed trial would leave a write's outcome unknown.
@@ -14,7 +14,7 @@ const COOLDOWN_MS: u64 = 500;
 /// The state while the link is down. No trial is due until the link returns.
 const LINK_DOWN: State = State::Open { until_ms: u64::MAX };
 
-/// See the module.
+/// The circuit breaker for one kind of request to one peer.
 #[derive(Debug)]
 pub struct RequestBreaker {
     state: State,
@@ -39,7 +39,7 @@ impl RequestBreaker {
         self.fault.as_ref()
     }
 
-    /// A request was answered well.
+    /// Records a successful request.
     pub fn succeeded(&mut self) {
         self.failures = 0;
     }

@@ -1,31 +1,30 @@
-//! The last change that two histories of one stream have in common, found by asking for hashes.
+//! A binary search over running hashes finds the last change that two histories of a stream share.
 
 use crate::RunningHash;
 
-/// A search by halves. Of two histories running hashes are the same up to some sequence, and never
-/// again after it.
+/// The search state. The hashes of two histories match up to some sequence and never after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommonPoint {
-    /// Up to here they are the same.
+    /// The highest sequence known to match.
     same: u64,
-    /// Up to here, and after `same`, nobody can tell any more.
+    /// The highest sequence whose hash is no longer available.
     untold: u64,
-    /// Here they differ.
+    /// The lowest sequence known to differ.
     different: u64,
 }
 
-/// What comes next.
+/// The next step of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Ask both sides for their hash up to here.
+    /// Request both hashes at this sequence.
     Ask(u64),
-    /// This is the last change in common; 0 where there is none.
+    /// The last common sequence, or 0 if there is none.
     Found(u64),
-    /// It lies in a part of the history that one side no longer has.
+    /// The common point lies in a range that one side no longer has.
     Untold {
-        /// Not before this one.
+        /// The inclusive lower bound.
         from: u64,
-        /// Not after this one.
+        /// The inclusive upper bound.
         to: u64,
     },
 }
@@ -36,7 +35,7 @@ impl CommonPoint {
         Self { same: 0, untold: 0, different: different.max(1) }
     }
 
-    /// What is to be done now.
+    /// Returns the next step.
     pub fn step(&self) -> Step {
         let from = self.same.max(self.untold);
         if from + 1 < self.different {
@@ -48,8 +47,7 @@ impl CommonPoint {
         }
     }
 
-    /// Takes in what both sides say of the sequence that was asked for; nothing where one no longer
-    /// tells.
+    /// Records both hashes at `seq`. `None` means that a side no longer has the hash.
     pub fn told(&mut self, seq: u64, ours: Option<RunningHash>, theirs: Option<RunningHash>) {
         match (ours, theirs) {
             (Some(ours), Some(theirs)) if ours == theirs => self.same = self.same.max(seq),

@@ -1,4 +1,4 @@
-//! Giving changes new names, without changing what they do.
+//! Reauthoring gives changes new dots and preserves their effects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,57 +10,57 @@ use tombolo_datatypes::{
 
 use crate::{Body, Change, ItemDelta, ItemKey, TableId};
 
-/// See [the module](super). Takes in all own changes that are still there, in their order.
+/// A rewriter of forked changes. It must receive all of the region's retained changes, in order.
 #[derive(Clone, Debug)]
 pub struct Reauthoring {
     lives: BTreeMap<ReplicaId, Parted>,
-    /// What the counters' totals of each life were at its common point, as far as its changes tell.
+    /// Each incarnation's counter totals at its common point, as far as the retained changes reveal them.
     totals: BTreeMap<(ReplicaId, ItemKey), Tally>,
 }
 
-/// A life of the region that has changes which nobody else knows as they are here.
+/// An incarnation whose later changes diverge from its peers' history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parted {
-    /// The last change that is as elsewhere.
+    /// The last sequence shared with the peers.
     pub common: u64,
-    /// Who has written what came after it, from now on.
+    /// The replica that becomes the author of the later changes.
     pub heir: ReplicaId,
-    /// Whether all changes up to the common point are taken in.
+    /// True if all changes up to the common point are supplied.
     pub is_whole: bool,
 }
 
-/// What came of one change.
+/// The result of reauthoring one change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reauthored {
-    /// The change under its new name. It does nothing where all of it is left over.
+    /// The change under its new dot. It has no effect if all of it is left over.
     pub change: Change,
-    /// What of it cannot be written anew.
+    /// The parts that cannot be reauthored.
     pub left_over: Vec<LeftOver>,
 }
 
-/// Something that was written after the fork and is not written anew.
+/// A write after the fork that cannot be reauthored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeftOver {
     /// A table was defined, dropped or altered: the other history may have done otherwise.
     Table {
-        /// By this change.
+        /// The original change.
         dot: Dot,
     },
     /// A member was added or removed: the other history may have done otherwise.
     Members {
-        /// By this change.
+        /// The original change.
         dot: Dot,
     },
     /// An item of a table that only this history has.
     OfTable {
-        /// By this change.
+        /// The original change.
         dot: Dot,
         /// The item.
         item: ItemKey,
     },
     /// A counter whose total at the common point is no longer known.
     Total {
-        /// By this change.
+        /// The original change.
         dot: Dot,
         /// The item.
         item: ItemKey,
@@ -70,13 +70,12 @@ pub enum LeftOver {
 }
 
 impl Reauthoring {
-    /// What each of these lives has written after its common point becomes its heir's.
+    /// Creates a rewriter that moves each incarnation's changes after its common point to its successor.
     pub fn new(lives: impl IntoIterator<Item = (ReplicaId, Parted)>) -> Self {
         Self { lives: lives.into_iter().collect(), totals: BTreeMap::new() }
     }
 
-    /// Takes in the next own change, and answers what becomes of it; nothing where it is as
-    /// elsewhere.
+    /// Reauthors the next local change. Returns `None` if the change belongs to the shared history.
     pub fn take(&mut self, change: &Change) -> Option<Reauthored> {
         let dot = change.dot;
         let common = self.lives.get(&dot.replica)?.common;
@@ -102,7 +101,7 @@ impl Reauthoring {
                 left_over.push(LeftOver::Members { dot });
                 Body::Stub(Vec::new())
             }
-            // Up to where removals are forgotten the others have agreed without it.
+            // The other regions have agreed on their horizon without this change.
             Body::Collect(_) => Body::Stub(Vec::new()),
             Body::Stub(tables) => Body::Stub(tables.clone()),
         };
@@ -201,14 +200,14 @@ impl Reauthoring {
         }
     }
 
-    /// A total of `life` as what it was at the common point, and what its heir has counted since;
-    /// nothing where the first is no longer known.
+    /// Splits a counter total into its value at the common point and the successor's share. Returns `None` if
+    /// the former is unknown.
     fn split(&self, life: ReplicaId, item: &ItemKey, total: Tally) -> Option<(Tally, Tally)> {
         let Some(Parted { common, is_whole, .. }) = self.lives.get(&life) else {
             return Some((total, Tally::default()));
         };
         if total.begun > *common {
-            // It began after the fork, under the new name of the change with which it did.
+            // The total began after the fork, so renumber its first change.
             return Some((Tally::default(), Tally { begun: total.begun - common, ..total }));
         }
         let known = self.totals.get(&(life, item.clone())).copied();
@@ -216,7 +215,7 @@ impl Reauthoring {
         Some((base, Tally { begun: 0, ..total.since(base) }))
     }
 
-    /// The life that wrote it, where it did so after its history had forked.
+    /// Returns the author of `dot` if the change follows its fork.
     fn after_the_fork(&self, dot: &Dot) -> Option<&Parted> {
         self.lives.get(&dot.replica).filter(|parted| dot.seq > parted.common)
     }
@@ -226,7 +225,7 @@ impl Reauthoring {
         parted.map_or(dot, |Parted { common, heir, .. }| Dot::new(*heir, dot.seq - common))
     }
 
-    /// The same dots in the order of their new names.
+    /// Maps `dots` to their new values and sorts them.
     fn dots(&self, dots: &[Dot]) -> Vec<Dot> {
         let mut renamed: Vec<_> = dots.iter().map(|dot| self.dot(*dot)).collect();
         renamed.sort_unstable();

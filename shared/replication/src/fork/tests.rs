@@ -1,4 +1,4 @@
-//! Exact outputs of the way out of a fork.
+//! These tests check the exact outputs of fork recovery.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ fn heir() -> ReplicaId {
     replica("b", 2)
 }
 
-/// What `from` has written after `common` becomes `heir`'s.
+/// Moves the changes of `from` after `common` to `heir`.
 fn reauthoring(common: u64, is_whole: bool) -> Reauthoring {
     Reauthoring::new([(from(), Parted { common, heir: heir(), is_whole })])
 }
@@ -122,7 +122,7 @@ fn a_write_keeps_its_time_its_value_and_what_it_replaces_under_new_names() {
     let ctx = vec![Dot::new(a, 7), Dot::new(from(), 3), Dot::new(heir(), 1)];
     let expected = Change {
         dot: Dot::new(heir(), 2),
-        // It rests on what is common, which is not its own stream any more.
+        // The shared history is now another stream, so it becomes a dependency.
         deps: vector(&[(a, 7), (from(), 3)]),
         ..change(5, &[], written(ctx, register(2)))
     };
@@ -239,7 +239,7 @@ fn apply(leader: &mut Leader, state: &mut Option<ItemState>, change: &Change) {
     }
 }
 
-/// One history with the operations of `common`, and two that go on from it.
+/// Builds two histories that diverge after the operations in `common`.
 fn forked(
     data_type: DataType,
     common: &[Operation],
@@ -258,7 +258,7 @@ fn forked(
     })
 }
 
-/// What a peer holds that has one history, and then what the other one was re-authored to.
+/// Returns a peer's state after it applies one history and the reauthored other.
 fn brought_together(
     data_type: DataType,
     common: u64,
@@ -270,7 +270,7 @@ fn brought_together(
     let anew = || anew.iter().map(|anew| &anew.change);
     let (mut leader, mut state) = (region(replica("c", 1), data_type), None);
     theirs.iter().chain(anew()).for_each(|change| apply(&mut leader, &mut state, change));
-    // It is the same in whatever order a region hears of both.
+    // The order of arrival does not matter.
     let (common, theirs) = theirs.split_at(usize::try_from(common).unwrap());
     let (mut leader, mut other) = (region(replica("d", 1), data_type), None);
     let order = common.iter().chain(anew()).chain(theirs);

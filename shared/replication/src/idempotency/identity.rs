@@ -1,17 +1,17 @@
-//! The names by which a repeated request is recognized.
+//! A request's identity holds the keys that recognize its repetition.
 //!
-//! A record stands under one name, a hash of the request's canonical path. Earlier releases hashed
-//! the target as it was sent, its query included. Their records last as long as any other, so a
-//! request is looked up under both names. New records never take the legacy name.
+//! A record's key hashes the request's canonical path. Earlier releases hashed the raw target, including its
+//! query. Their records last as long as any other, so a lookup tries both keys. New records never use the
+//! legacy key.
 
 use super::{Known, Ledger, NamedRequest, RequestName};
 
-/// A named request, with all names under which it may have been recorded.
+/// An idempotent request with all keys under which it may be recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestIdentity {
-    /// The request, under the name that its record gets.
+    /// The request, with the key for a new record.
     pub request: NamedRequest,
-    /// The name that earlier releases gave it, where that differs.
+    /// The key that earlier releases used, if it differs.
     pub legacy_name: Option<RequestName>,
 }
 
@@ -22,9 +22,7 @@ impl From<NamedRequest> for RequestIdentity {
 }
 
 impl Ledger {
-    /// Looks a request up under all of its names.
-    ///
-    /// Where both names have a record of this very request, that under the present name stands.
+    /// Looks a request up under both keys. The current key wins if both have a matching record.
     pub fn recognize(&mut self, identity: &RequestIdentity) -> Known {
         let known = self.look_up(&identity.request);
         let (false, Some(name)) = (matches!(known, Known::Done(_)), identity.legacy_name) else {
@@ -54,7 +52,7 @@ mod tests {
         NamedRequest { name: RequestName([name; 16]), hash: RequestHash([hash; 16]) }
     }
 
-    /// What is known of a request with the hash 7, by the hashes of the records under its names.
+    /// Looks up a request with hash 7 in a ledger of (key, hash) records.
     fn known(records: &[(u8, u8)]) -> Known {
         let mut ledger = Ledger::new(LedgerLimits::default());
         for (name, hash) in records {
@@ -87,7 +85,7 @@ mod tests {
         assert_eq!(known(&[(PRESENT, 8), (LEGACY, 8)]), Known::Reused);
     }
 
-    /// One key was once given to two requests that differed in their queries as well.
+    /// A client used one key for two requests whose queries also differed.
     #[test]
     fn another_request_under_the_present_name_does_not_hide_the_legacy_record() {
         assert_eq!(known(&[(PRESENT, 8), (LEGACY, 7)]), Known::Done(kept(LEGACY, 7).into()));

@@ -1,9 +1,9 @@
-//! The records that a region keeps.
+//! The ledger holds a region's idempotency records.
 //!
-//! A record is kept for a time that begins when it arrives here, whatever its stamp says. Where there is
-//! no room for another, records that are over by their stamps go first. Those given here since the start
-//! go by the time that has passed instead, because this region's clock may have been wrong. If that is not
-//! enough, requests with new names are refused: a record is never given up before its time.
+//! A record's lifetime starts when it arrives here, regardless of its stamp. A full ledger evicts records
+//! that have expired by their stamps. Records created here since startup expire by elapsed time instead,
+//! because the local clock may have been wrong. If eviction frees too little, new keys are refused: no record
+//! is dropped early.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::{GivenRecord, KeptRecord, NamedRequest, RequestName, Told};
 use crate::Change;
 use crate::catch_up::RequestPlace;
 
-/// How much is kept, and for how long.
+/// The bounds of a ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LedgerLimits {
-    /// How long a record is kept.
+    /// The lifetime of a record.
     pub ttl_ms: u64,
-    /// What all records together may take, in bytes.
+    /// The maximum total size of the records.
     pub bytes_max: usize,
 }
 
@@ -29,63 +29,63 @@ impl Default for LedgerLimits {
     }
 }
 
-/// What is known of a request.
+/// The result of looking a request up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Known {
-    /// Nothing: it may be done.
+    /// The request is new and may be executed.
     No,
-    /// It was done, and this was the answer.
+    /// The request was already executed, with this response.
     Done(Arc<KeptRecord>),
-    /// Another request had that name.
+    /// A different request used the same key.
     Reused,
-    /// Nothing, and there is no room to remember it.
+    /// The request is new, but the ledger is full.
     Full {
-        /// How long it takes until the earliest record is over.
+        /// The time until the oldest record expires.
         room_in_ms: u64,
     },
 }
 
-/// All records that are kept.
+/// A bounded store of idempotency records.
 #[derive(Clone, Debug)]
 pub struct Ledger {
     limits: LedgerLimits,
     by_name: BTreeMap<RequestName, Held>,
-    /// The records that arrived from elsewhere, or were stored.
+    /// The records that came from peers or from storage.
     by_stamp: BTreeSet<(HybridTimestamp, RequestName)>,
-    /// The records that were given here since the start, by what `passed_ms` was then.
+    /// The records created here since startup, by `passed_ms` at their creation.
     by_age: BTreeSet<(u64, RequestName)>,
     by_change: BTreeMap<Dot, RequestName>,
     bytes: usize,
-    /// The latest time that is certain, in ms since 1970: 0 until it is told.
+    /// The latest confirmed time, in ms since 1970, or 0 before the first update.
     now_ms: u64,
-    /// How much time has passed since the start, in ms, without the steps of clocks that were set.
+    /// The time since startup, in ms, excluding clock steps.
     passed_ms: u64,
-    /// Records that went since they were last asked for.
+    /// The removed records that the caller has not collected yet.
     gone: Vec<RequestPlace>,
 }
 
 #[derive(Clone, Debug)]
 struct Held {
     kept: Arc<KeptRecord>,
-    /// The value of `passed_ms` when this region gave it, if that was since the start.
+    /// The value of `passed_ms` at creation, if this region created the record since startup.
     given_ms: Option<u64>,
 }
 
-/// A step of the time by more than this part of `ttl_ms` is a clock that was set: time is told at least twice
-/// as often.
+/// An advance beyond `ttl_ms` divided by this counts as a clock step. Time updates come at least twice as
+/// often.
 const STEP_PART: u64 = 8;
 
-/// What a record takes beside its answer: its places in three trees, names, a vector.
+/// The overhead of a record: its entries in three trees, its keys and a vector.
 const RECORD_BYTES: usize = 320;
 
-/// What a table's definition takes, its name included.
+/// The size of a table definition, including its name.
 const TABLE_BYTES: usize = 256;
 
-/// What one of several values takes beside its text.
+/// The overhead of one sibling.
 const SIBLING_BYTES: usize = 128;
 
 impl Ledger {
-    /// An empty one.
+    /// Creates an empty ledger.
     pub fn new(limits: LedgerLimits) -> Self {
         Self {
             limits,
@@ -100,7 +100,7 @@ impl Ledger {
         }
     }
 
-    /// What is known of `request`.
+    /// Looks `request` up, after evicting expired records if the ledger is full.
     pub fn look_up(&mut self, request: &NamedRequest) -> Known {
         self.make_room();
         match self.by_name.get(&request.name) {
@@ -115,14 +115,13 @@ impl Ledger {
         }
     }
 
-    /// Takes in the record of a change that was just decided here, where it has one.
+    /// Adds the record, if any, of a change that was just decided here.
     pub fn give(&mut self, change: &Change) {
         self.add(change, Some(self.passed_ms));
     }
 
-    /// Takes in the record of any other change, where it has one.
-    ///
-    /// A change of another region is taken in whatever room there is: what it did was done.
+    /// Adds the record, if any, of a remote or replayed change. The size limit does not apply, because the
+    /// request has already been executed.
     pub fn take_in(&mut self, change: &Change) {
         self.add(change, None);
     }
@@ -132,7 +131,8 @@ impl Ledger {
             let (dot, stamp) = (change.dot, change.stamp.time());
             let before = self.by_name.get(&record.request.name);
             if before.is_some_and(|before| change.deps.contains(&before.kept.dot)) {
-                // Its author knew of that one, and it was over there: else it would have answered it.
+                // The author had seen the earlier record. It must have expired there, or the author would
+                // have replayed it.
                 self.remove(record.request.name);
             }
             let kept = Arc::new(KeptRecord { record: record.clone(), dot, stamp });
@@ -140,9 +140,11 @@ impl Ledger {
         }
     }
 
-    /// Takes in a record that was kept before. Of two for one name the earlier stands: whoever
-    /// asked was answered with it first. One that was over when the other was given has no say,
-    /// whichever of them arrives first: so it is with two of one region, and of others their stamps tell.
+    /// Adds an existing record.
+    ///
+    /// Of two records for one key the earlier wins, because the client got that response first. The later
+    /// wins if the earlier had expired by then, in either order of arrival. This always holds within one
+    /// replica; between replicas the stamps decide.
     pub fn keep(&mut self, kept: KeptRecord) {
         self.hold(Held { kept: Arc::new(kept), given_ms: None });
     }
@@ -177,8 +179,8 @@ impl Ledger {
         self.make_room();
     }
 
-    /// Lets go of the records of `over`, which holds the changes that have been here for as long as
-    /// records are kept. It is certainly `now_ms` by now.
+    /// Removes the records of the changes in `over`, which have been here for a full lifetime. `now_ms` is
+    /// the confirmed time.
     pub fn forget(&mut self, now_ms: u64, over: &VersionVector) {
         let step_ms = now_ms.saturating_sub(self.now_ms);
         if step_ms <= self.limits.ttl_ms / STEP_PART {
@@ -194,8 +196,8 @@ impl Ledger {
         }
     }
 
-    /// The records that went since this was last asked: whoever stores records removes them. Two of one
-    /// name and one stamp share a place, which stays for the one that stands.
+    /// Drains the positions of removed records, for deletion from storage. Records with equal key and stamp
+    /// share a position, which is omitted while the winner uses it.
     pub fn take_gone(&mut self) -> Vec<RequestPlace> {
         let mut gone = core::mem::take(&mut self.gone);
         let stands = |place: &RequestPlace| {
@@ -205,9 +207,8 @@ impl Ledger {
         gone
     }
 
-    /// Where there is no room for another record, lets go of those that are over by their stamps, or by the
-    /// time that has passed. So a region that was away for days does not keep all of these days for
-    /// another time.
+    /// Evicts expired records while the ledger is full. A region that was offline for days thus need not keep
+    /// the whole backlog for another lifetime.
     fn make_room(&mut self) {
         while self.bytes + RECORD_BYTES > self.limits.bytes_max {
             let Some((age_ms, name)) = self.oldest() else { return };
@@ -218,7 +219,7 @@ impl Ledger {
         }
     }
 
-    /// The record that is over first, and how old it is in ms.
+    /// Returns the age in ms and the key of the record that expires first.
     fn oldest(&self) -> Option<(u64, RequestName)> {
         let of_others = self.by_stamp.first();
         let of_others =
@@ -227,7 +228,7 @@ impl Ledger {
         of_others.max(given)
     }
 
-    /// About how much memory they take.
+    /// Returns the approximate memory use.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -299,7 +300,7 @@ mod tests {
         KeptRecord { record, dot: Dot::new(replica, seq), stamp }
     }
 
-    /// All changes of the replica up to there.
+    /// Returns a vector of the replica's changes up to `seq`.
     fn up_to(seq: u64) -> VersionVector {
         [(kept(1, 1, 1, 0).dot.replica, seq)].into_iter().collect()
     }
@@ -333,7 +334,7 @@ mod tests {
     fn no_stamp_makes_a_record_go_while_there_is_room() {
         let mut ledger = Ledger::new(LIMITS);
         ledger.forget(1_000_000, &VersionVector::new());
-        // Written under a clock that was behind, and one under a clock that was ahead.
+        // One author's clock was behind, and the other's was ahead.
         ledger.keep(kept(1, 1, 1, 10));
         ledger.keep(kept(2, 1, 2, 9_000_000));
         for name in [1, 2] {
@@ -376,13 +377,12 @@ mod tests {
     fn unless_that_was_over_when_the_later_was_given() {
         let (over, late) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 2, 111)));
         assert_eq!(standing([&over, &late]), [late.clone(), late]);
-        // One region gives a second answer only when the first is over, whatever its clock said.
+        // A replica reuses a key only after its record expired, regardless of the stamps.
         let (over, late) = (kept(1, 1, 1, 900), kept(1, 1, 2, 901));
         assert_eq!(standing([&over, &late]), [late.clone(), late]);
     }
 
-    /// Regression: the place of one that lost was that of the one that stood, which was then gone after a
-    /// restart.
+    /// The loser may share the winner's position. Deleting it would lose the winner at the next restart.
     #[test]
     fn what_has_lost_goes_from_what_is_stored_and_what_stands_does_not() {
         let mut ledger = Ledger::new(LIMITS);
@@ -402,7 +402,7 @@ mod tests {
         KeptRecord { dot: Dot::new(replica, kept.dot.seq), ..kept }
     }
 
-    /// Which of two records for one name is kept, in either order of arrival.
+    /// Returns the winner of two records for one key, for both orders of arrival.
     fn standing([one, other]: [&KeptRecord; 2]) -> [KeptRecord; 2] {
         [[one, other], [other, one]].map(|order| {
             let mut ledger = Ledger::new(LIMITS);

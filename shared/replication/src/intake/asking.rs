@@ -1,5 +1,6 @@
-//! What the intake asks its peers for: what holds others back, what was dropped, and what a silent
-//! origin has written; each once, until the answer is late or has brought something on.
+//! The intake requests missing dependencies, dropped changes and the changes of silent origins.
+//!
+//! Each stream has one outstanding request, until that times out or its response makes progress.
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
@@ -8,8 +9,8 @@ use super::{Asked, Intake, Output, missing};
 use crate::catch_up::EndOfLog;
 
 impl Intake {
-    /// An answer is one batch. One that has brought the stream on from `before` is followed by a
-    /// request for the rest; without it, whatever was long would take an `ask_again_ms` a batch.
+    /// Requests the rest of a range if a response advanced the stream beyond `before`. A response is one
+    /// batch, so a long range would otherwise take `ask_again_ms` per batch.
     pub(super) fn go_on_asking(
         &mut self,
         now_ms: u64,
@@ -29,7 +30,7 @@ impl Intake {
         }
     }
 
-    /// What `peer` has sent is not kept, up to there.
+    /// Records that changes from `peer` were dropped, through `up_to`.
     pub(super) fn drop_up_to(&mut self, peer: RegionId, origin: ReplicaId, up_to: u64) {
         let dropped = self.dropped.entry(origin).or_insert((peer, up_to));
         *dropped = (peer, up_to.max(dropped.1));
@@ -41,7 +42,7 @@ impl Intake {
         self.dropped.retain(|origin, (_, up_to)| here(origin) < *up_to);
     }
 
-    /// There is room again: what was dropped is asked for at once, of who had sent it.
+    /// Requests all dropped changes from their senders at once.
     pub(super) fn ask_again_for_the_dropped(&mut self, now_ms: u64, out: &mut Vec<Output>) {
         self.forget_what_arrived();
         for (origin, (peer, up_to)) in self.dropped.clone() {
@@ -50,7 +51,7 @@ impl Intake {
         }
     }
 
-    /// What was dropped, and `peer` has: its sender takes it to be here.
+    /// Requests the dropped changes that `peer` has. Their sender considers them delivered.
     pub(super) fn ask_for_the_dropped(
         &mut self,
         now_ms: u64,
@@ -67,15 +68,15 @@ impl Intake {
         }
     }
 
-    /// What holds back what has just arrived: its sender has shown it, so it has all that it rests on.
+    /// Requests missing dependencies from the senders of held-back changes, which must have applied them.
     pub(super) fn ask_for_what_holds_back(&mut self, now_ms: u64, out: &mut Vec<Output>) {
         for (sender, origin, up_to) in self.holding_back() {
             self.ask(now_ms, sender, origin, up_to, out);
         }
     }
 
-    /// What holds others back, as far as `peer` says that it has it. What nobody has any more, since
-    /// whoever had it has lost it, nobody is asked for.
+    /// Requests the missing dependencies that `peer` reports having. Changes that all peers have lost are not
+    /// requested.
     pub(super) fn ask_again_for_what_holds_back(
         &mut self,
         now_ms: u64,
@@ -91,7 +92,7 @@ impl Intake {
         }
     }
 
-    /// Who had sent the first change that is held back of each stream, and what that waits for.
+    /// Returns the missing dependencies of each stream's first held-back change, with that change's sender.
     fn holding_back(&self) -> Vec<(RegionId, ReplicaId, u64)> {
         let heads = self.streams.values().filter_map(Stream::head_with_sender);
         let wanted = heads.flat_map(|(sender, head)| {
@@ -101,7 +102,7 @@ impl Intake {
         wanted.filter(|(_, origin, up_to)| *up_to > self.stream_position(origin).seq).collect()
     }
 
-    /// What `peer` has of origins that are silent here, or have forgotten it, is asked of it.
+    /// Requests changes from `peer` whose origin is silent or has lost them.
     pub(super) fn ask_for_the_silent(
         &mut self,
         now_ms: u64,
@@ -123,7 +124,7 @@ impl Intake {
         }
     }
 
-    /// Where a peer no longer has what it was asked for, another one that shows it is asked at once.
+    /// Redirects a request at once to another holder if the first peer's log is truncated.
     pub(super) fn ask_another(&mut self, now_ms: u64, end: EndOfLog, out: &mut Vec<Output>) {
         let EndOfLog { peer, origin, after } = end;
         let asked = self.asked.get(&origin).copied().filter(|asked| asked.peer == peer);
@@ -136,8 +137,8 @@ impl Intake {
         }
     }
 
-    /// Up to where `peer` may be asked for a stream. What its region is shipping would come twice, but for
-    /// what was dropped: that the region takes to be here.
+    /// Returns the last sequence to request from `peer`. While the origin is shipping, a request would cause
+    /// duplicates, so it may cover only dropped changes, which the origin considers delivered.
     fn not_under_way(&self, now_ms: u64, peer: RegionId, origin: ReplicaId, up_to: u64) -> u64 {
         let shipped = self.shipped_at_ms.get(&origin);
         if shipped.is_none_or(|at_ms| now_ms - at_ms >= self.limits.ask_again_ms) {
@@ -163,7 +164,7 @@ impl Intake {
         if let Some(asked) = self.asked.get_mut(&origin)
             && now_ms - asked.at_ms < self.limits.ask_again_ms
         {
-            // Whoever has more would send all of it again: the rest is asked for once the answer is here.
+            // A second request would duplicate the range. Request the rest after the response arrives.
             asked.up_to = asked.up_to.max(up_to);
             return;
         }

@@ -1,32 +1,31 @@
-//! Streams of which others have more than the region that has written them.
+//! The intake detects origins that have lost their own changes.
 //!
-//! It has lost its directory. As a rule it gets back from the others what it wrote in its earlier lives,
-//! and ships it to everybody. But whoever has that may be cut off from it, or refuse it: then the rest is
-//! to ask that peer, although the region itself is heard.
+//! A region that lost its directory normally recovers its earlier incarnations' changes from peers and ships
+//! them to all. But the peer that holds them may be partitioned from it, or refuse it. The other regions must
+//! then ask that peer, although the origin is reachable.
 
 use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-/// See the module.
+/// A detector of streams in which a peer stays ahead of the origin.
 #[derive(Debug, Default)]
 pub(super) struct Forgetting {
-    /// What each region has said last that it has of its own streams.
+    /// Each region's last reported position in its own streams.
     said: BTreeMap<RegionId, VersionVector>,
-    /// Up to where a peer had more of a stream, and when that was first heard.
+    /// The sequence at which a peer was ahead in a stream, and the time of the first such report.
     ahead: BTreeMap<ReplicaId, (u64, u64)>,
 }
 
 impl Forgetting {
-    /// `region` has `vector`.
+    /// Records that `region` has `vector`.
     pub(super) fn says(&mut self, region: RegionId, vector: &VersionVector) {
         let own = vector.iter().filter(|(replica, _)| replica.region == region);
         self.said.insert(region, own.collect());
     }
 
-    /// Whether `origin` has been without something for longer than `wait_ms` that is missing here as well,
-    /// and of which a peer now says that it has it up to `up_to`. What is merely on its way has reached
-    /// the others by then, and its author had it before them.
+    /// Returns true if `origin` and this region have lacked changes for over `wait_ms` that a peer has
+    /// through `up_to`. Changes in flight arrive within that time, and their author has them first.
     pub(super) fn is_of(
         &mut self,
         (now_ms, wait_ms): (u64, u64),

@@ -1,34 +1,34 @@
-//! Which peer has what is missing here, where one that was asked no longer has it.
+//! The intake tracks which peers can supply missing changes from their logs.
 //!
-//! Whoever has caught up by state, or has a short log, shows changes that it cannot send. It says so
-//! when it is asked, and the others that show them are asked before it is again: peers are heard in the
-//! same order over and over, so whoever happens to be the first would otherwise be asked for ever.
+//! A peer with a short log, or after a state transfer, has applied changes that it cannot send. Once it
+//! reports that, the other holders are tried first. Heartbeats arrive in a repeating order, so the first peer
+//! would otherwise be asked forever.
 
 use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-/// See the module.
+/// The peers' vectors and the known limits of their logs.
 #[derive(Debug, Default)]
 pub(super) struct Holders {
-    /// What each peer has said last that it shows.
+    /// The last vector that each peer reported.
     shown: BTreeMap<RegionId, VersionVector>,
-    /// Of which stream which peers no longer have what follows that sequence.
+    /// For each stream and peer, the sequence whose successors the peer's log lacks.
     not_held: BTreeMap<ReplicaId, BTreeMap<RegionId, u64>>,
 }
 
 impl Holders {
-    /// `peer` shows `vector`.
+    /// Records that `peer` has applied `vector`.
     pub(super) fn shows(&mut self, peer: RegionId, vector: &VersionVector) {
         self.shown.insert(peer, vector.clone());
     }
 
-    /// `peer` no longer has what follows `after` of `origin`.
+    /// Records that the log of `peer` lacks the changes of `origin` after `after`.
     pub(super) fn lacks(&mut self, peer: RegionId, origin: ReplicaId, after: u64) {
         self.not_held.entry(origin).or_default().insert(peer, after);
     }
 
-    /// The link with `peer` is lost: what it then says is said anew.
+    /// Discards the reports of a disconnected peer.
     pub(super) fn loses(&mut self, peer: RegionId) {
         self.shown.remove(&peer);
         for peers in self.not_held.values_mut() {
@@ -36,8 +36,8 @@ impl Holders {
         }
     }
 
-    /// Who is asked for the rest of `origin`, where `peer` has sent it up to `after`: somebody else only
-    /// where that is all that it has said to show, since it would not answer.
+    /// Picks the peer for the rest of `origin`. It stays `peer`, unless that has nothing beyond `after` and
+    /// so would not respond.
     pub(super) fn go_on(&self, peer: RegionId, origin: ReplicaId, after: u64) -> RegionId {
         let has_more = |shown: &VersionVector| shown.get(&origin) > after;
         if self.shown.get(&peer).is_none_or(has_more) {
@@ -47,11 +47,11 @@ impl Holders {
         other.map_or(peer, |(other, _)| *other)
     }
 
-    /// Who is asked for what follows `after` of `origin`, where `peer` would be. Once all have said that
-    /// they no longer have it, it begins with `peer` again.
+    /// Picks the peer for the changes after `after`, preferring `peer`. Starts over with `peer` once all have
+    /// reported truncated logs.
     pub(super) fn choose(&mut self, peer: RegionId, origin: ReplicaId, after: u64) -> RegionId {
         let Some(peers) = self.not_held.get(&origin) else { return peer };
-        // A log that ends there is of no use to who lacks even more.
+        // A log that lacks a later position lacks the earlier ones too.
         let lacks_it = |peer: &RegionId| peers.get(peer).is_some_and(|at| *at >= after);
         if !lacks_it(&peer) {
             return peer;

@@ -1,10 +1,10 @@
-//! Which batches are refused, and why.
+//! The intake validates each batch before it accepts any of its changes.
 
 use tombolo_causality::ReplicaId;
 
 use super::{Batch, Intake};
 
-/// Why a batch was refused.
+/// The reason why a batch was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
@@ -13,7 +13,7 @@ pub enum Refusal {
     Forked {
         /// The stream.
         origin: ReplicaId,
-        /// Where it was compared.
+        /// The sequence at which the hashes differ.
         seq: u64,
     },
     /// The sequences in the batch are not consecutive, or of more than one stream.
@@ -22,12 +22,12 @@ pub enum Refusal {
         /// The stream.
         origin: ReplicaId,
     },
-    /// There are as many streams here as there may be, and this one is new.
+    /// The stream is new, and the stream limit is reached.
     #[error("{origin} is new, and there are {max} replicas here, which is the most")]
     TooManyStreams {
         /// The stream.
         origin: ReplicaId,
-        /// How many there may be.
+        /// The maximum number of streams.
         max: usize,
     },
     /// The batch holds changes of this very replica that it has not written.
@@ -41,27 +41,26 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Whether the stream is refused whoever sends it.
+    /// Returns true if the stream would be refused from any sender.
     pub(super) fn is_of_the_stream(&self) -> bool {
         matches!(self, Self::TooManyStreams { .. })
     }
 }
 
 impl Intake {
-    /// Something of `origin` was refused that would be refused of everybody. It comes again with the next
-    /// connection of its region; until then nobody is asked for it, since whoever sent it would lose its
-    /// own connection.
+    /// Pauses requests for `origin` after a refusal that applies to any sender, because a relay would lose
+    /// its own connection. The stream resumes with its region's next connection.
     pub fn refuses(&mut self, now_ms: u64, origin: ReplicaId) {
         self.refused.retain(|_, until_ms| *until_ms > now_ms);
         self.refused.insert(origin, now_ms + self.limits.refused_ms);
     }
 
-    /// Whether that was so lately.
+    /// Returns true while requests for `origin` are paused.
     pub fn is_refused(&self, now_ms: u64, origin: &ReplicaId) -> bool {
         self.refused.get(origin).is_some_and(|until_ms| *until_ms > now_ms)
     }
 
-    /// Whether `batch` may be taken in; nothing of it is before all of it was looked at.
+    /// Validates the whole batch.
     pub(super) fn check(&self, batch: &Batch) -> Result<(), Refusal> {
         let origin = batch.origin;
         let Some(first) = batch.changes.first() else { return Err(Refusal::Malformed { origin }) };

@@ -1,4 +1,4 @@
-//! One origin's stream at the intake: where it stands, and what of it is held back.
+//! A stream tracks one origin's position and held-back changes at the intake.
 
 use std::collections::VecDeque;
 
@@ -12,20 +12,20 @@ use crate::{Body, Change, ItemDelta, SealedChange, StreamPosition};
 struct Held {
     sender: RegionId,
     sealed: SealedChange,
-    /// The stream's position with this change in it.
+    /// The stream's position after this change.
     position: StreamPosition,
     bytes: usize,
     causes: u128,
 }
 
-/// How many changes come before it, counted by what its author had applied: always more than before any
-/// change that it rests on. Stamps do not tell that.
+/// Counts the causal predecessors of a change. Unlike a stamp, the count always exceeds that of any
+/// dependency.
 fn causes(change: &Change) -> u128 {
     let seqs = change.deps.iter().map(|(_, seq)| u128::from(seq));
     seqs.sum::<u128>() + u128::from(change.dot.seq)
 }
 
-/// About how much memory a change takes while it is held back: as it came, and decoded.
+/// Estimates the memory of a held-back change, in encoded and decoded form together.
 pub(super) fn weight(SealedChange { change, bytes }: &SealedChange) -> usize {
     let dots = |count: usize| count * size_of::<Dot>();
     let item = |ItemDelta { delta, .. }: &ItemDelta| {
@@ -44,7 +44,7 @@ pub(super) fn weight(SealedChange { change, bytes }: &SealedChange) -> usize {
     size_of::<Held>() + dots(change.deps.len() + change.cut.len()) + items + 2 * bytes.len()
 }
 
-/// A contiguous stream: handed over up to some point, held back after it.
+/// A contiguous stream: a delivered prefix followed by held-back changes.
 #[derive(Debug, Default)]
 pub(super) struct Stream {
     handed: StreamPosition,
@@ -57,22 +57,21 @@ impl Stream {
         Self { handed, ..Self::default() }
     }
 
-    /// What is held back of it weighs so much.
     pub(super) fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
-    /// Where the stream stands with what is held back.
+    /// Returns the position including held-back changes.
     pub(super) fn accepted(&self) -> StreamPosition {
         self.held.back().map_or(self.handed, |held| held.position)
     }
 
-    /// How many changes come before the last that is held back.
+    /// Returns the predecessor count of the last held-back change.
     pub(super) fn furthest(&self) -> Option<u128> {
         self.held.back().map(|held| held.causes)
     }
 
-    /// Takes in the next change, which the caller has checked to be the next.
+    /// Appends a change. The caller must rule out gaps.
     pub(super) fn push(&mut self, sender: RegionId, sealed: SealedChange) {
         let position = self.accepted().after(&sealed.bytes);
         debug_assert_eq!(position.seq, sealed.change.dot.seq, "a stream has no gaps");
@@ -90,7 +89,7 @@ impl Stream {
         self.held.front().map(|held| (held.sender, &held.sealed))
     }
 
-    /// Hands over the head.
+    /// Removes the head for delivery.
     pub(super) fn pop(&mut self) -> Option<Handed> {
         let Held { sender, sealed, position, bytes, .. } = self.held.pop_front()?;
         self.held_bytes -= bytes;
@@ -98,20 +97,20 @@ impl Stream {
         Some(Handed { sender, sealed })
     }
 
-    /// Takes in that everything up to `at` is here by other ways.
+    /// Advances to `at`, which a state transfer has reached.
     pub(super) fn adopt(&mut self, at: StreamPosition) {
         if at.seq <= self.handed.seq {
             return;
         }
         self.handed = at;
         let known = self.held.iter().take_while(|held| held.position.seq <= at.seq).count();
-        // What follows is of this history only where what was held back led to the same place.
+        // Later changes belong to the adopted history only if the held-back prefix ends at the same hash.
         let follows = known > 0 && self.held[known - 1].position == at;
         let dropped = if follows { known } else { self.held.len() };
         self.held_bytes -= self.held.drain(..dropped).map(|held| held.bytes).sum::<usize>();
     }
 
-    /// Drops the last that is held back; answers who had sent it.
+    /// Drops the last held-back change and returns it with its sender.
     pub(super) fn drop_furthest(&mut self) -> Option<(RegionId, SealedChange)> {
         let Held { sender, sealed, bytes, .. } = self.held.pop_back()?;
         self.held_bytes -= bytes;

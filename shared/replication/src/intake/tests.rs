@@ -1,4 +1,4 @@
-//! Exact outputs of the intake.
+//! These tests check the exact outputs of the intake.
 
 mod asking;
 
@@ -62,7 +62,7 @@ fn intake(own: &str) -> Intake {
     Intake::new(replica(own), &Streams::default(), LIMITS)
 }
 
-/// Where a stream stands after so many changes.
+/// Returns a stream's position after `seq` changes.
 fn at(name: &str, seq: u64) -> StreamPosition {
     let bytes = |seq| format!("{name}{seq}").into_bytes();
     (1..=seq).fold(StreamPosition::default(), |at, seq| at.after(&bytes(seq)))
@@ -96,13 +96,13 @@ fn an_answer_before_its_question_is_held_back_and_the_question_asked_for() {
     assert_eq!(outputs, [ask("b", "a", 0, 1)]);
     assert_eq!(c.held_bytes(), weight(&answer));
 
-    // The question comes from b, who had seen it: a cut between a and c does not matter.
+    // `b` relays the dependency, so a cut between `a` and `c` does not matter.
     let outputs = handle(&mut c, received("b", std::slice::from_ref(&question)));
     assert_eq!(outputs, [apply("b", &[question, answer])]);
     assert_eq!(c.held_bytes(), 0);
 }
 
-/// Only its encoding was counted, a seventh of it.
+/// The encoding alone is about a seventh of the memory.
 #[test]
 fn what_is_held_back_counts_by_the_memory_that_it_takes() {
     let mut c = intake("c");
@@ -114,7 +114,7 @@ fn what_is_held_back_counts_by_the_memory_that_it_takes() {
     assert_eq!(c.held_bytes(), 2 * weight(&one));
 }
 
-/// Seed 101523: a region was told that it could go on from before them.
+/// Otherwise a restarted region could reuse their dots.
 #[test]
 fn what_is_held_back_is_known_of_its_stream_also_when_its_region_is_gone() {
     let mut c = intake("c");
@@ -148,7 +148,7 @@ fn a_gap_is_asked_for_and_nothing_beyond_it_is_kept() {
     let outputs = handle(&mut c, received("a", &[change("a", 3, &[])]));
     assert_eq!(outputs, [ask("a", "a", 0, 3)]);
     assert_eq!(c.held_bytes(), 0);
-    // What comes before it may have been under way: the rest is not forgotten.
+    // The earlier changes may have been in flight. The dropped one is still requested.
     handle(&mut c, received("a", &[change("a", 1, &[]), change("a", 2, &[])]));
     let vector: VersionVector = [(replica("a"), 3)].into_iter().collect();
     let outputs = c.handle(2_000, Input::Heard { peer: region("a"), vector });
@@ -216,7 +216,7 @@ fn what_can_be_handed_over_next_is_never_dropped_for_what_waits_for_it() {
     let streams = [(replica("a"), at("a", 4))].into_iter().collect();
     let mut c = Intake::new(replica("c"), &streams, limits);
     handle(&mut c, received("a", &[change("a", 5, &[("b", 1)])]));
-    // There is room for one of them, and the other one waits for this.
+    // Only one of the two fits, and the other depends on this one.
     handle(&mut c, received("b", std::slice::from_ref(&next)));
     let outputs = handle(&mut c, received("d", std::slice::from_ref(&first)));
     assert_eq!(
@@ -231,7 +231,7 @@ fn what_was_dropped_is_asked_for_though_nothing_more_arrives() {
     let limits = Limits { held_back_bytes_max: 2 * weight(&waiting[0]), ..LIMITS };
     let mut c = Intake::new(replica("c"), &Streams::default(), limits);
     handle(&mut c, received("b", &waiting));
-    // There is room again.
+    // Delivery frees space.
     let outputs = handle(&mut c, received("a", &[change("a", 1, &[])]));
     assert_eq!(outputs[1..], [ask("b", "b", 2, 3)]);
     let vector: VersionVector = [(replica("b"), 3)].into_iter().collect();
@@ -259,8 +259,7 @@ fn one_stream_more_than_there_may_be_is_refused_and_the_others_go_on() {
     assert_eq!(outputs, [apply("a", &[second])]);
 }
 
-/// The second change of `a` is refused by the leader, which stands at the first; `b` had sent two
-/// that rest on it, of which none is taken.
+/// The leader refuses the second change of `a`. Two changes of `b` depend on it.
 #[test]
 fn what_the_leader_does_not_take_is_given_up_with_what_rests_on_it_and_asked_for_again() {
     let mut intake = intake("c");
@@ -276,12 +275,12 @@ fn what_the_leader_does_not_take_is_given_up_with_what_rests_on_it_and_asked_for
     let asked = intake.go_back(10, (two.change.dot, region("a")), &streams);
     assert_eq!((asked, intake.held_bytes()), (vec![ask("b", "b", 0, 2)], 0));
 
-    // What waits for the refused stream does not ask for it over and over.
+    // Dependants do not request the refused stream repeatedly.
     assert_eq!(intake.handle(20, received("b", &of_b)), []);
     assert_eq!(intake.handle(900, received("b", &of_b)), []);
     let again = intake.handle(1_010, received("b", &of_b));
     assert_eq!(again, [ask("b", "a", 1, 2)]);
-    // From where the leader stands the stream is taken as ever.
+    // The stream resumes from the leader's position.
     let again = intake.handle(1_020, received("a", &[two.clone(), three.clone()]));
     assert_eq!(again[0], apply_all(&[handed("a", &[two, three]), handed("b", &of_b[..1])]));
 }
@@ -289,7 +288,7 @@ fn what_the_leader_does_not_take_is_given_up_with_what_rests_on_it_and_asked_for
 #[test]
 fn a_stream_that_has_come_further_by_other_ways_goes_on_from_there() {
     let mut intake = intake("a");
-    // Two of `b` wait for a change of `c` that nobody can send any more.
+    // Two changes of `b` wait for a change of `c` that no log holds.
     let held = [change("b", 1, &[("c", 5)]), change("b", 2, &[("c", 5)])];
     handle(&mut intake, received("b", &held));
     assert!(intake.held_bytes() > 0);
@@ -303,13 +302,13 @@ fn a_stream_that_has_come_further_by_other_ways_goes_on_from_there() {
     let outputs = handle(&mut intake, Input::Adopted { streams });
     assert_eq!(outputs, [apply("b", &held[1..])]);
     assert_eq!(intake.held_bytes(), 0);
-    // What comes next is held against where the stream then stands.
+    // The next batch is checked against the new position.
     let next = change("b", 3, &[]);
     let outputs = handle(&mut intake, received("b", core::slice::from_ref(&next)));
     assert_eq!(outputs, [apply("b", &[next])]);
 }
 
-/// It would bring back what was removed, which the states that are taken no longer tell.
+/// The log would resurrect deleted data whose tombstones the transferred states lack.
 #[test]
 fn whoever_awaits_states_takes_nothing_of_the_log_before_and_then_asks_for_the_rest() {
     let mut intake = intake("c").awaiting_states();
@@ -323,13 +322,13 @@ fn whoever_awaits_states_takes_nothing_of_the_log_before_and_then_asks_for_the_r
     assert_eq!(handle(&mut intake, received("a", &changes[3..])), [apply("a", &changes[3..])]);
 }
 
-/// A region that lost its directory while it met nobody takes the log from its beginning, until that ends.
+/// A region that lost its directory while isolated reads the log from the start until it meets a truncation.
 #[test]
 fn who_begins_to_take_states_takes_nothing_more_of_the_log_before_they_are_adopted() {
     let mut intake = intake("c");
     let changes: Vec<_> = (1..=4).map(|seq| change("a", seq, &[])).collect();
     assert_eq!(handle(&mut intake, received("a", &changes[..1])), [apply("a", &changes[..1])]);
-    // What is asked for before is still on its way.
+    // An earlier request is still in flight.
     assert_eq!(handle(&mut intake, received("a", &changes[3..])), [ask("a", "a", 1, 4)]);
     assert_eq!(handle(&mut intake, Input::AwaitsStates), []);
     assert_eq!(handle(&mut intake, received("a", &changes[1..])), []);

@@ -1,4 +1,4 @@
-//! Applying changes in order: the part of the leader that replay shares.
+//! The applier applies changes in causal order. The leader and journal replay share it.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::{
     SetAside, Streams, TableDefinition, TableId,
 };
 
-/// What a region has applied: vector, clock and tables.
+/// A region's applied vector, clock, catalog, quarantine and idempotency ledger.
 #[derive(Clone, Debug)]
 pub struct Applier {
     applied: VersionVector,
@@ -27,7 +27,7 @@ pub struct Applier {
 }
 
 impl Applier {
-    /// One that has applied `applied`, whose largest stamp is `stamp_floor`.
+    /// Resumes from the changes in `applied`, whose largest stamp is `stamp_floor`.
     pub fn resume(applied: VersionVector, stamp_floor: HybridTimestamp, catalog: Catalog) -> Self {
         let clock = HybridClock::resume(stamp_floor);
         let ledger = Ledger::new(LedgerLimits::default());
@@ -36,36 +36,36 @@ impl Applier {
         Self { applied, clock, latest_stamp: stamp_floor, catalog, exceptions, ledger }
     }
 
-    /// A copy to draft a catalog change on, without the answers to named requests.
+    /// Returns a copy for drafting a catalog change, without the idempotency records.
     pub(super) fn scratch(&self) -> Self {
         let empty = Self::resume(self.applied.clone(), self.latest_stamp, Catalog::default());
         Self { clock: self.clock.clone(), catalog: Arc::clone(&self.catalog), ..empty }
     }
 
-    /// The same with what it has set aside.
+    /// Sets the quarantined changes.
     #[must_use]
     pub fn with_exceptions(self, exceptions: Exceptions) -> Self {
         Self { exceptions, ..self }
     }
 
-    /// The same with what it remembers of named requests.
+    /// Sets the idempotency ledger.
     #[must_use]
     pub fn with_ledger(self, ledger: Ledger) -> Self {
         Self { ledger, ..self }
     }
 
-    /// The same with another bound on how far its clock may run ahead of the wall clock.
+    /// Sets how far the hybrid clock may run ahead of the wall clock.
     #[must_use]
     pub(super) fn with_clock_ahead_max(self, ahead_ms_max: u64) -> Self {
         Self { clock: self.clock.with_ahead_max(ahead_ms_max), ..self }
     }
 
-    /// What is known of a named request.
+    /// Looks an idempotent request up.
     pub(super) fn recognize(&mut self, request: &RequestIdentity) -> Known {
         self.ledger.recognize(request)
     }
 
-    /// Lets go of the answers to named requests in `over`; see [`Ledger::forget`].
+    /// Expires the idempotency records of the changes in `over`; see [`Ledger::forget`].
     pub(super) fn forget_requests(
         &mut self,
         now_ms: u64,
@@ -75,12 +75,12 @@ impl Applier {
         self.ledger.take_gone()
     }
 
-    /// Remembers the request that `change` answers, which was just decided here, where it does.
+    /// Adds the idempotency record, if any, of a change that was just decided here.
     pub(super) fn remember(&mut self, change: &Change) {
         self.ledger.give(change);
     }
 
-    /// What has been applied.
+    /// Returns the applied changes.
     pub fn applied(&self) -> &VersionVector {
         &self.applied
     }
@@ -95,23 +95,21 @@ impl Applier {
         self.latest_stamp = self.latest_stamp.max(stamp.time());
     }
 
-    /// What is set aside.
+    /// Returns the quarantined changes.
     pub fn exceptions(&self) -> &Exceptions {
         &self.exceptions
     }
 
-    /// The tables.
+    /// Returns the catalog.
     pub fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog
     }
 
-    /// Joins a change into the states of the items it touches.
+    /// Joins a change into the states of its items. An error means that nothing was applied.
     ///
-    /// `state` answers an item's present state; it is asked once for each item, in the change's
-    /// order. Deltas of tables that have been dropped are counted and have no effect. A change that
-    /// cannot be applied is set aside whole: it counts as applied, so that its stream goes on, and
-    /// the named request that it answers as done, so that it is not done twice. Where an error is
-    /// returned, nothing was applied.
+    /// `state` reads an item's current state and is called once per item, in order. Deltas of dropped tables
+    /// are counted and ignored. An inapplicable change is quarantined whole. It still counts as applied, so
+    /// its stream continues and its idempotent request is not executed twice.
     pub fn apply<E>(
         &mut self,
         change: &Change,
@@ -152,7 +150,7 @@ impl Applier {
         Ok(applied)
     }
 
-    /// Why `change` cannot be applied, where that is so.
+    /// Returns the reason to quarantine `change`, if there is one.
     fn flaw(&self, change: &Change) -> Option<SetAside> {
         match &change.body {
             Body::Items(items) => {
@@ -218,7 +216,7 @@ impl Applier {
         Ok(())
     }
 
-    /// The name and the time of a new change of `replica`, later than `seen`.
+    /// Allocates the next dot of `replica`, and a stamp later than `seen`.
     pub(super) fn author(
         &mut self,
         replica: ReplicaId,
@@ -232,27 +230,25 @@ impl Applier {
         Written { dot, stamp }
     }
 
-    /// Takes in that `streams`, whose largest stamp is not beyond `stamp_floor`, have been applied
-    /// by joining states.
+    /// Marks `streams` as applied by state transfer. None of their stamps exceeds `stamp_floor`.
     pub fn adopt(&mut self, streams: &Streams, stamp_floor: HybridTimestamp) {
         self.applied.join(&streams.vector());
         self.observe(stamp_floor);
     }
 
-    /// Takes in that `exceptions`, which are of streams that are adopted with them, were set aside by
-    /// whoever applied these.
+    /// Adds the changes that the donor quarantined in the adopted streams.
     pub fn adopt_exceptions(&mut self, exceptions: &Exceptions) {
         for (dot, reason) in exceptions.iter() {
             self.exceptions.add(dot, reason);
         }
     }
 
-    /// Takes a peer's tables in the place of its own.
+    /// Replaces the catalog with one from a state transfer.
     pub fn take_catalog(&mut self, catalog: Arc<Catalog>) {
         self.catalog = catalog;
     }
 
-    /// Keeps the answer to a named request.
+    /// Adds an idempotency record.
     pub fn keep(&mut self, kept: KeptRecord) {
         self.ledger.keep(kept);
     }
@@ -273,7 +269,7 @@ impl Applier {
         Arc::make_mut(&mut self.catalog).take_members(members.clone());
     }
 
-    /// Up to where removals are forgotten.
+    /// Returns the collection horizon.
     pub fn cut(&self) -> &VersionVector {
         self.catalog.cut()
     }
@@ -287,14 +283,14 @@ impl Applier {
     }
 }
 
-/// Whether the author of `change` had applied `named`.
+/// Returns true if the author of `change` had applied `named`.
 fn has_seen(change: &Change, named: &Dot) -> bool {
     let Change { dot, deps, .. } = change;
     let is_own = named.replica == dot.replica && named.seq < dot.seq;
     is_own || deps.contains(named)
 }
 
-/// Whether the author of `change` had applied all that lies within `cut`.
+/// Returns true if the author of `change` had applied all of `cut`.
 fn has_seen_all(change: &Change, cut: &VersionVector) -> bool {
     cut.iter().all(|(replica, seq)| has_seen(change, &Dot::new(replica, seq)))
 }

@@ -1,7 +1,4 @@
-//! Deciding up to where removals are forgotten.
-//!
-//! As with tables, only the leader of the region that orders definitions is asked, with a cut that
-//! [`collection::cut`](crate::collection::cut) has found.
+//! The sequencer's leader decides the collection horizon that [`crate::collection`] proposes.
 
 use tombolo_causality::VersionVector;
 
@@ -9,10 +6,9 @@ use super::{Leader, Refusal};
 use crate::{Body, Change, Collected};
 
 impl Leader {
-    /// Decides that removals are forgotten up to `cut`.
+    /// Advances the collection horizon to `cut`.
     ///
-    /// `Ok(None)` where that lets go of nothing: since the cut before nothing was written but the
-    /// change that agreed on it.
+    /// Returns `Ok(None)` if `cut` is empty or adds only the announcement of the previous horizon.
     pub fn decide_cut(
         &mut self,
         now_ms: u64,

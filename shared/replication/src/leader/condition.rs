@@ -1,16 +1,16 @@
-//! Whether an item is as a client's condition says, and what a conditional write replaces.
+//! A condition decides whether a write proceeds, and which version it replaces.
 
 use tombolo_causality::VersionVector;
 use tombolo_resolvers::ResolverKind;
 
 use super::{Condition, Refusal};
 
-/// Whether a version is the present one.
+/// A predicate that recognizes the item's current version.
 pub(super) type IsPresent<'a> = &'a dyn Fn(&VersionVector) -> bool;
 
-/// Checks `condition` against an item of `context` that shows something where it `existed`.
+/// Checks `condition` against an item's `context`. `existed` is true if the item has a visible value.
 ///
-/// Answers the version whose dots the write replaces, where the condition names one.
+/// Returns the version that the write replaces, if the condition names one.
 pub(super) fn check(
     condition: Option<Condition>,
     resolver: ResolverKind,
@@ -83,7 +83,7 @@ mod tests {
         let stale = Condition::Versions(vec![version(3), version(4)]);
         assert_eq!(checked(stale.clone(), ResolverKind::Siblings, true), Some(4));
         assert_eq!(checked(stale, ResolverKind::Siblings, false), Some(4));
-        // What was never a version names nothing.
+        // An empty list matches no version.
         assert_eq!(checked(Condition::Versions(Vec::new()), ResolverKind::Siblings, true), None);
     }
 }

@@ -1,4 +1,4 @@
-//! What the leader is asked, and what it answers.
+//! The leader receives commands and returns decisions or refusals.
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{ItemState, Operation, OperationError};
@@ -7,39 +7,39 @@ use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
 use crate::idempotency::{GivenAnswer, GivenRecord, RequestIdentity, Told};
 use crate::{Change, ConflictRecord, ItemKey, SetAside, SpanContext};
 
-/// One operation on one item, as a client asks for it.
+/// A client's operation on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// Which item.
+    /// The target item.
     pub item: ItemKey,
-    /// What is to be done.
+    /// The operation.
     pub operation: Operation,
-    /// When only.
+    /// The precondition, if any.
     pub condition: Option<Condition>,
-    /// The request, where the client has given it a name: it is then done once.
+    /// The identity of an idempotent request, which is executed only once.
     pub request: Option<RequestIdentity>,
-    /// The request's span, where it is traced: it goes with the change.
+    /// The span of a traced request. It travels with the change.
     pub span: Option<SpanContext>,
     /// The consensus term in which it is a global claim; 0 for any other write.
     pub claim: u32,
 }
 
 impl Command {
-    /// One without conditions, without a name, and not traced.
+    /// Creates a command without a condition, idempotency key or span.
     pub fn new(item: ItemKey, operation: Operation) -> Self {
         Self { item, operation, condition: None, request: None, span: None, claim: 0 }
     }
 }
 
-/// What must hold of an item for a command to be done. Checked against this region's state.
+/// A precondition of a command, checked against this region's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// It shows nothing.
+    /// The item has no visible value.
     Absent,
-    /// It shows something.
+    /// The item has a visible value.
     Present,
-    /// It has one of these versions. Where siblings stand side by side it holds of any: the write
-    /// then replaces what they name.
+    /// The item has one of these versions. A `siblings` table accepts any version, and the write replaces the
+    /// values that it covers.
     Versions(Vec<VersionVector>),
 }
 
@@ -51,32 +51,32 @@ impl Condition {
     }
 }
 
-/// A command that was accepted: to be journaled, staged, and answered when durable.
+/// An accepted command. The caller journals and stages it, and responds once it is durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decided {
-    /// What goes to the journal and to the other regions.
+    /// The change to journal and ship.
     pub change: Change,
     /// The item it touches.
     pub item: ItemKey,
     /// The item's state after it.
     pub state: ItemState,
-    /// What decides which of its writes stands.
+    /// The resolver of the item's table.
     pub resolver: ResolverKind,
-    /// Whether the item showed a value before.
+    /// True if the item had a visible value before.
     pub existed: bool,
-    /// Whether the answer tells what the item then shows.
+    /// True if the response includes the item's new value.
     pub tells_value: bool,
-    /// The conflict that was settled, as it then is.
+    /// The updated record of the conflict that the command settled.
     pub settled: Option<Box<ConflictRecord>>,
 }
 
 impl Decided {
-    /// What the item shows after it.
+    /// Returns the item's visible value after the command.
     pub fn shown(&self) -> Shown<'_> {
         self.resolver.resolver().shown(&self.state)
     }
 
-    /// What is remembered of its answer where the client has named its request: all that it tells.
+    /// Builds the response to record for an idempotent request.
     pub(super) fn given(&self) -> GivenAnswer {
         let context = self.state.context().clone();
         GivenAnswer { existed: self.existed, context, told: self.told() }
@@ -105,11 +105,11 @@ impl Decided {
     }
 }
 
-/// Why a command was refused. Nothing was changed, now or later.
+/// The reason why a command was refused. A refused command never takes effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The table does not exist, or no longer.
+    /// The table does not exist.
     #[error("there is no such table")]
     NoSuchTable,
     /// A different table has that name.
@@ -118,37 +118,37 @@ pub enum Refusal {
     /// The call needs a table with a home.
     #[error("only a leader_follower table has a home, and only a home answers `strong` reads")]
     NoHome,
-    /// The cluster holds as many tables as it may.
+    /// The table limit is reached.
     #[error("there are {max} tables, which is the most", max = crate::Catalog::TABLES_MAX)]
     TooManyTables,
-    /// The item, or the table, is not as the client's condition says.
+    /// The item or table does not meet the client's condition.
     #[error("it is not as the condition says")]
     VersionMismatch,
-    /// Another request was done under that name.
+    /// A different request used the same idempotency key.
     #[error("the idempotency key was given to another request")]
     RequestNameReused,
-    /// There is no room to remember another named request.
+    /// The idempotency ledger is full.
     #[error("there is no room to remember more idempotency keys")]
     TooManyNamedRequests {
-        /// How long it takes until there may be; 0 where that is not known.
+        /// The time until space may be free, or 0 if unknown.
         room_in_ms: u64,
     },
-    /// A region of that name is a member, and is dialled elsewhere.
+    /// A member of that name exists with a different address.
     #[error("a region of that name is a member and has another address")]
     MemberExists,
     /// No region of that name is or was a member.
     #[error("there is no such member")]
     NoSuchMember,
-    /// The cluster has as many members as it may.
+    /// The member limit is reached.
     #[error("there are {max} members, which is the most", max = crate::Membership::MEMBERS_MAX)]
     TooManyMembers,
-    /// Without it nobody would be left.
+    /// The only member cannot be removed.
     #[error("it is the only member")]
     LastMember,
-    /// This region was removed: what it wrote would reach nobody.
+    /// This region was removed, so its writes would reach no peer.
     #[error("this region is no longer a member")]
     NotAMember,
-    /// As many replicas are known here as may be, and this one, which has not written yet, is one more.
+    /// The first write of this replica would exceed the replica limit.
     #[error(
         "{max} replicas are known here, which is the most: as one more this region cannot write",
         max = crate::Streams::REPLICAS_MAX
@@ -159,32 +159,31 @@ pub enum Refusal {
     Operation(#[from] OperationError),
 }
 
-/// What joining a change came to.
+/// The result of applying a change.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct AppliedChange {
-    /// False where the change had been applied before; then nothing else is set.
+    /// False for a duplicate, in which case the other fields are empty.
     pub is_new: bool,
     /// The items that changed, with their states after it.
     pub states: Vec<(ItemKey, ItemState)>,
-    /// How many deltas belonged to tables that no longer exist.
+    /// The number of deltas for dropped tables.
     pub of_dropped_tables: usize,
-    /// Why it was set aside, where it cannot be applied: it is to be journaled like any other, and
-    /// has no effect.
+    /// The reason for quarantine, if any. A quarantined change has no effect but must still be journaled.
     pub set_aside: Option<SetAside>,
 }
 
-/// Why a change of another replica was not applied.
+/// The reason why a remote change was not applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotApplied<E> {
-    /// Something before it, or that it depends on, is missing: the intake has erred.
+    /// A predecessor or dependency is missing, which indicates a bug in the intake.
     #[error("{dot} was handed over before what it depends on")]
     OutOfOrder {
         /// The change.
         dot: Dot,
     },
-    /// It names a change of this very replica that this has not written: its author errs, or this
-    /// replica has forgotten it.
+    /// The change depends on a local change that does not exist. Its author is faulty, or this replica lost
+    /// data.
     #[error("{dot} depends on change {seq} of this region, which has not written it")]
     OwnFuture {
         /// The change.
@@ -192,8 +191,8 @@ pub enum NotApplied<E> {
         /// The sequence that it names.
         seq: u64,
     },
-    /// Removals are forgotten here that its author had not applied: it would bring back what they
-    /// removed. Only a region writes so that has itself forgotten what it had said to have.
+    /// The author had not applied removals whose tombstones are collected, so the change could resurrect
+    /// deleted data. Only a region that lost acknowledged data writes such a change.
     #[error(
         "{dot} was written by a region that had lost removals which all others have forgotten since"
     )]
@@ -201,16 +200,16 @@ pub enum NotApplied<E> {
         /// The change.
         dot: Dot,
     },
-    /// It cannot be applied, and as many are set aside as may be.
+    /// The change cannot be applied, and the quarantine is full.
     #[error(
         "{dot} cannot be applied ({reason}), and {max} changes are set aside, which is the most"
     )]
     TooManyExceptions {
         /// The change.
         dot: Dot,
-        /// Why it cannot be applied.
+        /// The reason why it cannot be applied.
         reason: SetAside,
-        /// How many may be set aside.
+        /// The maximum number of quarantined changes.
         max: usize,
     },
     /// A state could not be read.

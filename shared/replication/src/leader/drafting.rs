@@ -1,7 +1,7 @@
-//! Drafting a catalog change for the agreement. A draft changes nothing here.
+//! The leader drafts catalog changes for the agreement. A draft changes no local state.
 //!
-//! An agreed change depends on catalog changes alone. An item's write can be lost with its region, and
-//! would then hold the agreed change back for ever.
+//! An agreed change depends only on catalog changes. An item's write can be lost with its region, and would
+//! then hold the agreed change back forever.
 
 use std::sync::Arc;
 
@@ -22,9 +22,9 @@ pub enum CatalogCommand {
 /// The result of a call on the present catalog.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Draft {
-    /// This change would do it.
+    /// This change would perform the call.
     Change(Box<Change>),
-    /// It is so already: by this change, or from the beginning.
+    /// The call has no effect. The dot identifies the change that already performed it, if any.
     AsIs(Option<Dot>),
 }
 

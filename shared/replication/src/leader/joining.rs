@@ -1,8 +1,8 @@
-//! Joining another region's whole state of an item: how differences between regions are repaired.
+//! The leader repairs differences between regions by joining a peer's whole state of an item.
 //!
-//! What is joined has no name of its own and takes no sequence number: it brings nothing that the
-//! log has not brought, or should have. So only what this region has applied is joined; were it
-//! more, it would be shown before its causes.
+//! A join has no dot, because it adds only writes that the log has or should have delivered. A repair
+//! therefore joins only states whose changes are applied here. Any other write would be visible before its
+//! causes.
 
 use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{Disputed, ItemState, Side};
@@ -10,66 +10,67 @@ use tombolo_datatypes::{Disputed, ItemState, Side};
 use super::{Applier, Leader};
 use crate::ItemKey;
 
-/// For whose writes each of two regions speaks, where they tell differently of one, and of which the
-/// other tells nothing.
+/// The merge authority decides which side is right when two regions disagree about a write.
 ///
-/// A side with more voices is believed of every write: that many regions are known to hold the same.
-/// Otherwise a write's author is, and whoever is spoken for by both sides is not.
+/// Each side lists the regions known to hold its state, and the longer list wins every dispute. On a tie, or
+/// if a list is empty, the side that lists the write's author wins. If both or neither do, the dispute stays
+/// open.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Voices {
-    /// This region's.
+    /// The regions that back the local state.
     pub ours: Vec<RegionId>,
-    /// The other region's.
+    /// The regions that back the peer's state.
     pub theirs: Vec<RegionId>,
-    /// What the other region has set aside, ascending: its states show nothing of that.
+    /// The peer's quarantined changes, ascending. Its states exclude their effects.
     pub set_aside: Vec<Dot>,
-    /// Up to where the other region has forgotten removals, where that may be further than
-    /// here: what it has written anew since does not name them.
+    /// The peer's collection horizon, if it may be ahead. The peer's later writes do not name the collected
+    /// tombstones.
     pub cut: VersionVector,
 }
 
-/// What a state may have seen that is joined.
+/// The changes that a joined state may have seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// What is applied here.
+    /// Only changes that are applied here.
     Applied,
-    /// More, since nothing is shown or decided before that is applied as well.
+    /// Later changes too, because the region serves nothing until it has applied them.
     Ahead,
 }
 
-/// Why a state was not joined.
+/// The reason why a state was not joined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotJoined {
-    /// The table does not exist, or no longer.
+    /// The table does not exist.
     #[error("there is no such table")]
     NoSuchTable,
-    /// It is of another data type than the table.
+    /// The state's data type differs from the table's.
     #[error("the state is of another data type than its table's")]
     WrongType,
     /// It has seen changes that are not applied here yet.
     #[error("the state has seen what is not here yet")]
     Ahead,
-    /// It tells of a write stamped later than everything applied here, so of none that is.
+    /// The state has a stamp later than that of any applied change.
     #[error("the state tells of a write that nobody has stamped so")]
     UnknownStamp,
-    /// It may show what a change did that is set aside here, and was not where it comes from.
+    /// The state may include a change that is quarantined here but not at the peer.
     #[error("the state may show what is set aside here")]
     SetAside,
-    /// Both tell differently of a write of which neither can know.
+    /// The states disagree about a write, and neither side has authority over it.
     #[error("two regions tell differently of a write of a third")]
     Disputed,
 }
 
 impl NotJoined {
-    /// Whether no region could have sent it.
+    /// Returns true if no correct region could have sent the state.
     pub fn is_refused(self) -> bool {
         matches!(self, Self::WrongType | Self::UnknownStamp)
     }
 }
 
 impl Voices {
-    /// Those of a comparison at its answering end, `own`, where the asker speaks for `speaks_for`.
+    /// Returns the authority at the responder `own` of a comparison whose initiator is backed by
+    /// `speaks_for`.
     pub fn of_answerer(own: RegionId, speaks_for: &[RegionId], set_aside: Vec<Dot>) -> Self {
         Self { ours: vec![own], theirs: speaks_for.to_vec(), set_aside, ..Self::default() }
     }
@@ -84,10 +85,9 @@ impl Voices {
         }
     }
 
-    /// The side that is right about a write which only `holds` has: the other side has lost it, or this one
-    /// has lost its replacement. Between two regions that speak for themselves the holder is right, because a
-    /// value too many can be removed again. A region that speaks for nobody takes its peer's writes and
-    /// spreads nothing.
+    /// Picks the correct side for a write that only `holds` has: one side lost the write, or the other lost
+    /// its replacement. Between two single regions the holder wins, because an extra value can be deleted
+    /// again. A region without authority accepts its peer's writes and spreads none.
     fn side_of_loss(&self, holds: Side) -> Option<Side> {
         let is_right = match (&*self.ours, &*self.theirs) {
             ([], [_, ..]) => holds == Side::Theirs,
@@ -112,8 +112,8 @@ impl Voices {
 }
 
 impl Leader {
-    /// Joins `theirs` into the item, whose present state is `ours`. Answers the state that follows;
-    /// nothing where it is the present one.
+    /// Joins `theirs` into the item's current state `ours`. Returns the new state, or `None` if it is
+    /// unchanged.
     pub fn join(
         &self,
         item: &ItemKey,
@@ -141,7 +141,7 @@ impl Applier {
             return Err(NotJoined::WrongType);
         }
         let mut theirs = theirs.clone();
-        // What one of both has forgotten the other does not bring back.
+        // Neither side may bring back tombstones that the other has collected.
         let mut next = match ours {
             Some(ours) => ours.clone(),
             None => ItemState::new(shape.data_type),
@@ -153,14 +153,14 @@ impl Applier {
         let ours = next.clone();
         next.forget_beside(&theirs, &cut);
         let before = next.clone();
-        // Where nothing may be left out, a dispute is left for a comparison to find.
+        // A state transfer cannot skip an item, so it leaves disputes to a later comparison.
         let otherwise = (reach != Reach::Applied).then_some(Side::Ours);
         let agreed = next.agree(&mut theirs, |replica| voices.side(replica).or(otherwise));
         agreed.map_err(|Disputed| NotJoined::Disputed)?;
         if reach == Reach::Applied && !self.applied().descends(theirs.context()) {
             return Err(NotJoined::Ahead);
         }
-        // What a context has seen is not told by change, so whatever may be of one is left alone.
+        // A context does not list single changes, so skip any state that may include a quarantined one.
         let shows_exception = |dot: &Dot| {
             theirs.context().contains(dot) && voices.set_aside.binary_search(dot).is_err()
         };
@@ -171,7 +171,7 @@ impl Applier {
         if reach == Reach::Applied && theirs.latest_stamp().is_some_and(is_unknown) {
             return Err(NotJoined::UnknownStamp);
         }
-        // A change that one side has set aside explains why the two hold different writes.
+        // A change that the peer has quarantined explains why the two sides hold different writes.
         let has_seen = |dot: &Dot| theirs.context().contains(dot) || next.context().contains(dot);
         if reach == Reach::Applied && !voices.set_aside.iter().any(has_seen) {
             let settled = next.settle_losses(&mut theirs, |holds| voices.side_of_loss(holds));
@@ -245,7 +245,7 @@ mod tests {
         let (mut a, mut b, item) = two_regions();
         let (change, state) = put(&mut a, &item, 1);
         let voices = voices("b", "a");
-        // Before the log has brought it, it would be shown before its causes.
+        // The write would be visible before its causes until the log delivers it.
         assert_eq!(b.join(&item, None, &state, &voices, Reach::Applied), Err(NotJoined::Ahead));
         apply(&mut b, &change);
         assert_eq!(b.join(&item, None, &state, &voices, Reach::Applied), Ok(Some(state.clone())));
@@ -266,7 +266,7 @@ mod tests {
         let error = refused(&ItemKey { table, ..item.clone() }, &state);
         assert_eq!((error, error.is_refused()), (NotJoined::NoSuchTable, false));
 
-        // The same change, stamped later than anybody has.
+        // The same change gets a stamp later than any applied one.
         let mut late = ItemState::new(DataType::Register);
         let crate::Body::Items(items) = &change.body else { unreachable!("a put writes items") };
         late.apply(change.dot, HybridTimestamp::new(9_000, 0), &items[0].delta);
@@ -292,7 +292,7 @@ mod tests {
             a.join(&item, Some(&right), &wrong, &voices("a", "b"), Reach::Applied),
             Ok(None)
         );
-        // Of a third region's neither knows, and whoever says that both speak for it is not heard.
+        // The dispute stays open if neither side, or both, has the author's authority.
         for voices in [voices("b", "c"), voices("a", "a"), Voices::default()] {
             let joined = a.join(&item, Some(&right), &wrong, &voices, Reach::Applied);
             assert_eq!(joined, Err(NotJoined::Disputed), "{voices:?}");
@@ -311,12 +311,12 @@ mod tests {
         assert_eq!(side(&["a", "c"], &["b"]), Some(Side::Ours));
         assert_eq!(side(&["b"], &["a", "c"]), Some(Side::Theirs), "the author sees it as well");
         assert_eq!(side(&["a", "c"], &["d"]), Some(Side::Ours));
-        // Who speaks for nobody is right about nothing, who speaks for the other settles nothing.
+        // An empty authority wins nothing, and equal authorities settle nothing.
         assert_eq!(side(&[], &["b"]), Some(Side::Theirs));
         assert_eq!((side(&[], &["a"]), side(&["b"], &["b"])), (None, None));
     }
 
-    /// Whether before or after the change itself has arrived: a join brings nothing of it.
+    /// A join excludes the quarantined change in both scopes.
     #[test]
     fn what_was_set_aside_does_not_come_back_with_a_state() {
         let (mut a, b, item) = two_regions();
@@ -332,10 +332,10 @@ mod tests {
         for reach in [Reach::Applied, Reach::Ahead] {
             let joined = b.join(&item, None, &state, &voices("b", "a"), reach);
             assert_eq!(joined, Err(NotJoined::SetAside));
-            // Whoever has set it aside as well shows nothing of it.
+            // A peer that also quarantined the change has none of its effects.
             let same = Voices { set_aside: vec![change.dot], ..voices("b", "c") };
             assert_eq!(b.join(&item, None, &state, &same, reach), Ok(Some(state.clone())));
-            // Of what came before nothing is held up.
+            // States from before the change are still joined.
             let mut earlier = ItemState::new(DataType::Register);
             let crate::Body::Items(items) = &before.body else { unreachable!("a put") };
             earlier.apply(before.dot, before.stamp, &items[0].delta);
@@ -345,7 +345,7 @@ mod tests {
         assert!(!NotJoined::SetAside.is_refused());
     }
 
-    /// A region that was away still remembers the deletion; what was written anew does not name it.
+    /// The recipient was offline and still holds the tombstone, which the new write does not name.
     #[test]
     fn what_was_written_anew_after_a_deletion_that_the_giver_has_forgotten_stands() {
         for resolver in [ResolverKind::LastWriteWins, ResolverKind::Max] {
@@ -365,8 +365,7 @@ mod tests {
         }
     }
 
-    /// Found by the simulated world: in the row that was set back the removing stood alone, and was
-    /// forgotten, so it looked replaced.
+    /// The rolled-back row holds only the removal. Its tombstone is collected there, so it looks replaced.
     #[test]
     fn a_row_set_back_to_before_an_adding_does_not_end_the_removing_beside_it() {
         let (mut a, mut b, item) = two_regions_with(ResolverKind::AddWins);
@@ -419,21 +418,21 @@ mod tests {
             let voices = Voices { ours: ours_voices, theirs: theirs_voices, ..Voices::default() };
             leader.join(&item, Some(ours), theirs, &voices, Reach::Applied)
         };
-        // Of two regions neither is known to be the damaged one: nothing is lost.
+        // Either of two regions may be the damaged one, so the write is kept.
         assert_eq!(join(&a, &lost, &whole, &["a"], &["b"]), Ok(Some(whole.clone())));
         assert_eq!(join(&b, &whole, &lost, &["b"], &["a"]), Ok(None));
-        // Nothing is settled while there are others to ask; then the majority is right.
+        // The dispute stays open until other peers are compared. Then the majority wins.
         assert_eq!(join(&a, &lost, &whole, &["b"], &["b"]), Err(NotJoined::Disputed));
         assert_eq!(join(&a, &lost, &whole, &["a"], &["b", "c"]), Ok(Some(whole.clone())));
         assert_eq!(join(&b, &whole, &lost, &["b"], &["a", "c"]), Ok(Some(lost.clone())));
-        // A region that agrees with nobody takes what others hold and spreads nothing.
+        // A region that agrees with no peer accepts their writes and spreads none.
         assert_eq!(join(&a, &lost, &whole, &[], &["b"]), Ok(Some(whole.clone())));
         assert_eq!(join(&b, &whole, &lost, &["b"], &[]), Ok(None));
         assert_eq!(join(&a, &whole, &lost, &[], &["b"]), Err(NotJoined::Disputed));
         assert_eq!(join(&b, &lost, &whole, &["b"], &[]), Err(NotJoined::Disputed));
     }
 
-    /// A region that catches up joins before it has applied, whatever the clock was.
+    /// A state transfer joins states before their changes are applied, regardless of their stamps.
     #[test]
     fn ahead_of_what_is_applied_everything_is_joined() {
         let (mut a, b, item) = two_regions();

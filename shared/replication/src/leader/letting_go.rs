@@ -1,13 +1,15 @@
-//! Letting go of old conflicts, so that what an item keeps of them is bounded.
+//! Pruning bounds the conflicts that an item keeps.
 //!
-//! Whoever writes an item and sees more lost writes than it may keep, or some that are too old,
-//! names them as replaced in that very delta; those that were settled go before those that are
-//! open. What is let go is thereby part of the log: equal vectors have equal conflicts, and a lost
-//! write that has not arrived here is never let go unseen. With a restored one goes what it covers,
-//! and so does what can be brought forth no more because somebody has written on top. Before that neither age
-//! nor length count for a restored one, since another region may be undoing it, and bring forth what it covers.
-//! In a register or a flag number does not count either, as long as the delta writes nothing there: undone and let
-//! go of at the same time, neither value would be left. Such a delta leaves no more conflicts than it found.
+//! A writer that sees too many losing writes, or expired ones, replaces them in its own delta, settled ones
+//! first. Pruning is thus part of the log: equal vectors have equal conflicts, and no losing write is dropped
+//! unseen.
+//!
+//! A covered write is pruned with the restoration that covers it, or once a later write prevents an undo from
+//! uncovering it. Until then a restored write is exempt from the age and size limits, because another region
+//! may be undoing the restoration.
+//!
+//! In a register or flag it is also exempt from the count limit unless the delta writes the item: a
+//! concurrent undo and prune would leave neither value. Such a delta adds no conflicts.
 
 use core::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,17 +21,16 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::{Lost, Resolver, ShownValue};
 
-/// What a lost write takes beside its value.
+/// The overhead of a losing write.
 const WRITE_BYTES: usize = 64;
 
-/// How many one delta lets go; the next goes on.
+/// The maximum number of writes that one delta prunes. The next delta continues.
 const AT_ONCE_MAX: usize = 1_000;
 
-/// How much longer than a value a delta may become by it.
+/// The amount by which pruning may grow a delta beyond the value size limit.
 const MARGIN_BYTES: usize = 16 << 10;
 
-/// Lets `delta`, written on top of `state`, end what is too much, or `old`: here for as long as conflicts
-/// are kept.
+/// Extends `delta` to prune the conflicts of `state` that exceed `limits` or lie in `old`.
 pub(super) fn let_go(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -68,7 +69,7 @@ pub(super) fn let_go(
     uncover(state, (&marks, &restorations), delta, &mut room);
 }
 
-/// Whether `delta` writes a register or a flag: that stands, whatever is undone at the same time.
+/// Returns true if `delta` writes a register or flag. Such a write survives any concurrent undo.
 fn writes_item(delta: &Delta) -> bool {
     match &delta.body {
         DeltaBody::Register(RegisterDelta(write)) => write.is_some(),
@@ -77,7 +78,8 @@ fn writes_item(delta: &Delta) -> bool {
     }
 }
 
-/// Whether the write that restored `lost` is left after `delta`: in effect, or covered by a later restoration.
+/// Returns true if the write that restored `lost` survives `delta`, in effect or covered by a later
+/// restoration.
 fn may_be_undone(
     state: &ItemState,
     delta: &Delta,
@@ -95,14 +97,14 @@ fn is_of(restoration: &Restoration<'_>, lost: &Lost<'_>) -> bool {
     restoration.element == lost.element && restoration.lost == lost.lost.written
 }
 
-/// How much more a delta may let go.
+/// The remaining pruning budget of a delta.
 struct Room {
     bytes: usize,
     writes: usize,
 }
 
 impl Room {
-    /// Has `delta` end a write, where there is room for that.
+    /// Makes `delta` replace a write, if the budget allows.
     fn end(&mut self, delta: &mut Delta, element: Option<&Element>, dot: Dot) {
         let bytes = self.bytes.checked_sub(Delta::end_bytes(element));
         if let (Some(bytes), Some(writes)) = (bytes, self.writes.checked_sub(1)) {
@@ -112,7 +114,7 @@ impl Room {
     }
 }
 
-/// Ends what is covered and would not come forth by undoing anything that is left.
+/// Prunes the covered writes that no remaining undo could uncover.
 fn uncover(
     state: &ItemState,
     (marks, restorations): (&[Mark<'_>], &[Restoration<'_>]),
@@ -130,7 +132,7 @@ fn uncover(
         .collect();
     let mut covered: Vec<_> =
         marks.iter().filter(|mark| mark.settled.outcome == Outcome::Covered).collect();
-    // What covers was written later than what it covers, and is seen to be ended before it.
+    // A covering write is newer than the write that it covers, so it is pruned first.
     covered.sort_by_key(|mark| Reverse(mark.settled.by));
     for mark in covered {
         let (element, by) = (mark.element, mark.settled.by);
@@ -155,7 +157,7 @@ fn weight(lost: &Lost<'_>) -> usize {
     WRITE_BYTES + value
 }
 
-/// What is kept only so that undoing what restored a write brings it forth again.
+/// Returns the size of the writes that are kept only to undo the restoration of `lost`.
 fn weight_covered(lost: &Lost<'_>, marks: &[Mark<'_>], restorations: &[Restoration<'_>]) -> usize {
     let restoring = restorations.iter().filter(|restoration| is_of(restoration, lost));
     let restoring: Vec<_> = restoring.map(|restoration| restoration.by).collect();

@@ -1,6 +1,4 @@
-//! Deciding who is a member.
-//!
-//! As with tables, only the leader of the region that orders definitions is asked.
+//! The sequencer's leader decides membership changes.
 
 use tombolo_causality::{Dot, RegionId};
 
@@ -8,26 +6,25 @@ use super::{Leader, Refusal};
 use crate::membership::Plan;
 use crate::{Body, Change, MemberCommand, Membership};
 
-/// What a command on members comes to.
+/// The result of a membership command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberDecision {
-    /// By this change, which is to be journaled.
+    /// This change performs the command and must be journaled.
     Change(Box<Change>),
-    /// It is so already, by this change; from the beginning where there is none.
+    /// The command has no effect. The dot is the change that performed it, or `None` for a founding member.
     AsIs(Option<Dot>),
 }
 
 impl Leader {
-    /// Whether this region is a member, as far as it has heard: not once it has applied its removal.
+    /// Returns true unless this region has applied its own removal.
     pub fn is_member(&self) -> bool {
         let members = self.catalog().members();
         self.replica.is_agreed()
             || members.is_none_or(|members| members.contains(self.replica.region))
     }
 
-    /// Whether changes are taken that `sender` has sent, its own and others': not from the moment on at
-    /// which its removal is applied. So in the log of every member its streams end there, but for what
-    /// other members have of them.
+    /// Returns true unless the removal of `sender` is applied. From then on all changes that it sends are
+    /// refused, so its streams end with the changes that the remaining members already hold.
     pub fn takes_from(&self, sender: RegionId) -> bool {
         let members = self.catalog().members();
         members.is_none_or(|members| members.contains(sender))

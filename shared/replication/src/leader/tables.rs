@@ -1,7 +1,7 @@
-//! Deciding which tables there are, and what they are.
+//! The sequencer's leader decides table definitions.
 //!
-//! Only the leader of the region that orders definitions is asked; the others apply what it decides
-//! where it stands in the log. So a condition that holds here holds in the whole cluster.
+//! The other regions apply its decisions in log order, so a condition that holds here holds in the whole
+//! cluster.
 
 use std::sync::Arc;
 
@@ -15,25 +15,25 @@ use crate::{
     TableShape,
 };
 
-/// One call on one table, as a client asks for it.
+/// A client's operation on one table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableCommand {
     /// The table's name.
     pub name: TableName,
-    /// What is to be done.
+    /// The operation.
     pub operation: TableOperation,
-    /// When only.
+    /// The precondition, if any.
     pub condition: Option<Condition>,
-    /// The request, where the client has given it a name: it is then done once.
+    /// The identity of an idempotent request, which is executed only once.
     pub request: Option<RequestIdentity>,
 }
 
-/// What can be done to a table.
+/// An operation on a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TableOperation {
-    /// Define it, unless an equal one is there.
+    /// Define it, unless an equal table exists.
     Define(TableShape),
-    /// Give it another default consistency, where one is named.
+    /// Set its default consistency, if one is given.
     Alter(Option<Consistency>),
     /// Drop it with its items.
     Drop,
@@ -42,7 +42,7 @@ pub enum TableOperation {
 }
 
 impl TableOperation {
-    /// Whether regions that speak protocol 2 or less cannot read the change that it makes.
+    /// Returns true if regions on protocol 2 or lower cannot decode the resulting change.
     pub fn needs_upgrade(&self) -> bool {
         match self {
             Self::Define(shape) => shape.needs_upgrade(),
@@ -54,10 +54,9 @@ impl TableOperation {
 }
 
 impl Leader {
-    /// Decides a call on a table.
+    /// Decides a table command. Returns `Ok(None)` if it changes nothing.
     ///
-    /// `Ok(None)` where the table is as asked for already. Whoever names the request has asked
-    /// [`Leader::repeated`] before.
+    /// For an idempotent request, the caller must check [`Leader::repeated`] first.
     pub fn decide_table(
         &mut self,
         now_ms: u64,
@@ -73,7 +72,7 @@ impl Leader {
             return Err(Refusal::NoSuchTable);
         }
         let version = present.map(|table| table.version()).unwrap_or_default();
-        // Nothing of a table stands beside another write: its version is the present one or is not.
+        // Tables have no siblings, so the version must match exactly.
         let is_present = |named: &VersionVector| *named == version;
         let present = (&version, &is_present as condition::IsPresent<'_>);
         condition::check(condition, ResolverKind::LastWriteWins, present, existed)?;
@@ -99,9 +98,7 @@ impl Leader {
         Ok(Some(change))
     }
 
-    /// Decides the definition of a table.
-    ///
-    /// `Ok(None)` where an equal one exists.
+    /// Defines a table. Returns `Ok(None)` if an equal one exists.
     pub fn define(
         &mut self,
         now_ms: u64,
@@ -121,9 +118,7 @@ impl Leader {
         Ok(Some(self.change(written, Body::Define(Box::new(definition)))))
     }
 
-    /// Decides a table's default consistency.
-    ///
-    /// `Ok(None)` where it is that already.
+    /// Sets a table's default consistency. Returns `Ok(None)` if it is unchanged.
     pub fn alter(
         &mut self,
         now_ms: u64,
@@ -161,7 +156,7 @@ impl Leader {
         Ok(Some(self.change(written, Body::Redefine(Box::new(next)))))
     }
 
-    /// Decides the end of a table.
+    /// Drops a table.
     pub fn drop_table(&mut self, now_ms: u64, name: &str) -> Result<Change, Refusal> {
         let id = self.catalog().by_name(name).ok_or(Refusal::NoSuchTable)?.id;
         let written = self.next_name(now_ms, None)?;

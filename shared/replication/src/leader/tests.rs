@@ -1,4 +1,4 @@
-//! Exact outputs of the leader.
+//! These tests check the exact outputs of the leader.
 
 mod collecting;
 mod members;
@@ -114,7 +114,7 @@ fn a_counter_refuses_what_leaves_its_range_and_only_that() {
     let less = command(table, "k", Operation::Increment(-1));
     assert!(a.decide(1, less, Some(&full.state)).is_ok());
 
-    // Where two regions have left the range together, a step back is one towards it.
+    // After a merge overflows the range, steps towards the range are accepted.
     let mut b = leader("b");
     b.apply(&defined, no_state).unwrap();
     let theirs = b.decide(1, command(table, "k", Operation::Increment(max)), None).unwrap();
@@ -127,7 +127,7 @@ fn a_counter_refuses_what_leaves_its_range_and_only_that() {
     };
     assert_eq!([1, -1, -max].map(&mut is_taken), [false, true, true]);
 
-    // A repetition is told as well that it is beyond.
+    // The recorded response reports the clamping too.
     let request = NamedRequest { name: RequestName([1; 16]), hash: RequestHash([1; 16]) };
     let step =
         Command { request: Some(request.into()), ..command(table, "k", Operation::Increment(-1)) };
@@ -135,7 +135,7 @@ fn a_counter_refuses_what_leaves_its_range_and_only_that() {
     assert_eq!(answer.told, Told::Clamped(max));
 }
 
-/// The version of its answer names them, and the next write on top replaces what that names.
+/// The returned version covers all siblings, so the next write would replace them unseen.
 #[test]
 fn who_writes_beside_others_is_shown_all_that_stands_there() {
     let mut a = leader("a");
@@ -177,7 +177,7 @@ fn a_named_request_is_done_once_also_under_a_clock_two_days_behind_and_with_a_fu
     let other = a.repeated(&request(2).into());
     assert!(matches!(other, Err(Refusal::TooManyNamedRequests { .. })), "{other:?}");
 
-    // The clocks are set: no time has passed.
+    // A clock step does not count as elapsed time.
     it_is(&mut a, 15 * DAY_MS);
     assert!(is_done(&mut a));
     for hour in 1..=25 {
@@ -205,7 +205,7 @@ fn a_change_is_applied_once_in_order_and_moves_the_clock() {
     assert_eq!(*next.change.deps, [(replica("a"), 2)].into_iter().collect());
 }
 
-/// Regression: the region refused all writes until its clock was there, and so did those that heard of it.
+/// A clock that is far ahead must block writes neither in its own region nor in others.
 #[test]
 fn a_write_wins_over_one_of_a_clock_a_month_ahead_and_other_items_have_the_time_of_today() {
     const MONTH_MS: u64 = 30 * 86_400_000;
@@ -253,7 +253,7 @@ fn deltas_of_a_dropped_table_are_counted_and_without_effect() {
     assert_eq!((applied.is_new, applied.states.len(), applied.of_dropped_tables), (true, 0, 1));
 }
 
-/// A counter's delta for `key` of a table of registers, put into a write of `a`.
+/// Forges a change of `a` whose second delta is a counter's, in a table of registers.
 fn forged(a: &mut Leader, table: TableId, keys: [&str; 2]) -> Change {
     let mut change = a.decide(1, command(table, keys[0], put("1")), None).unwrap().change;
     let Body::Items(deltas) = &mut change.body else { unreachable!() };
@@ -281,7 +281,7 @@ fn a_change_with_a_delta_of_another_type_than_its_table_is_set_aside_whole() {
     assert_eq!(applied, expected);
     assert_eq!(b.apply(&forged, no_state).unwrap(), AppliedChange::default());
 
-    // The stream goes on, and so does what builds upon it.
+    // The stream and its dependants continue.
     let next = a.decide(2, command(TableId(defined.dot), "k", put("2")), None).unwrap();
     let applied = b.apply(&next.change, no_state).unwrap();
     assert_eq!((applied.states.len(), applied.set_aside), (1, None));
@@ -335,7 +335,7 @@ fn as_many_are_set_aside_as_may_be_and_the_next_is_not_taken() {
     assert_eq!(b.applied(), &before);
 }
 
-/// What it does depends on whether the other write is here already: regions would come to differ.
+/// Its effect would depend on arrival order, so regions would diverge.
 #[test]
 fn a_change_that_replaces_what_its_author_has_not_seen_is_set_aside() {
     let (mut a, mut b, mut c) = (leader("a"), leader("b"), leader("c"));
@@ -354,7 +354,7 @@ fn a_change_that_replaces_what_its_author_has_not_seen_is_set_aside() {
     };
     assert_eq!(forge(vec![unseen.dot], &[]), Some(SetAside::Unseen));
     assert_eq!(forge(vec![unseen.dot], &[(unseen.dot.replica, 1)]), None);
-    // Of its own it has seen those before it: this is its fourth.
+    // An author has seen only its earlier changes, and this is its fourth.
     assert_eq!(forge(vec![Dot::new(replica("a"), 4)], &[]), Some(SetAside::Unseen));
     assert_eq!(forge(vec![Dot::new(replica("a"), 4)], &[]), None);
 }

@@ -1,32 +1,29 @@
-//! What the region that orders waits for before it decides, and who must have what it has decided
-//! before that is agreed.
+//! These rules say which members the sequencer waits for before and after a decision.
 //!
-//! An addition is agreed when all who were members before have it, a removal when all who stay have it.
-//! A region that was removed is not added before its removal is agreed: to one that does not know of
-//! that, a directory that begins anew would be the old one that has lost everything.
+//! An addition is agreed once all earlier members have it, and a removal once all remaining members have it.
+//! A region is added again only after its removal is agreed. A member that missed the removal would mistake
+//! the new directory for the old one after total data loss.
 
 use tombolo_causality::{Dot, RegionId};
 
 use super::{MemberCommand, Membership, Plan};
 
-/// What is waited for before a decision, and for whom.
+/// An unmet prerequisite of a decision, with the members that block it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Before {
-    /// The region that orders has ordered nothing in this life, and these have not said what they have of
-    /// what was ordered before, or have more of it than is there.
+    /// This incarnation has sequenced nothing yet, and these members have or may have earlier catalog changes
+    /// that it lacks.
     Settled(Vec<RegionId>),
-    /// These do not know yet that the region which is to be added was removed.
+    /// These members lack the earlier removal of the region to be added.
     RemovalAgreed(Vec<RegionId>),
 }
 
 impl Membership {
-    /// What `own`, which orders, waits for before it decides a call: one on tables where there is no
-    /// `command`.
+    /// Returns the prerequisite that the sequencer `own` must wait for. `command` is `None` for a table call.
     ///
-    /// `has_no_more` says whether a member is known to have no more of what was ordered before than is here;
-    /// it is there where this region has ordered nothing in this life. The one that is to be removed is heard
-    /// as well, since it alone may know something: all who stay may have forgotten it. `has` says whether a
-    /// member is known to have a change.
+    /// `has_no_more` is given if this incarnation has sequenced nothing yet. It tests that a member has no
+    /// catalog changes that are missing here. A member about to be removed counts too, because it may hold
+    /// the only copy. `has` tests that a member is known to have a change.
     pub fn before(
         &self,
         own: RegionId,
@@ -47,7 +44,7 @@ impl Membership {
         (!lacking.is_empty()).then_some(Before::RemovalAgreed(lacking))
     }
 
-    /// The removal of the region that is to be added, where it was removed.
+    /// Returns the earlier removal, if any, of the region that `command` adds.
     pub fn removal_before(&self, command: &MemberCommand) -> Option<Dot> {
         let MemberCommand::Add { region, .. } = command else { return None };
         match self.plan(&MemberCommand::Remove { region: *region, is_lost: false }) {
@@ -56,7 +53,7 @@ impl Membership {
         }
     }
 
-    /// The members that are not known to have the change `dot`, but for one that it has itself added.
+    /// Returns the members not known to have the change `dot`, except one that this change added.
     pub fn lacking(&self, dot: &Dot, has: impl Fn(RegionId, &Dot) -> bool) -> Vec<RegionId> {
         let waited_for = self.members.iter().filter(|member| member.since != Some(*dot));
         waited_for.map(|member| member.region).filter(|region| !has(*region, dot)).collect()
@@ -93,7 +90,7 @@ mod tests {
 
     const NO_NEED: Option<fn(RegionId) -> bool> = None;
 
-    /// Seeds 1019122 and 1214930: the one that was removed alone had what had been ordered.
+    /// The member to be removed may hold the only copy of a catalog change.
     #[test]
     fn who_begins_anew_hears_all_also_whom_it_removes() {
         let list = founding();

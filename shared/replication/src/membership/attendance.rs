@@ -1,24 +1,24 @@
-//! What a list of members means for the links of one of them.
+//! A new membership determines which links a region opens and closes.
 
 use tombolo_causality::{Dot, RegionId};
 
 use super::{Member, Membership};
 
-/// The links that begin and end with a list.
+/// The links to close and open for a membership.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Attendance {
-    /// With whom a link ends: it is no member, or it was removed and added again, which makes it another
-    /// peer.
+    /// The peers that were removed. A region that was added again counts as a different peer.
     pub parted: Vec<RegionId>,
-    /// With whom one begins, after those have ended.
+    /// The members to connect to, after the other links are closed.
     pub joined: Vec<Member>,
 }
 
 impl Membership {
-    /// What becomes of the `links` of `own`, each of which is with a peer that a change may have added.
+    /// Compares the `links` of `own` with this list. Each link is a peer and the change that added it, if
+    /// any.
     ///
-    /// Nothing where `own` is no member itself: what it has ordered last, its own removal perhaps, others
-    /// may still lack, and they end the links as they learn of it.
+    /// A removed region keeps its links, because peers may still lack its last changes, including the
+    /// removal. They close the links once they apply it.
     pub fn attendance(&self, own: RegionId, links: &[(RegionId, Option<Dot>)]) -> Attendance {
         if !self.contains(own) {
             return Attendance::default();
@@ -59,10 +59,10 @@ mod tests {
         let parted = vec![region("c")];
         let expected = Attendance { parted: parted.clone(), joined: vec![] };
         assert_eq!(without_c.attendance(region("a"), &links), expected);
-        // Who goes itself leaves the links to the others.
+        // A removed region lets its peers close the links.
         assert_eq!(without_c.attendance(region("c"), &links), Attendance::default());
 
-        // Added again it is another peer, also to who never saw it go.
+        // A region that is added again is a new peer, even to one that missed the removal.
         let again = without_c.after(add("c"), by(2));
         let joined = vec![again.member(region("c")).unwrap().clone()];
         assert_eq!(again.attendance(region("a"), &links), Attendance { parted, joined });

@@ -1,40 +1,40 @@
-//! Deciding a change of the list.
+//! A membership command is first planned and then applied to the list.
 
 use tombolo_causality::{Dot, RegionId};
 
 use super::{Member, MemberAddress, Membership, Removed};
 use crate::leader::Refusal;
 
-/// What an operator asks for.
+/// An operator's request to change the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberCommand {
     /// Add a region.
     Add {
         /// Its name.
         region: RegionId,
-        /// Where the others dial it.
+        /// The address that peers dial.
         address: MemberAddress,
     },
     /// Remove a region.
     Remove {
         /// Its name.
         region: RegionId,
-        /// Whether it is gone for good, and its disk with it: nobody waits for what it alone may know.
+        /// True if the region and its disk are lost, so that nothing waits for changes that only it may hold.
         is_lost: bool,
     },
 }
 
-/// What a command comes to.
+/// The effect that a command would have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Plan {
-    /// It is so already, by this change; from the beginning where there is none.
+    /// The command has no effect. The dot is the change that performed it, or `None` for a founding member.
     AsIs(Option<Dot>),
-    /// The list is to change.
+    /// The command changes the list.
     Change,
 }
 
 impl Membership {
-    /// What `command` comes to.
+    /// Validates `command` and returns its effect.
     pub fn plan(&self, command: &MemberCommand) -> Result<Plan, Refusal> {
         match command {
             MemberCommand::Add { region, address } => match self.member(*region) {

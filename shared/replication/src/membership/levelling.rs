@@ -1,24 +1,23 @@
-//! How far the streams of a region that was removed have come, once nobody takes them from it.
+//! The remaining members converge on the final changes of a removed region.
 
 use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-/// What the members that stay have of a region that was removed.
+/// The members' progress in the streams of a removed region.
 ///
-/// Each has let nothing more of it in since it applied the removal, so the end of a stream is the
-/// highest that any of them has; the others get what they lack from those, as from anybody who has
-/// what is missing.
+/// No member accepts changes from that region after applying its removal. Each stream therefore ends at the
+/// highest sequence that any member has, and the others fetch the rest by relay.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Levelling {
-    /// Where its streams end.
+    /// The last sequence of each stream.
     pub ends: BTreeMap<ReplicaId, u64>,
-    /// Who has less.
+    /// The members that have not caught up.
     pub behind: Vec<RegionId>,
 }
 
 impl Levelling {
-    /// How the members, who have `vectors`, stand with what `removed` has left.
+    /// Computes the progress in the streams of `removed` from the members' `vectors`.
     pub fn of(removed: RegionId, vectors: &[(RegionId, VersionVector)]) -> Self {
         let mut ends = BTreeMap::new();
         let left = vectors.iter().flat_map(|(_, vector)| vector.iter());

@@ -1,4 +1,4 @@
-//! Lists, what comes of them, and who is let in.
+//! These tests check membership changes and admission.
 
 use tombolo_causality::{Incarnation, ReplicaId};
 
@@ -78,7 +78,7 @@ fn who_orders_is_the_first_that_is_left() {
     assert_eq!(list.orderer(), Some(region("c")));
     let list = list.after(remove("c"), dot("c", 2));
     assert_eq!(list.orderer(), Some(region("a")));
-    // A removal of somebody else changes nothing of it.
+    // Removing another member keeps the sequencer.
     let list = founding(&["a", "b"]).after(remove("b"), dot("a", 1));
     assert_eq!(list.orderer(), Some(region("a")));
 }
@@ -121,7 +121,7 @@ fn who_was_removed_is_told_so_unless_it_knows_or_has_begun_anew() {
     assert_eq!(list.admission(region("b"), &stranded), Admission::Removed);
     assert_eq!(list.admission(region("b"), &has(&[dot("a", 5)])), Admission::Unknown);
     assert_eq!(list.admission(region("b"), &has(&[])), Admission::Unknown);
-    // Added again, with a new directory or with the old one.
+    // The region is added again and connects with a new or an old directory.
     let list = list.after(add("b"), dot("a", 8));
     assert!(list.removed().is_empty());
     assert_eq!(list.admission(region("b"), &has(&[])), Admission::Newcomer);

@@ -1,4 +1,4 @@
-//! `eventual` answers with whatever this region shows.
+//! `eventual` returns the state that is visible in this region.
 
 use super::ReadLevel;
 

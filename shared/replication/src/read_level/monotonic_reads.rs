@@ -1,4 +1,4 @@
-//! `monotonic_reads` never shows less than the session has read.
+//! `monotonic_reads` never returns an older state than the session has read.
 
 use tombolo_causality::{Session, VersionVector};
 

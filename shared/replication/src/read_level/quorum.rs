@@ -1,4 +1,4 @@
-//! `quorum` shows all that R regions hold. R is a majority unless the table has its own.
+//! `quorum` sees every change that R regions hold between them. R is a majority unless the table sets it.
 
 use super::{ReadLevel, Source};
 use crate::{Strategy, majority};

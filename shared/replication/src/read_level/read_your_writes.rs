@@ -1,4 +1,4 @@
-//! `read_your_writes` shows all writes of the session.
+//! `read_your_writes` sees all writes of the session.
 
 use tombolo_causality::{Session, VersionVector};
 

@@ -1,4 +1,4 @@
-//! `session` shows all that the session has written and read. It orders the session's writes as well.
+//! `session` sees everything that the session has written or read. It also orders the session's writes.
 
 use tombolo_causality::{Session, VersionVector};
 

@@ -1,9 +1,8 @@
-//! What a session has seen and nobody has any more.
+//! The router stops requiring changes that a session has seen but no region has any more.
 //!
-//! It went with a life of a region that is over: the region lives another one, or was removed and
-//! all members know of that. What is left of such a stream ends at the highest that any member has.
-//! Of a member that cannot be heard nobody knows, so nothing is taken for lost before all of them
-//! are.
+//! Only an ended incarnation can lose changes: its region has a new incarnation, or all members have applied
+//! its removal. Its stream ends at the highest sequence that any member has. An unreachable member may have
+//! more, so no change counts as lost until all are reachable.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +11,24 @@ use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use super::{Peer, ReadRouter};
 use crate::Membership;
 
-/// What the region that is asked knows of itself and of the others.
+/// The serving region's knowledge of the cluster.
 #[derive(Clone, Debug)]
 pub struct Here<'a> {
-    /// Who it is.
+    /// The local replica.
     pub own: ReplicaId,
-    /// What it shows.
+    /// The changes visible here.
     pub shown: &'a VersionVector,
-    /// Who takes part.
+    /// The current membership.
     pub members: &'a Membership,
-    /// All others.
+    /// All other members.
     pub peers: Vec<Peer>,
 }
 
 impl ReadRouter {
-    /// Requires no longer what is lost; answers whether anything was. Asked where nobody is known
-    /// to have what is required: what is only late arrives while that is waited for.
+    /// Drops lost changes from the requirement. Returns true if there were any.
+    ///
+    /// Call this when no region is known to have the required changes. Delayed changes arrive during the
+    /// preceding wait.
     pub fn let_go(&mut self, here: &Here<'_>) -> bool {
         let lost = here.ends_before(&self.required);
         self.required.end_at(&lost);
@@ -36,7 +37,7 @@ impl ReadRouter {
         is_any
     }
 
-    /// The streams of which more was required than there is, and where they end.
+    /// Returns the last surviving sequence of each stream with lost required changes.
     pub fn ends(&self) -> &BTreeMap<ReplicaId, u64> {
         &self.ends
     }
@@ -54,7 +55,7 @@ impl Here<'_> {
         lost.collect()
     }
 
-    /// Who `region` is now, where it can be heard.
+    /// Returns the current replica of `region`, if it is reachable.
     fn life(&self, region: RegionId) -> Option<ReplicaId> {
         if region == self.own.region {
             return Some(self.own);
@@ -74,7 +75,7 @@ impl Here<'_> {
         })
     }
 
-    /// The highest that anybody has of `replica`.
+    /// Returns the highest sequence of `replica` that any region has.
     fn end(&self, replica: &ReplicaId) -> u64 {
         let theirs = self.peers.iter().map(|peer| peer.vector.get(replica));
         theirs.fold(self.shown.get(replica), u64::max)
@@ -97,7 +98,7 @@ mod tests {
         entries.iter().copied().collect()
     }
 
-    /// A peer in that life, which has so much.
+    /// Returns a peer in the given incarnation that has applied `has`.
     fn peer(name: &str, life: u64, has: &[(ReplicaId, u64)]) -> Peer {
         let replica = replica(name, life);
         let (region, vector) = (replica.region, vector(has));
@@ -126,7 +127,7 @@ mod tests {
         );
         assert!(router.let_go(&here) && !router.let_go(&here));
         assert_eq!(router.ends(), &[(lost, 5)].into());
-        // What is left of it is not here yet.
+        // The surviving changes have not arrived here yet.
         assert_eq!(
             router.route(0, Shown { vector: &shown, staleness_ms: 0 }, peers),
             Route::Forward { to: replica("b", 1).region }
@@ -176,7 +177,7 @@ mod tests {
         };
         assert_eq!(lets_go(peer("b", 1, &[(by.replica, 7)])), None);
         assert_eq!(lets_go(peer("b", 1, &[(by.replica, 8)])), Some([(gone, 2)].into()));
-        // Somebody has it.
+        // A peer has the change.
         assert_eq!(lets_go(peer("b", 1, &[(by.replica, 8), (gone, 3)])), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Exact outputs of the router.
+//! These tests check the exact outputs of the router.
 
 use tombolo_causality::{Incarnation, ReplicaId};
 

@@ -1,6 +1,6 @@
-//! What a comparison has found.
+//! Findings count the results of a comparison.
 
-/// See the module.
+/// The counts of one comparison with a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Findings {
     /// Spans that were compared.
@@ -9,16 +9,16 @@ pub struct Findings {
     pub compared_items: u64,
     /// Items that were different.
     pub differing_items: u64,
-    /// Of those, the ones that no longer are.
+    /// Differing items that were repaired.
     pub repaired_items: u64,
-    /// Items that were written so often that they were never seen at rest.
+    /// Items that had changes in flight in every round.
     pub in_flight_items: u64,
-    /// Tables that the peer does not have, though it shows the change that defines them.
+    /// Tables that the peer lacks although it has applied their definitions.
     pub missing_tables: u64,
 }
 
 impl Findings {
-    /// Whether both hold the same, as far as nothing was on its way.
+    /// Returns true if both regions held the same data, apart from changes in flight.
     pub fn is_identical(&self) -> bool {
         self.differing_items == 0 && self.missing_tables == 0
     }

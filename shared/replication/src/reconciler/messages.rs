@@ -1,4 +1,4 @@
-//! What the two regions of a comparison say to each other.
+//! The initiator and the responder of a comparison exchange these messages.
 
 use std::sync::Arc;
 
@@ -8,16 +8,16 @@ use tombolo_datatypes::ItemState;
 use super::span::{Listed, Span};
 use crate::{Digest, Key, TableId};
 
-/// Is what you show of these items the same?
+/// A request to compare the digest of a span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compare {
-    /// Chosen by the asker, ascending on a connection.
+    /// The request id, ascending on a connection.
     pub request: u64,
-    /// What the asker shows: the answer waits for it, within bounds.
+    /// The initiator's visible changes. The responder waits for them, up to a timeout.
     pub vector: VersionVector,
-    /// Which items.
+    /// The keys to compare.
     pub span: Span,
-    /// What the asker has of them.
+    /// The initiator's digest of the span.
     pub digest: Digest,
 }
 
@@ -26,72 +26,72 @@ pub struct Compare {
 pub struct Compared {
     /// The request.
     pub request: u64,
-    /// What the answering region shows.
+    /// The responder's visible changes.
     pub vector: VersionVector,
-    /// What came of it.
+    /// The result.
     pub answer: Comparison,
 }
 
-/// What came of comparing.
+/// The result of comparing a span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Comparison {
-    /// They are the same.
+    /// The digests match.
     Same,
-    /// They are not, and this is what is there.
+    /// The digests differ, so the responder lists its items.
     Differs {
         /// All items, in the order of their keys.
         items: Vec<Listed>,
-        /// The last key up to which that is all; nothing where it is all of the span.
+        /// The last key that the list covers, or `None` if it covers the whole span.
         up_to: Option<Key>,
     },
     /// There is no such table here.
     NoSuchTable,
 }
 
-/// These are my states of items that differ: join them, and tell yours.
+/// A request to join the initiator's states of differing items and return the responder's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
-    /// Chosen by the asker, ascending on a connection.
+    /// The request id, ascending on a connection.
     pub request: u64,
-    /// What the asker shows, and its states with it.
+    /// The initiator's visible changes when it read the states.
     pub vector: VersionVector,
-    /// Up to where the asker has forgotten removals.
+    /// The initiator's collection horizon.
     pub cut: VersionVector,
     /// The table.
     pub table: TableId,
-    /// The regions for whose writes the asker speaks: itself, and those with whom it has compared
-    /// everything.
+    /// The regions that back the initiator: normally itself and the peers that matched it in a full
+    /// comparison.
     pub speaks_for: Vec<RegionId>,
     /// The items, in the order of their keys.
     pub items: Vec<(Key, Held)>,
 }
 
-/// The answer to an [`Offer`], once what was joined is durable.
+/// The response to an [`Offer`], sent once the joins are durable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offered {
     /// The request.
     pub request: u64,
-    /// What the answering region showed when it looked.
+    /// The responder's visible changes when it read the states.
     pub vector: VersionVector,
-    /// Up to where it had forgotten removals then.
+    /// Its collection horizon at that time.
     pub cut: VersionVector,
-    /// Its states then, before it joined any, of the first so many items.
+    /// Its states before the joins, for a prefix of the offered items.
     pub items: Vec<Held>,
 }
 
-/// What a region has of an item.
+/// A region's copy of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Held {
-    /// It has never heard of it.
+    /// The region has no state for the item.
     Nothing,
-    /// This.
+    /// The item's state.
     State(Arc<ItemState>),
-    /// More than fits in a frame.
+    /// The state does not fit in a frame.
     TooLarge,
 }
 
 impl Held {
-    /// The state, where it is told.
+    /// Returns the state, if it is included.
     pub fn state(&self) -> Option<&Arc<ItemState>> {
         match self {
             Self::State(state) => Some(state),

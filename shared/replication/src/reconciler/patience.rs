@@ -1,11 +1,12 @@
-//! How long one region waits to show what the other did when it looked. The log brings it in about
-//! the time of the way; what is still missing after that counts as being on its way.
+//! A comparison waits briefly for the log to deliver the peer's visible changes.
+//!
+//! That normally takes one network delay. Changes still missing after the timeout count as in flight.
 
-/// How long it is waited at most, in ms.
+/// The longest wait, in ms.
 pub const WAIT_MS_MAX: u64 = 2_000;
 
-/// Whether the log is waited for: as long as that was not in vain. Otherwise it is further behind than
-/// is worth waiting for each time.
+/// An adaptive timeout. It drops to zero after it expires, because the log is then too far behind to wait
+/// for.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
     is_left: bool,
@@ -18,12 +19,12 @@ impl Default for Patience {
 }
 
 impl Patience {
-    /// How long it is to be waited next, in ms.
+    /// Returns the next timeout, in ms.
     pub fn wait_ms(self) -> u64 {
         if self.is_left { WAIT_MS_MAX } else { 0 }
     }
 
-    /// What came of waiting: whether the log had brought everything by then.
+    /// Returns the timeout after a wait. `is_shown` is true if the log had delivered everything.
     #[must_use]
     pub fn after(self, is_shown: bool) -> Self {
         Self { is_left: is_shown }

@@ -1,4 +1,4 @@
-//! A span of a table's keys, and what two regions have in it, by digest.
+//! Regions compare a table by the digests of its key spans.
 
 use core::cmp::Ordering;
 
@@ -9,28 +9,28 @@ use crate::{Digest, Key, TableId};
 pub struct Span {
     /// The table.
     pub table: TableId,
-    /// Those behind this one; all from the first where there is none.
+    /// The exclusive lower bound, or `None` for the start of the table.
     pub after: Option<Key>,
-    /// Up to this one, itself included; all to the last where there is none.
+    /// The inclusive upper bound, or `None` for the end of the table.
     pub to: Option<Key>,
 }
 
-/// An item by its key, and what stands for its whole state.
+/// An item's key and the digest of its whole state.
 pub type Listed = (Key, Digest);
 
 impl Span {
-    /// All of a table.
+    /// Returns the span of a whole table.
     pub fn of(table: TableId) -> Self {
         Self { table, after: None, to: None }
     }
 
-    /// Whether `key` is in it.
+    /// Returns true if `key` lies in the span.
     pub fn contains(&self, key: &Key) -> bool {
         self.after.as_ref().is_none_or(|after| after < key)
             && self.to.as_ref().is_none_or(|to| key <= to)
     }
 
-    /// Cuts it after `key`, which is in it, and answers what comes behind; nothing where it ends
+    /// Ends the span at `key`, which must lie in it. Returns the remainder, or `None` if it already ended
     /// there.
     pub fn cut(&mut self, key: &Key) -> Option<Self> {
         if self.to.as_ref() == Some(key) {
@@ -42,17 +42,16 @@ impl Span {
 }
 
 impl Digest {
-    /// What stands for an item's whole state, encoded as `row`: also for what is only remembered of
-    /// it.
+    /// Hashes an item's encoded state, including its tombstones and metadata.
     pub fn of_row(row: &[u8]) -> Self {
         Self::of(&blake3::hash(row))
     }
 
-    /// What stands for all these items.
+    /// Hashes a list of items.
     pub fn of_items(items: &[Listed]) -> Self {
         let mut hasher = blake3::Hasher::new();
         for (key, digest) in items {
-            // Length first, so that no two lists have the same bytes.
+            // The length prefix makes the encoding unambiguous.
             hasher.update(&(key.as_str().len() as u64).to_be_bytes());
             hasher.update(key.as_str().as_bytes());
             hasher.update(&digest.0);
@@ -67,8 +66,7 @@ impl Digest {
     }
 }
 
-/// The keys of which only one list knows, or both otherwise; and how many keys there are in all.
-/// Both are in the order of their keys.
+/// Returns the keys that differ between two sorted lists, and the number of distinct keys.
 pub(super) fn differing(ours: &[Listed], theirs: &[Listed]) -> (Vec<Key>, u64) {
     let (mut ours, mut theirs) = (ours.iter().peekable(), theirs.iter().peekable());
     let (mut keys, mut all) = (Vec::new(), 0);
@@ -123,7 +121,7 @@ mod tests {
         assert_eq!(whole.cut(&key("c")), None);
     }
 
-    /// Bug of others: an XOR of leaves hides missing rows, a hash of the keys other values.
+    /// An XOR of leaf hashes can hide missing rows, and a hash of keys alone hides changed values.
     #[test]
     fn a_digest_tells_apart_a_missing_row_and_another_value() {
         let all = [("a", 1), ("b", 2), ("c", 1)];

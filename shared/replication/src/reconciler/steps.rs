@@ -1,4 +1,4 @@
-//! What happens to a reconciler, and what it wants done.
+//! The reconciler consumes inputs and produces outputs.
 
 use std::sync::Arc;
 
@@ -8,23 +8,23 @@ use tombolo_datatypes::ItemState;
 use super::{Compare, Compared, Findings, Held, Listed, Offer, Offered, Span};
 use crate::{Key, TableId};
 
-/// How much may be under way.
+/// The bounds of a reconciler.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Spans that were asked for and wait for an answer, or differ and wait for their turn.
+    /// The maximum number of spans that await a response or a repair round.
     pub spans_max: usize,
-    /// How often an item is looked at whose difference may only be on its way.
+    /// The maximum number of checks of an item whose difference may be in flight.
     pub rounds_max: u32,
 }
 
-/// What happens to a reconciler.
+/// An event for the reconciler.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// The answer to [`Output::Read`].
     Read {
-        /// What was read; nothing where the table is no longer there.
+        /// The items read, or `None` if the table was dropped.
         listing: Option<Listing>,
-        /// What is left of the span.
+        /// The unread remainder of the span.
         rest: Option<Span>,
     },
     /// The answer to [`Output::Await`].
@@ -34,71 +34,70 @@ pub enum Input {
     },
     /// The peer has answered a [`Compare`].
     Compared(Compared),
-    /// The answer to [`Output::Load`]: of the first so many keys, at least one.
+    /// The answer to [`Output::Load`], for a non-empty prefix of the keys.
     Loaded {
-        /// What this region shows with them.
+        /// The changes visible in the view that was read.
         vector: VersionVector,
-        /// Up to where it has forgotten removals.
+        /// The collection horizon of that view.
         cut: VersionVector,
-        /// What it has of them.
+        /// The local copies of the items.
         items: Vec<Held>,
     },
     /// The peer has answered an [`Offer`].
     Offered(Offered),
     /// The answer to [`Output::Join`], once it is durable.
     Joined {
-        /// How many were not joined: of writes that neither side can vouch for, or no longer to be
-        /// joined.
+        /// The number of states not joined, because they are disputed or no longer eligible.
         left_over: u64,
     },
 }
 
-/// What a region shows of a span.
+/// A region's items in one span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listing {
     /// The span.
     pub span: Span,
     /// Its items, in the order of their keys.
     pub items: Vec<Listed>,
-    /// What the region shows with them.
+    /// The changes visible in the view that was read.
     pub vector: VersionVector,
 }
 
-/// What the reconciler wants done.
+/// An action that the reconciler requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Storage: list the beginning of this span, in one view.
     Read(Span),
-    /// The network: ask the peer.
+    /// Network: send this request to the peer.
     Compare(Compare),
-    /// Storage: once `vector` is shown here, or it takes too long, the states of these items, in
-    /// one view. As many as fit in a frame.
+    /// Storage: wait for `vector`, up to a timeout. Then read as many of these items from one view as fit in
+    /// a frame.
     Load {
         /// The table.
         table: TableId,
         /// The keys, ascending.
         keys: Vec<Key>,
-        /// What the peer shows.
+        /// The peer's visible changes.
         vector: VersionVector,
     },
-    /// Storage: say when `vector` is shown here, or when it has taken too long.
+    /// Storage: report when `vector` is visible or the wait times out.
     Await {
         /// The table that the peer does not have.
         table: TableId,
-        /// What the peer shows.
+        /// The peer's visible changes.
         vector: VersionVector,
     },
-    /// The network: offer the peer these states.
+    /// Network: offer these states to the peer.
     Offer(Offer),
-    /// The leader: once `vector` is shown here, or it takes too long, join these.
+    /// Leader: wait for `vector`, up to a timeout. Then join these states.
     Join {
         /// The table.
         table: TableId,
         /// The peer's states.
         items: Vec<(Key, Arc<ItemState>)>,
-        /// What the peer showed with them.
+        /// The peer's visible changes when it read them.
         vector: VersionVector,
     },
-    /// Whoever asked: this was found.
+    /// Caller: the comparison is complete.
     Done(Findings),
 }

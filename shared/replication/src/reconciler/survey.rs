@@ -1,48 +1,52 @@
-//! Comparing with one peer after the other, and for whom this region speaks meanwhile.
+//! A survey compares with each peer in sequence and tracks this region's merge authority.
 //!
-//! Where regions tell differently of one write, two that agree are believed against a third, and one
-//! against another where it is the author. So as long as this region knows of nobody who holds the
-//! same, and there is somebody left to ask, it settles nothing: it might be the one that is damaged, its
-//! own writes included, and would spread that. Peers with whom something was left over are asked once
-//! more at the end: in the name of all who agree; for itself alone where only one peer is of another
-//! mind; and where several are, for nobody, so that each of them is right about its own writes. What is
-//! then still left over another region can settle, which is asked to compare.
+//! In a dispute, two agreeing regions outvote a third. Between two single regions, the write's author wins.
+//! This region may itself be the damaged one, even in its own writes, so it settles nothing until a peer
+//! agrees with it or all are compared.
+//!
+//! Peers with remaining differences get a second round, with this authority:
+//!
+//! - all agreeing regions, if any peer agrees;
+//! - this region alone, if only one peer disagrees;
+//! - none, if several disagree, so that each of them wins for its own writes.
+//!
+//! A comparison started in another region can settle any remaining dispute.
 
 use tombolo_causality::RegionId;
 
-/// How a comparison with a peer has ended.
+/// The outcome of a comparison with one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ended {
-    /// Both hold the same now.
+    /// Both regions now hold the same data.
     Level,
-    /// Something is left over.
+    /// Some differences remain.
     Different,
     /// Not everything was compared.
     Incomplete,
 }
 
-/// See the module.
+/// The schedule of comparisons with all peers.
 #[derive(Debug)]
 pub struct Survey {
     own: RegionId,
     peers: Vec<RegionId>,
-    /// How the first turn of each has ended.
+    /// The outcome of each peer's first round.
     ended: Vec<Ended>,
-    /// How many have had a second turn, or need none.
+    /// The number of peers that have had a second round or need none.
     again: usize,
 }
 
 impl Survey {
-    /// One by `own` of these peers, in their order.
+    /// Creates a survey in which `own` visits `peers` in order.
     pub fn new(own: RegionId, peers: Vec<RegionId>) -> Self {
         Self { own, peers, ended: Vec::new(), again: 0 }
     }
 
-    /// Whom to compare with next, and for whose writes this region speaks then.
+    /// Returns the next peer and the regions that back this one against it.
     pub fn next_peer(&mut self) -> Option<(RegionId, Vec<RegionId>)> {
         if let Some(peer) = self.peers.get(self.ended.len()) {
             let agree = self.who_agree();
-            // Whoever speaks for the other settles nothing.
+            // Claiming the peer's own authority leaves every dispute open.
             let alone = if self.peers.len() == 1 { self.own } else { *peer };
             return Some((*peer, if agree.len() > 1 { agree } else { vec![alone] }));
         }
@@ -58,7 +62,7 @@ impl Survey {
         Some((peer, if is_alone { Vec::new() } else { agree }))
     }
 
-    /// The comparison that [`Self::next_peer`] has named has ended so.
+    /// Records the outcome for the peer that [`Self::next_peer`] returned.
     pub fn ended(&mut self, ended: Ended) {
         if self.ended.len() < self.peers.len() {
             self.ended.push(ended);
@@ -67,7 +71,7 @@ impl Survey {
         }
     }
 
-    /// This region, and those that hold the same.
+    /// Returns this region and the peers that hold the same data.
     fn who_agree(&self) -> Vec<RegionId> {
         let level = self.peers.iter().zip(&self.ended).filter(|(_, ended)| **ended == Ended::Level);
         core::iter::once(self.own).chain(level.map(|(peer, _)| *peer)).collect()
@@ -82,7 +86,7 @@ mod tests {
         RegionId::new(name).unwrap()
     }
 
-    /// Whom `a` compares with and for whom it then speaks, where each first turn ends so.
+    /// Returns the peer and authority of each round of `a`, given the first-round outcomes.
     fn turns(ends: &[(&str, Ended)]) -> Vec<String> {
         let peers = ends.iter().map(|(name, _)| region(name)).collect();
         let mut survey = Survey::new(region("a"), peers);
@@ -102,7 +106,7 @@ mod tests {
         assert_eq!(turns(&[("b", Level), ("c", Level)]), ["b for b", "c for ab"]);
         let ends = [("b", Different), ("c", Level), ("d", Incomplete)];
         assert_eq!(turns(&ends), ["b for b", "c for c", "d for ac", "b for ac"]);
-        // Another cannot be asked: as with one peer.
+        // An incomplete comparison leaves the same authority as a single peer does.
         let ends = [("b", Different), ("c", Incomplete)];
         assert_eq!(turns(&ends), ["b for b", "c for c", "b for a"]);
         let ends = [("b", Different), ("c", Different)];

@@ -1,4 +1,4 @@
-//! Exact outputs of the reconciler.
+//! These tests check the exact outputs of the reconciler.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::Key;
 
 const LIMITS: Limits = Limits { spans_max: 2, rounds_max: 2 };
 
-/// Where no removal was ever forgotten.
+/// The horizon before any garbage collection.
 static NOTHING: VersionVector = VersionVector::new();
 
 fn region(name: &str) -> RegionId {
@@ -33,7 +33,7 @@ fn key(text: &str) -> Key {
     Key::new(text).unwrap()
 }
 
-/// A register that was written by these changes of a region, one on top of the other.
+/// Returns a register that these changes of one region overwrote in sequence.
 fn written(name: &str, seqs: impl IntoIterator<Item = u64>) -> Held {
     let mut state = ItemState::new(DataType::Register);
     let mut before = Vec::new();
@@ -51,7 +51,7 @@ fn state(held: &Held) -> Arc<ItemState> {
     Arc::clone(held.state().unwrap())
 }
 
-/// Items by key and a number for what they hold.
+/// Lists items by key, with a number in place of each digest.
 fn listed(items: &[(&str, u8)]) -> Vec<Listed> {
     items.iter().map(|(text, digest)| (key(text), Digest([*digest; 16]))).collect()
 }
@@ -111,7 +111,7 @@ fn loaded(vector: &VersionVector, items: &[&Held]) -> Input {
     Input::Loaded { vector: vector.clone(), cut: VersionVector::new(), items }
 }
 
-/// A reconciler of one table that has been told that the peer has otherwise what is listed.
+/// Returns a reconciler of one table after the peer has reported a difference.
 fn doubting(ours: &[(&str, u8)], theirs: &[(&str, u8)], shown: &VersionVector) -> Reconciler {
     let mut reconciler = Reconciler::new(LIMITS, [table(1)], vec![region("a")]);
     reconciler.begin();
@@ -132,7 +132,7 @@ fn what_is_the_same_is_read_span_by_span_and_nothing_else_is_done() {
     let outputs = reconciler.handle(read(first.clone(), Some(rest.clone()))).unwrap();
     assert_eq!(outputs, [compare(1, &first), Output::Read(rest.clone())]);
 
-    // Two are under way: the next is read when one is answered.
+    // Two spans are outstanding, so the next read waits for a response.
     let second = listing(rest, &[("c", 3)], &shown);
     assert_eq!(reconciler.handle(read(second.clone(), None)).unwrap(), [compare(2, &second)]);
     let outputs = reconciler.handle(compared(1, &shown, Comparison::Same)).unwrap();
@@ -184,7 +184,7 @@ fn what_is_on_its_way_is_looked_at_again_and_is_no_difference() {
     let (behind, ahead) = (vector(&[("a", 4)]), vector(&[("a", 5)]));
     let mut reconciler = doubting(&[("k", 1)], &[("k", 2)], &ahead);
     let (old, new, newest) = (written("a", [4]), written("a", [4, 5]), written("a", [4, 5, 6]));
-    // The peer has not heard of the latest change, then of none of two, and so for ever.
+    // The peer is one change behind in every round.
     reconciler.handle(loaded(&ahead, &[&new])).unwrap();
     let outputs = reconciler.handle(offered(2, &behind, &[&old])).unwrap();
     assert_eq!(outputs, [load(&["k"], &ahead)]);
@@ -212,11 +212,11 @@ fn what_has_come_to_rest_when_it_is_looked_at_again_is_the_same() {
 #[test]
 fn a_change_that_is_shown_and_lacks_is_a_difference_also_while_others_are_on_their_way() {
     let (asker, answerer) = (vector(&[("a", 9), ("b", 3)]), vector(&[("a", 9), ("b", 4)]));
-    // The peer lacks what it shows, and has something that is not here yet.
+    // The peer's item lacks an applied change, and has one that is still in flight.
     let (ours, theirs) = (written("a", [9]), written("b", [4]));
     let seen = verdict((&ours, &asker), (&theirs, &answerer), &NOTHING);
     assert_eq!(seen, Verdict::Different);
-    // It does not show yet all that it would join: not now.
+    // The peer has not applied all changes in the offered state, so the join must wait.
     let mut both = ItemState::clone(&state(&written("a", [10])));
     both.join(&state(&written("b", [2])));
     let ahead = vector(&[("a", 10), ("b", 9)]);
@@ -225,14 +225,14 @@ fn a_change_that_is_shown_and_lacks_is_a_difference_also_while_others_are_on_the
     assert_eq!(seen, Verdict::DifferentYetAhead);
 }
 
-/// Seed 211464: a deletion that others had forgotten was undone by the state of who had yet to show it.
+/// Otherwise a lagging region's state could resurrect an item whose tombstone is collected.
 #[test]
 fn what_lies_within_a_cut_that_one_side_has_yet_to_show_is_on_its_way() {
     let (cut, behind) = (vector(&[("a", 5)]), vector(&[("a", 3)]));
     let (old, new, shown) = (written("a", [3]), written("a", [6]), vector(&[("a", 6)]));
     let asked = verdict((&old, &behind), (&new, &shown), &cut);
     assert_eq!((asked, verdict((&new, &shown), (&old, &behind), &cut)), (Verdict::InFlight, asked));
-    // Once both show it, what is not there is lost.
+    // Once both have applied the horizon, a missing write is a real difference.
     assert_eq!(verdict((&old, &shown), (&new, &shown), &cut), Verdict::Different);
 }
 
@@ -245,7 +245,7 @@ fn states_of_the_same_changes_that_differ_are_different() {
     )));
     let seen = verdict((&written("a", [9]), &shown), (&other, &shown), &NOTHING);
     assert_eq!(seen, Verdict::Different);
-    // A state that has seen more than its region shows is damaged, and nothing on its way.
+    // A state that is ahead of its own region is damaged, not in flight.
     let seen = verdict((&written("a", [9]), &shown), (&written("a", [10]), &shown), &NOTHING);
     assert_eq!(seen, Verdict::DifferentYetAhead);
     let seen = verdict((&Held::TooLarge, &shown), (&other, &shown), &NOTHING);
@@ -267,7 +267,7 @@ fn what_is_too_large_to_be_sent_is_told_as_a_difference_that_stays() {
     }
 }
 
-/// It would come back to the peer with the state, unseen.
+/// A join would bypass the peer's quarantine.
 #[test]
 fn what_the_peer_has_set_aside_is_told_as_a_difference_that_stays() {
     let shown = vector(&[("a", 3)]);
@@ -331,11 +331,11 @@ fn a_table_that_the_peer_lacks_is_waited_for_before_it_is_missing() {
         reconciler.handle(read(listing(span(None, None), &[], &after), None)).unwrap();
         reconciler
     };
-    // It has not heard of the definition.
+    // The peer has not received the definition.
     let outputs = start().handle(compared(1, &before, Comparison::NoSuchTable)).unwrap();
     assert_eq!(outputs, [Output::Done(Findings { spans: 1, ..Findings::default() })]);
 
-    // It has dropped it, which has not arrived here; or it has lost it.
+    // Either the peer's drop is still in flight, or the peer has lost the table.
     let awaited = Input::Awaited { table: table(1) };
     let again = Output::Read(Span::of(table(1)));
     let wait = || Output::Await { table: table(1), vector: after.clone() };
@@ -369,7 +369,7 @@ fn an_answer_that_does_not_fit_its_question_is_refused() {
     };
     for answer in [
         compared(2, &shown, Comparison::Same),
-        // Keys beyond the span, and lists that lead nowhere.
+        // These responses have keys outside the span, or invalid bounds.
         compared(1, &shown, differs(&[("z", 1)], None)),
         compared(1, &shown, differs(&[("b", 1)], Some("z"))),
         compared(1, &shown, differs(&[("c", 1)], Some("b"))),
@@ -401,6 +401,6 @@ fn the_answering_region_joins_what_differs_and_nothing_else() {
         to_join(&asked, &ours, (shows, &NOTHING)).map(|(key, _)| key.as_str().to_owned()).collect()
     };
     assert_eq!(joined(&shown), ["a", "c", "d"]);
-    // Before it shows the change itself, that is on its way.
+    // The change is in flight until the responder has applied it.
     assert_eq!(joined(&vector(&[("a", 4)])), ["d"]);
 }

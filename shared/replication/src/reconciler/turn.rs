@@ -1,4 +1,4 @@
-//! Items that differ, or may: loaded, offered to the peer and joined, as many at a time as fit.
+//! A repair round loads, offers and joins the items that may differ, one frame at a time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -9,37 +9,37 @@ use super::verdict::common_cut;
 use super::{Findings, Held, Misfit, Offer, Offered, Output, Verdict, verdict};
 use crate::{Key, TableId};
 
-/// Items of one table.
+/// Items of one table that may differ.
 #[derive(Debug)]
 pub(super) struct Doubtful {
     pub(super) table: TableId,
     pub(super) keys: VecDeque<Key>,
-    /// What the peer showed.
+    /// The peer's visible changes.
     pub(super) vector: VersionVector,
-    /// How often they were looked at.
+    /// The number of completed rounds.
     pub(super) rounds: u32,
 }
 
-/// Those that have their turn.
+/// One pass over a group of suspect items.
 #[derive(Debug)]
 pub(super) struct Turn {
     doubtful: Doubtful,
     stage: Stage,
-    /// Those that have to be looked at again, and why.
+    /// The items to recheck, with their verdicts.
     later: Vec<(Key, Verdict)>,
 }
 
 #[derive(Debug)]
 enum Stage {
-    /// The next are to be loaded.
+    /// The next items must be loaded.
     Next,
     Loading,
     Offered(Offer),
-    /// So many are being joined.
+    /// This many items are being joined.
     Joining(u64),
 }
 
-/// What comes next.
+/// The next step of a round.
 #[derive(Debug)]
 pub(super) enum Step {
     Load(Output),
@@ -84,7 +84,7 @@ impl Turn {
         Ok(Output::Offer(offer))
     }
 
-    /// Takes in what the peer has; of what may have seen one of `unwelcome` it has joined nothing.
+    /// Handles the peer's states. The peer has joined no state that may include a change in `unwelcome`.
     pub(super) fn offered(
         &mut self,
         offered: Offered,
@@ -99,7 +99,7 @@ impl Turn {
         if request != offer.request || !(1..=offer.items.len()).contains(&items.len()) {
             return Err(misfit);
         }
-        // What the peer had no room to answer comes first next time.
+        // Items that did not fit in the response lead the next offer.
         for (key, _) in offer.items[items.len()..].iter().rev() {
             self.doubtful.keys.push_front(key.clone());
         }
@@ -112,11 +112,11 @@ impl Turn {
         for ((key, ours), theirs) in offer.items.into_iter().zip(items) {
             match verdict((&ours, &offer.vector), (&theirs, &vector), &cut) {
                 Verdict::Same => {}
-                // It stays different, whatever is done here.
+                // No local join can repair this difference.
                 Verdict::Different if is_unwelcome(&ours) => findings.differing_items += 1,
                 Verdict::Different => {
                     joined += 1;
-                    // What the peer has never heard of it has joined, and there is nothing to join.
+                    // If the peer lacked the item, it has joined ours and there is nothing to join here.
                     joins.extend(theirs.state().map(|state| (key, Arc::clone(state))));
                 }
                 later => self.later.push((key, later)),
@@ -139,7 +139,7 @@ impl Turn {
         }
     }
 
-    /// What of it is to have another turn; after the last one it is counted.
+    /// Returns the items that need another round. After the last round, counts them instead.
     pub(super) fn over(self, rounds_max: u32, findings: &mut Findings) -> Option<Doubtful> {
         let Self { doubtful, later, .. } = self;
         let rounds = doubtful.rounds + 1;

@@ -1,7 +1,7 @@
-//! Whether two states of one item are different, or only of different moments.
+//! A verdict distinguishes real differences between two states of an item from replication lag.
 //!
-//! One region may have forgotten removals that the other still remembers. So both are looked at as
-//! they are once both have forgotten as far as either has.
+//! One region may have collected tombstones that the other still holds, so both states are compared at the
+//! later horizon.
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
@@ -9,34 +9,33 @@ use tombolo_datatypes::ItemState;
 use super::messages::{Held, Offer};
 use crate::Key;
 
-/// What comes of looking at an item's two states.
+/// The result of comparing two states of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// They are the same.
     Same,
-    /// Each lacks only what its region has not shown yet: no difference, as far as can be told.
+    /// Each state lacks only changes that its region has not applied yet.
     InFlight,
-    /// One lacks what its region shows, or they tell differently of the same changes: to be joined.
+    /// A state lacks an applied change, or the two disagree about a change. They must be joined.
     Different,
-    /// The same, but one of them has seen what the region that would join it does not show yet, or
-    /// what nobody has: not to be joined now.
+    /// The states differ but cannot be joined now: one has seen changes that the responder, or its own
+    /// region, has not applied.
     DifferentYetAhead,
-    /// One of them is not told.
+    /// A state was too large to send.
     Untold,
 }
 
-/// What a region has of an item, and what it shows with it.
+/// A region's copy of an item, and the changes visible with it.
 pub type Seen<'a> = (&'a Held, &'a VersionVector);
 
-/// Up to where both will have forgotten removals: cuts come in one order, so one of them holds the
-/// other.
+/// Returns the later of two collection horizons, which are totally ordered.
 pub(super) fn common_cut(one: &VersionVector, other: &VersionVector) -> VersionVector {
     let mut cut = one.clone();
     cut.join(other);
     cut
 }
 
-/// Both regions come to the same verdict, since both look at the same.
+/// Compares two copies of an item. Both regions use the same inputs and reach the same verdict.
 pub fn verdict(
     (asker, asker_shows): Seen<'_>,
     (answerer, answerer_shows): Seen<'_>,
@@ -50,11 +49,11 @@ pub fn verdict(
         return Verdict::Same;
     }
     if !asker_shows.descends(cut) || !answerer_shows.descends(cut) {
-        // Of what lies within the cut nothing can be left out while one side has yet to show some of it.
+        // Changes within the horizon can be ignored only after both sides have applied all of them.
         return Verdict::InFlight;
     }
     let (of_asker, of_answerer) = (context(asker), context(answerer));
-    // What an item has seen its region shows: anything else is damage.
+    // An item that has seen more than its region has applied is damaged.
     let are_sound = asker_shows.descends(&of_asker) && answerer_shows.descends(&of_answerer);
     let beyond =
         |state: Option<ItemState>| state.map(|state| state.context().clone()).unwrap_or_default();
@@ -74,8 +73,7 @@ fn context(held: &Held) -> VersionVector {
     held.state().map(|state| state.context().clone()).unwrap_or_default()
 }
 
-/// The asker's states that the answering region joins, which has `ours` of them, shows `shows`
-/// and has forgotten removals up to `cut`.
+/// Returns the offered states that the responder must join, given its copies, visible changes and horizon.
 pub fn to_join<'a>(
     offer: &'a Offer,
     ours: &'a [Held],
@@ -92,13 +90,13 @@ pub fn to_join<'a>(
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Lack {
     None,
-    /// Of what the region has not shown yet.
+    /// The item lacks only changes that its region has not applied.
     Hidden,
-    /// Of what it shows: the item should have it.
+    /// The item lacks a change that its region has applied.
     Shown,
 }
 
-/// What an item of context `ours` lacks of `theirs`, where its region shows `shows`.
+/// Classifies the changes in `theirs` that the context `ours` lacks, in a region that has applied `shows`.
 fn lack(ours: &VersionVector, theirs: &VersionVector, shows: &VersionVector) -> Lack {
     let missing = theirs.iter().filter(|(replica, seq)| *seq > ours.get(replica));
     missing.fold(Lack::None, |lack, (replica, seq)| {

@@ -1,4 +1,4 @@
-//! What holds of a comparison with one peer as a whole: what each side shows and has set aside.
+//! A comparison's conclusion also depends on each side's visible and quarantined changes.
 
 use std::sync::Arc;
 
@@ -7,35 +7,34 @@ use tombolo_causality::{Dot, VersionVector};
 use super::{Ended, Findings};
 use crate::Exceptions;
 
-/// See the module.
+/// The vectors and quarantines of both sides during one comparison.
 #[derive(Debug)]
 pub struct Whole {
-    /// What was shown here at the beginning.
+    /// The changes visible here at the start.
     vector: Arc<VersionVector>,
-    /// What of it was set aside.
+    /// The changes quarantined here at the start.
     exceptions: Arc<Exceptions>,
-    /// What the peer had set aside at the beginning: it only grows.
+    /// The peer's quarantined changes at the start. Its quarantine only grows.
     set_aside: Vec<Dot>,
-    /// What the peer has said that it shows.
+    /// The changes that the peer has reported as visible.
     shown: VersionVector,
 }
 
-/// What came of comparing everything with one peer.
+/// The result of a full comparison with one peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conclusion {
-    /// What this region showed when it began: as of this both hold the same, where they do.
+    /// The changes visible here at the start. The result holds as of this vector.
     pub vector: VersionVector,
-    /// What was found.
+    /// The counts of the comparison.
     pub findings: Findings,
-    /// Changes of the vector that one of both has set aside, and the other shows.
+    /// The number of changes in the vector that one side quarantined and the other applied.
     pub differing_exceptions: usize,
-    /// Whether the peer did not show that vector to the end.
+    /// True if the peer had not reached the vector by the end.
     pub is_behind: bool,
 }
 
 impl Whole {
-    /// One that begins where this region shows `vector` without `exceptions`, and the peer `shown`
-    /// without `set_aside`.
+    /// Starts from the local and the peer's visible and quarantined changes.
     pub fn new(
         (vector, exceptions): (&Arc<VersionVector>, &Arc<Exceptions>),
         (shown, set_aside): (VersionVector, Vec<Dot>),
@@ -44,23 +43,23 @@ impl Whole {
         Self { vector, exceptions, set_aside, shown }
     }
 
-    /// What the peer has set aside.
+    /// Returns the peer's quarantined changes.
     pub fn set_aside(&self) -> &[Dot] {
         &self.set_aside
     }
 
-    /// What the peer has set aside and this region has not: it joins no state that may show it.
+    /// Returns the changes that only the peer has quarantined. It joins no state that may include them.
     pub fn unwelcome(&self) -> Vec<Dot> {
         self.set_aside.iter().filter(|dot| !self.exceptions.contains(dot)).copied().collect()
     }
 
-    /// The peer says that it shows `vector`.
+    /// Records that the peer has applied `vector`.
     pub fn hears(&mut self, vector: &VersionVector) {
         self.shown.join(vector);
     }
 
-    /// It has ended with these findings. Asked after everything else, the peer tells by `set_aside`
-    /// of all that it has shown in the meantime.
+    /// Ends the comparison. The peer's `set_aside` must be requested last, so that it covers every vector
+    /// reported meanwhile.
     pub fn conclude(self, findings: Findings, set_aside: &[Dot]) -> Conclusion {
         let Self { vector, exceptions, shown, .. } = self;
         let of_both = vector.iter().map(|(replica, seq)| (replica, seq.min(shown.get(&replica))));
@@ -72,12 +71,12 @@ impl Whole {
 }
 
 impl Conclusion {
-    /// Whether both held the same, before anything was repaired.
+    /// Returns true if both sides held the same data before any repair.
     pub fn is_identical(&self) -> bool {
         !self.is_behind && self.differing_exceptions == 0 && self.findings.is_identical()
     }
 
-    /// How it has ended, as far as others are concerned.
+    /// Returns the outcome for the survey.
     pub fn ended(&self) -> Ended {
         let Findings { differing_items, repaired_items, missing_tables, .. } = self.findings;
         let is_level = differing_items == repaired_items && missing_tables == 0;

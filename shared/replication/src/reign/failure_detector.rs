@@ -6,10 +6,10 @@ use tombolo_causality::RegionId;
 
 use crate::{Membership, Reign, Takeover};
 
-/// The region that takes over when `suspects` reach each other and do not hear the home.
+/// Returns the region that takes over when `suspects` reach each other but not the home.
 ///
-/// The suspects must be at least half of the members, and enough to complete the takeover. A deposed
-/// region does not take the table back from a home that serves.
+/// They must be at least half of the members, and enough to complete the takeover. A deposed region does not
+/// take the table back from a serving home.
 pub fn successor(
     reign: &Reign,
     members: &Membership,

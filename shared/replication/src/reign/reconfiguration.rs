@@ -8,7 +8,8 @@ use super::{Holder, Redundancy, Reign, ReignEnd, Takeover};
 use crate::leader::Refusal;
 use crate::{Consistency, LeaderFollower, Strategy, TableDefinition};
 
-/// See the module. Homes ask for theirs on the condition that the table's version is unchanged.
+/// A change to a table's replication. A home requests one on the condition that the table's version is
+/// unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reconfiguration {
     /// Sets the strategy, and the default consistency if one is named.

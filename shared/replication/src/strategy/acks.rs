@@ -14,7 +14,7 @@ pub trait AckPolicy {
     /// The number of followers that a write waits for, when the home has `available` followers.
     fn followers(&self, available: usize) -> usize;
 
-    /// Whether it promises that an acknowledged write outlives its home.
+    /// Returns true if the policy promises that an acknowledged write outlives its home.
     fn survives_failover(&self) -> bool;
 }
 

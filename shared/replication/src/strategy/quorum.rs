@@ -16,7 +16,7 @@ pub struct Quorum {
     pub w: usize,
     /// The regions that a read asks.
     pub r: usize,
-    /// Whether a write first reads its item, so that it wins over all writes acknowledged before.
+    /// True if a write first reads its item, so that it wins over all previously acknowledged writes.
     pub is_ordered: bool,
 }
 
@@ -52,7 +52,7 @@ impl Quorum {
         Self { n: members, w: self.w.min(members), r: r.min(members), ..self }
     }
 
-    /// Whether every read meets every acknowledged write: W + R > N.
+    /// Returns true if every read quorum intersects every write quorum: W + R > N.
     pub fn overlaps(self) -> bool {
         self.w + self.r > self.n
     }

@@ -1,4 +1,4 @@
-//! Two regions, and an item that both write.
+//! This fixture lets two regions write the same item.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -49,7 +49,7 @@ pub(crate) fn pair(data_type: DataType, resolver: ResolverKind, limits: ItemLimi
 }
 
 impl Region {
-    /// The same with other limits, as after a restart with other settings.
+    /// Changes the limits, as a restart with new settings would.
     pub(crate) fn with_limits(self, limits: ItemLimits) -> Self {
         Self { leader: self.leader.with_limits(limits), ..self }
     }
@@ -58,7 +58,7 @@ impl Region {
         self.decide(Command::new(item.clone(), operation))
     }
 
-    /// Where the item is as it is here.
+    /// Writes on the condition of the item's current version.
     fn write_on_it(&mut self, item: &ItemKey, operation: Operation) -> Change {
         let version = self.states[item].context().clone();
         let condition = Some(Condition::Versions(vec![version]));
@@ -82,7 +82,7 @@ impl Region {
         }
     }
 
-    /// All that is applied here has been for as long as conflicts are kept.
+    /// Expires the conflicts of all applied changes.
     pub(crate) fn ages(&mut self) {
         let conflicts = self.leader.applied().clone();
         self.leader.forget(Aged { conflicts, ..Aged::default() });
@@ -98,7 +98,7 @@ impl Region {
 }
 
 impl Pair {
-    /// Both write without knowing of each other, then hear of it.
+    /// Writes concurrently in both regions, then exchanges the changes.
     pub(crate) fn contend(&mut self, at_a: Operation, at_b: Operation) {
         let one = self.a.write(&self.item, at_a);
         let other = self.b.write(&self.item, at_b);
@@ -111,7 +111,7 @@ impl Pair {
         self.b.take(&change);
     }
 
-    /// On the condition that the item is as it is there.
+    /// Writes at `a` on the condition of the item's current version.
     pub(crate) fn at_a_on_it(&mut self, operation: Operation) {
         let change = self.a.write_on_it(&self.item, operation);
         self.b.take(&change);
@@ -129,7 +129,7 @@ impl Pair {
         of(&self.a)
     }
 
-    /// Values lost and kept of the open conflicts, by path.
+    /// Returns the path, losing value and winning value of each open conflict.
     #[track_caller]
     pub(crate) fn told(&self) -> Vec<(String, Option<String>, Option<String>)> {
         let text = |value: Option<JsonText>| value.map(|value| value.as_str().to_owned());
@@ -137,7 +137,7 @@ impl Pair {
         told.map(|r| (r.path, text(r.lost.value), text(r.kept.value))).collect()
     }
 
-    /// Values lost and kept of all conflicts, with what became of them.
+    /// Returns the losing value, winning value and outcome of each conflict.
     #[track_caller]
     pub(crate) fn states(&self) -> Vec<(String, String, &'static str)> {
         let text = |value: Option<JsonText>| {
@@ -154,7 +154,7 @@ impl Pair {
         self.at_a(settle(&record, verdict));
     }
 
-    /// Why settling the first conflict is refused.
+    /// Returns the refusal of an attempt to settle the first conflict.
     #[track_caller]
     pub(crate) fn refused(&mut self, verdict: Verdict) -> Refusal {
         let operation = settle(&self.records()[0], verdict);

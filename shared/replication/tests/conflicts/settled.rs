@@ -1,11 +1,11 @@
-//! What becomes of records that are settled, and of what they were settled with.
+//! These tests check how conflicts are restored, dismissed, undone and pruned.
 
 use tombolo_datatypes::{DataType, ItemLimits, Operation, OperationError, Outcome, Verdict};
 use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
 
 use crate::pair::{Pair, add, element, pair, put, remove, settle};
 
-/// In a register: 1 has lost to 2.
+/// Returns a register in which 1 has lost to 2.
 fn register(limits: ItemLimits) -> Pair {
     let mut pair = pair(DataType::Register, ResolverKind::LastWriteWins, limits);
     pair.contend(put("1"), put("2"));
@@ -141,7 +141,7 @@ fn what_stands_for_ever_is_not_undone() {
     pair.at_a(put("1"));
     assert_eq!(pair.states(), [state("9", "1", "open")], "9 is of a generation before");
     pair.settle_first(Verdict::Restore);
-    // What has the value of what stands is no loss; it is told of because it was settled.
+    // A write with the winning value is no conflict. It is listed only because it was settled.
     assert_eq!(pair.states(), [state("9", "9", "restored")]);
     assert_eq!(pair.refused(Verdict::Undo), OperationError::NotUndoable.into());
 }
@@ -162,7 +162,7 @@ fn flags_and_elements_are_restored_and_that_is_undone() {
     }
 }
 
-/// Seed 703199: it was there again with the next write.
+/// The next write must not resurrect the element.
 #[test]
 fn what_undoing_brings_forth_in_a_set_that_is_deleted_meanwhile_is_gone_with_it() {
     for next in [add("2"), put("[2]")] {
@@ -212,7 +212,7 @@ fn what_is_covered_counts_by_its_length() {
     assert_eq!(lost(&pair), ["3"], "with what it covers 1 is too long");
 }
 
-/// Regression: what a restored value covered was let go of in one region, and the value taken back in the other.
+/// One region must not prune a covered value while the other undoes the restoration.
 #[test]
 fn what_may_be_undone_is_not_let_go_before_somebody_writes_on_top() {
     let mut pair = register(ItemLimits::default());
@@ -269,7 +269,7 @@ fn what_may_be_undone_in_two_steps_is_not_let_go_for_its_age() {
     assert_eq!(pair.states(), [state("1", "6", "open"), state("3", "6", "open")]);
 }
 
-/// Regression: in a set each of them stayed for as long as its element was not written again.
+/// Otherwise a set would keep each restored conflict until its element is written again.
 #[test]
 fn no_more_restored_ones_are_kept_than_others() {
     let limits = ItemLimits { conflicts_max: 2, ..ItemLimits::default() };

@@ -1,4 +1,4 @@
-//! What a region that may have to catch up by state knows of itself and of its peers.
+//! The transfer context describes the region and its peers at the time of an event.
 
 use core::fmt;
 
@@ -7,29 +7,29 @@ use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use super::super::{Head, NotAdopted, Seen};
 use crate::StreamPosition;
 
-/// A region whose state can be taken.
+/// A peer that could be a donor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
     /// Its name.
     pub region: RegionId,
-    /// Whether it can be asked something now.
+    /// True if the peer is reachable.
     pub is_usable: bool,
-    /// What it has said that it has.
+    /// The changes that it has reported.
     pub has: VersionVector,
 }
 
-/// Where the region stands when something happens.
+/// The region's situation at the time of an event.
 #[derive(Clone, Copy)]
 pub struct Here<'a> {
-    /// Monotonic.
+    /// The monotonic time, in ms.
     pub now_ms: u64,
-    /// How many starts of other regions there were that asked this one what it knows of them.
+    /// The number of identity checks that starting regions have sent to this one.
     pub starts: u64,
-    /// What it shows, or would show.
+    /// The changes that are visible, or would be if the region were serving.
     pub shown: &'a VersionVector,
     /// All peers, in the order of their names.
     pub peers: &'a [Peer],
-    /// Whether the streams of such a head can be adopted.
+    /// Checks that the streams of a head can be adopted.
     pub adoptable: &'a dyn Fn(&Head) -> Result<(), NotAdopted>,
 }
 
@@ -46,8 +46,8 @@ impl Here<'_> {
         self.peers.iter().find(|peer| peer.region == region)
     }
 
-    /// What of `goal` is missing here and everywhere: whoever had it has lost it since. Of a peer that
-    /// cannot be heard nobody knows.
+    /// Returns the streams that are short of `goal` here and that no peer can advance. The result is empty
+    /// while any peer is unreachable.
     pub(super) fn lost(&self, goal: &Seen) -> Seen {
         let are_all_heard = self.peers.iter().all(|peer| peer.is_usable);
         let is_lost = |(origin, at): &(ReplicaId, StreamPosition)| {
@@ -58,7 +58,7 @@ impl Here<'_> {
         Seen { streams, stamp_floor: goal.stamp_floor }
     }
 
-    /// Whether there is something in `goal` that no peer has. Of one that cannot be heard nobody knows.
+    /// Returns true if all peers are reachable and some change in `goal` is on none of them.
     pub(super) fn is_lost(&self, goal: &Seen) -> bool {
         let is_nowhere = |(origin, at): (ReplicaId, StreamPosition)| {
             self.peers.iter().all(|peer| peer.has.get(&origin) < at.seq)
@@ -66,8 +66,7 @@ impl Here<'_> {
         self.peers.iter().all(|peer| peer.is_usable) && goal.streams.iter().any(is_nowhere)
     }
 
-    /// The next peer behind `region`, in the order of their names and around: one that can be asked,
-    /// where there is one.
+    /// Returns the peer after `region` in cyclic name order, preferring a reachable one.
     pub(super) fn behind(&self, region: RegionId) -> RegionId {
         let (before, behind): (Vec<&Peer>, Vec<&Peer>) =
             self.peers.iter().partition(|peer| peer.region <= region);

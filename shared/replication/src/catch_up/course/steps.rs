@@ -1,22 +1,22 @@
-//! What happens to a region that may have to catch up by state, and what is then to be done.
+//! The transfer coordinator consumes events and produces actions.
 
 use tombolo_causality::{RegionId, VersionVector};
 
 use super::super::{Content, EndOfLog, Giver, Goal, Head, NotAdopted, Pull, Pulled, Seen};
 use crate::reconciler::Misfit;
 
-/// What happens to the region.
+/// An event for the coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A peer no longer has what is missing here.
+    /// A peer's log no longer holds changes that are missing here.
     OutOfLog(EndOfLog),
-    /// More is shown, or it is [`super::Course::due_ms`].
+    /// More changes are visible, or [`super::Course::due_ms`] has passed.
     Looked,
-    /// A connection with the peer that was asked begins, which then shows this.
+    /// A connection to the donor opened, and the donor has applied this vector.
     Welcomed(VersionVector),
-    /// The peer that was asked has answered.
+    /// The donor has responded.
     Pulled(Pulled),
-    /// The connection to it has ended, or could not be had.
+    /// The connection to the donor closed or could not be opened.
     Lost,
     /// The answer to [`Action::Take`], once it is durable.
     Taken,
@@ -24,62 +24,61 @@ pub enum Event {
     Adopted,
     /// The answer to [`Action::GiveUp`], once it is durable.
     GivenUp,
-    /// The answer to one of these where it could not be done.
+    /// The leader could not perform the last action.
     Refused,
 }
 
-/// What is to be done, in this order; what has an answer is not waited for.
+/// An action that the coordinator requests. The caller performs actions in order, without awaiting responses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// The network: ask this peer, on the connection that there is or on a new one.
+    /// Network: send a pull, connecting first if necessary.
     Ask {
-        /// Whom.
+        /// The donor.
         from: RegionId,
-        /// For what.
+        /// The request.
         pull: Pull,
     },
-    /// The network: end the connection, where there is one; it is heard no more.
+    /// Network: close any open connection and ignore its further messages.
     HangUp(Option<BrokenOff>),
-    /// Storage, before anything that follows: this is under way.
+    /// Storage: persist the transfer before any later action.
     Remember {
-        /// Whose state is taken.
+        /// The donor.
         from: RegionId,
-        /// From when on the region may be asked again.
+        /// The condition for serving again.
         goal: Goal,
     },
-    /// Everybody, before anything that follows: answer nothing, decide nothing, and take nothing of the log
-    /// before streams are adopted. Said again where another state is taken after that.
+    /// All components, before any later action: stop serving, and apply nothing from the log until streams
+    /// are adopted. This repeats if another transfer follows an adoption.
     FallSilent,
-    /// The leader: take this part of what a peer shows.
+    /// Leader: merge this part of the donor's state.
     Take {
         /// The part.
         content: Content,
-        /// Whose it is.
+        /// The source of the part.
         giver: Giver,
     },
-    /// The leader, and then the intake: the streams of this head are here.
+    /// Leader, then intake: adopt the streams of this head.
     Adopt(Head),
-    /// The leader, and then the intake: of these streams nobody has any more than what was taken of
-    /// them here, so that they have come so far.
+    /// Leader, then intake: advance these streams past lost changes, of which only the merged states remain.
     GiveUp(Seen),
-    /// Storage, then everybody: it is over, and the region may be asked again.
+    /// Storage, then all components: the transfer is complete, so resume serving.
     End,
 }
 
-/// Why it does not go on with a peer.
+/// The reason for aborting the transfer from one donor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BrokenOff {
-    /// It has answered something else than it was asked.
+    /// The response does not match the request.
     #[error(transparent)]
     Misfit(#[from] Misfit),
-    /// It was started on an old directory, or an empty one, after its first part.
+    /// The donor is behind the parts already received, as after a restart on an old or empty directory.
     #[error("it shows less than it did")]
     ShowsLess,
     /// Its streams cannot be adopted.
     #[error(transparent)]
     NotAdopted(#[from] NotAdopted),
-    /// What it shows could not be taken.
+    /// The leader could not merge its state.
     #[error("what it shows could not be taken")]
     NotTaken,
 }

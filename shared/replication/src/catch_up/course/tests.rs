@@ -1,4 +1,4 @@
-//! When a region catches up by state, with whom, and what is tried again.
+//! These tests check when a transfer starts, which donor it uses and how it retries.
 
 use tombolo_causality::{Incarnation, ReplicaId};
 
@@ -21,7 +21,7 @@ fn vector(entries: &[(&str, u64)]) -> VersionVector {
     entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
 }
 
-/// Region `c`, and whatever it may look at.
+/// The coordinator of region `c` and its context.
 struct World {
     course: Course,
     now_ms: u64,
@@ -52,7 +52,7 @@ impl World {
         let (shown, peers) = (&self.shown, &*self.peers);
         let here = Here { now_ms, starts, shown, peers, adoptable: &|_| self.adoptable };
         let mut actions = self.course.handle(&here, event);
-        // There is nothing to hang up.
+        // These tests have no connection to close.
         actions.retain(|action| *action != Action::HangUp(None));
         actions
     }
@@ -90,7 +90,7 @@ fn requests() -> Content {
     Content::Requests(Vec::new())
 }
 
-/// One in which `a` has been asked for its state, and no log has helped.
+/// Starts a transfer from `from` and lets the wait for the log expire.
 fn begun(world: &mut World, from: &str) -> Vec<Action> {
     assert_eq!(world.told(from, from, 1), [ask(from, 1, Wanted::Head)]);
     let theirs = [(from, 9)];
@@ -127,8 +127,7 @@ fn from_the_first_part_until_all_is_shown_the_region_is_silent() {
     assert!(!world.course.is_silent());
 }
 
-/// Seed 402630: a region took the state of one that had been removed since it was asked, and with it a
-/// change that nobody else could get.
+/// Its state could include a change that no other region can get.
 #[test]
 fn nothing_is_taken_of_a_region_that_was_removed_since_it_was_asked() {
     let mut world = World::new(None);
@@ -140,8 +139,8 @@ fn nothing_is_taken_of_a_region_that_was_removed_since_it_was_asked() {
     assert!(!world.course.is_silent() && !world.course.looks_out());
 }
 
-/// Seed 800292: a region was put back to an old copy of its directory after it had told where it stood,
-/// and went on under its name, since who catches up counted that only once it took it.
+/// Otherwise a donor restored from an old copy could keep its incarnation and reuse the dots that it
+/// reported.
 #[test]
 fn what_a_peer_has_told_counts_at_once_and_what_was_asked_before_a_start_is_asked_again() {
     let mut world = World::new(None);
@@ -155,7 +154,7 @@ fn what_a_peer_has_told_counts_at_once_and_what_was_asked_before_a_start_is_aske
     world.handle(told(1, &[("a", 9)]));
     assert_eq!(world.course.told(), seen(&[("a", 9)]));
 
-    // A part that has yet to be taken counts as well.
+    // A part counts even before it is merged.
     let mut world = World::new(None);
     begun(&mut world, "a");
     assert_eq!(world.handle(pulled(2, &[("a", 10)], requests())), []);
@@ -171,7 +170,7 @@ fn where_the_log_brings_it_after_all_nothing_is_taken() {
     world.shown.join(&vector(&theirs));
     assert_eq!(world.handle(Event::Looked), []);
     assert!(!world.course.is_silent() && world.course.due_ms().is_none());
-    // What was said before counts no more.
+    // The earlier report is discarded.
     assert_eq!(world.later(60 * SECOND), []);
 }
 
@@ -179,7 +178,7 @@ fn where_the_log_brings_it_after_all_nothing_is_taken() {
 fn of_a_third_regions_changes_all_who_can_be_asked_must_lack_them() {
     let mut world = World::new(None);
     assert_eq!(world.told("b", "a", 1), []);
-    // Of other ones than those that are missing now it is not said.
+    // A report about changes that are not missing is ignored.
     assert_eq!(world.told("a", "c", 0), []);
     assert_eq!(world.told("a", "a", 1), [ask("a", 1, Wanted::Head)]);
     let mut world = World::new(None);
@@ -188,25 +187,25 @@ fn of_a_third_regions_changes_all_who_can_be_asked_must_lack_them() {
     assert_eq!(world.told("b", "d", 5), [], "a may have what follows 5");
     world.peers[0].is_usable = false;
     assert_eq!(world.handle(Event::Looked), [ask("b", 1, Wanted::Head)]);
-    // Who has no more of them than this region cannot help, and is not asked.
+    // A peer that is not ahead in the stream cannot help.
     let mut world = World::new(None);
     world.peers[0].has = vector(&[("d", 9)]);
     assert_eq!(world.told("a", "d", 3), [ask("a", 1, Wanted::Head)]);
 }
 
-/// Seed 683: it had said so, lost its directory, and was taken to have it for ever.
+/// The peer reports a truncated log and then loses its directory.
 #[test]
 fn whoever_has_lost_what_its_log_lacked_is_asked_for_nothing() {
     let mut world = World::new(None);
     world.peers[0].has = vector(&[]);
     assert_eq!(world.told("a", "a", 1), []);
-    // Seed 336: it has just come to that, and its next heartbeat says so.
+    // The peer may have just received the changes. Its next heartbeat reports them.
     assert_eq!(world.course.due_ms(), Some(SECOND));
     world.peers[0].has = vector(&[("a", 2)]);
     assert_eq!(world.later(SECOND), [ask("a", 1, Wanted::Head)]);
 }
 
-/// Its disk has failed, and no log had brought that anywhere.
+/// The donor's disk fails before any log has delivered its changes.
 #[test]
 fn what_everybody_has_lost_ends_with_what_was_taken_of_it() {
     let goal = Goal { seen: seen(&[("a", 9), ("b", 5)]), is_adopted: true };
@@ -219,7 +218,7 @@ fn what_everybody_has_lost_ends_with_what_was_taken_of_it() {
     world.peers[1].is_usable = true;
     assert_eq!(world.handle(Event::Looked), []);
     assert_eq!(world.later(9 * SECOND), []);
-    // Each may have taken other parts of it, also since it was last asked.
+    // Each peer may hold other parts of the lost changes, even if it was a donor before.
     assert_eq!(world.later(SECOND), [ask("a", 1, Wanted::Head)]);
     let mut next = Vec::new();
     for _ in ["a", "b"] {
@@ -238,7 +237,7 @@ fn what_everybody_has_lost_ends_with_what_was_taken_of_it() {
     assert_eq!(world.handle(Event::Looked), [Action::End]);
 }
 
-/// Seed 763: `b` was asked in the place of `a`, which could not be reached, and had nothing more.
+/// `b` replaces the unreachable `a` as the donor, but has nothing new.
 #[test]
 fn what_one_peer_does_not_have_is_not_denied_of_another() {
     let mut world = World::new(None);
@@ -263,7 +262,7 @@ fn a_lost_connection_is_made_again_ever_later_and_what_was_taken_stays() {
     assert_eq!(world.later(250), []);
     assert_eq!(world.later(250), [again(4)]);
 
-    // One that is away for long is given up for another, where there is one.
+    // Another peer replaces a donor that stays unreachable.
     world.peers[0].is_usable = false;
     let mut asked = (0..9).map(|_| {
         world.handle(Event::Lost);
@@ -274,8 +273,7 @@ fn a_lost_connection_is_made_again_ever_later_and_what_was_taken_stays() {
     assert!(world.course.is_silent());
 }
 
-/// Seed 165: it had lost its directory, and showed almost nothing. Seed 29370: it went on from a backup
-/// and caught up itself, so that its items might have seen all that its first part had told of.
+/// The donor may have lost its directory, or may be catching up itself after a restore from a backup.
 #[test]
 fn who_shows_less_than_its_first_part_told_of_is_given_up_for_another() {
     let mut world = World::new(None);
@@ -290,7 +288,7 @@ fn who_shows_less_than_its_first_part_told_of_is_given_up_for_another() {
     assert_eq!(world.later(SECOND), [ask("b", 1, Wanted::Head)]);
 }
 
-/// Seed 392069: it still told of a deletion that the first had forgotten, and that became a conflict.
+/// It could send a tombstone that the first donor has collected, which would become a conflict.
 #[test]
 fn who_is_behind_what_was_taken_of_another_is_not_asked_for_the_rest() {
     let misfit = || pulled(2, &[("a", 9)], Content::NoSuchTable);
@@ -305,7 +303,7 @@ fn who_is_behind_what_was_taken_of_another_is_not_asked_for_the_rest() {
     assert_eq!(world.later(SECOND), [ask("a", 1, Wanted::Head)]);
     assert_eq!(world.handle(Event::Welcomed(vector(&[("a", 9)]))), []);
 
-    // Once nobody has it any more, whoever is there will do.
+    // Once no peer has those changes, any peer qualifies.
     world.handle(misfit());
     world.peers[0].has = vector(&[]);
     assert_eq!(world.later(SECOND), [ask("b", 1, Wanted::Head)]);
@@ -314,8 +312,7 @@ fn who_is_behind_what_was_taken_of_another_is_not_asked_for_the_rest() {
     assert_eq!(world.handle(behind()), []);
 }
 
-/// Seed 1018501: it was asked for the rest of a state that came after one whose streams were adopted, and
-/// told of a removal that the last had forgotten.
+/// After an earlier adoption, a lagging donor could still send a tombstone that the last donor has collected.
 #[test]
 fn what_is_taken_after_streams_were_adopted_is_whole_before_the_log_goes_on() {
     let goal = Goal { seen: seen(&[("a", 9)]), is_adopted: true };
@@ -370,7 +367,7 @@ fn after_a_restart_it_goes_on_and_where_the_log_ends_again_it_begins_anew() {
     assert_eq!(world.handle(Event::Looked), []);
     assert!(world.course.is_silent() && world.course.looks_out());
     assert_eq!(world.told("b", "b", 0), [ask("b", 1, Wanted::Head)]);
-    // What was to be shown still is.
+    // The earlier goal still applies.
     world.handle(pulled(1, &[("b", 2)], Content::Head(head(&[("b", 2)]))));
     world.handle(Event::Taken);
     world.handle(pulled(2, &[("b", 2)], requests()));

@@ -1,4 +1,4 @@
-//! What is asked for, of whom, and how often.
+//! These tests check which changes the intake requests, from which peer and how often.
 
 use super::*;
 
@@ -13,11 +13,11 @@ fn what_holds_others_back_is_asked_for_until_it_arrives() {
     };
     assert_eq!(c.handle(900, heard("b", 1)), []);
     assert_eq!(c.handle(1_010, heard("b", 1)), [ask("b", "a", 0, 1)]);
-    // Another has it too, and is asked as soon as the answer is late.
+    // Another holder is asked once the request times out.
     assert_eq!(c.handle(2_020, heard("d", 1)), [ask("d", "a", 0, 1)]);
 }
 
-/// Seed 27194: the peer that was always heard first had caught up by state, and was asked for ever.
+/// Otherwise the peer whose heartbeat always arrives first would be asked forever.
 #[test]
 fn who_no_longer_has_it_is_not_asked_again_before_the_others() {
     let mut c = intake("c");
@@ -37,7 +37,7 @@ fn who_no_longer_has_it_is_not_asked_again_before_the_others() {
     assert_eq!(handle(&mut c, end("b")), [ask("a", "a", 0, 1)]);
     assert_eq!(c.handle(1_010, heard("b")), [ask("a", "a", 0, 1)]);
     assert_eq!(c.handle(1_020, end("a")), [ask("d", "a", 0, 1)]);
-    // Once all have said so it is theirs to say again: only a state helps then.
+    // After all peers report truncation, the rotation restarts. Only a state transfer helps then.
     assert_eq!(c.handle(1_030, end("d")), []);
     assert_eq!(c.handle(2_020, heard("b")), [ask("b", "a", 0, 1)]);
 }
@@ -80,7 +80,7 @@ fn what_a_region_has_forgotten_is_asked_of_who_has_it_although_that_region_is_he
         assert_eq!(hear(&mut c, now_ms, "b", 5), []);
     }
     assert_eq!(hear(&mut c, 1_001, "b", 5), [ask("b", "a", 0, 5)]);
-    // While a writes others may be ahead of what it has said last, each time of something else.
+    // While `a` writes, peers may be ahead of its last report, each time by different changes.
     let mut c = intake("c");
     for round in 0..9 {
         assert_eq!(hear(&mut c, round * 600, "a", round), []);
@@ -97,14 +97,14 @@ fn a_long_answer_is_asked_for_batch_by_batch_and_without_pause() {
     let changes: Vec<_> = (1..=5).map(|seq| change("a", seq, &[])).collect();
     let outputs = handle(&mut c, received("b", &changes[..2]));
     assert_eq!(outputs, [apply("b", &changes[..2]), ask("b", "a", 2, 5)]);
-    // What brings nothing on is no reason to ask again.
+    // A response without progress triggers no request.
     assert_eq!(handle(&mut c, received("b", &changes[..2])), []);
     let outputs = handle(&mut c, received("b", &changes[2..]));
     assert_eq!(outputs, [apply("b", &changes[2..])]);
 }
 
-/// From four regions on: each relay that was heard had a little more than the one before, and was asked
-/// for all of it.
+/// With four or more regions, each relay may be slightly ahead of the last. Asking each would duplicate the
+/// range.
 #[test]
 fn of_several_that_relay_a_stream_one_is_asked_at_a_time() {
     let mut c = intake("c");
@@ -118,14 +118,13 @@ fn of_several_that_relay_a_stream_one_is_asked_at_a_time() {
     assert_eq!(hear(&mut c, "b", 7), []);
     let outputs = handle(&mut c, received("b", &changes[..5]));
     assert_eq!(outputs, [apply("b", &changes[..5]), ask("b", "a", 5, 7)]);
-    // Of what another has more, that one is asked, and not before the rest is here.
+    // A relay that has more is asked only after the pending response arrives.
     assert_eq!(hear(&mut c, "d", 9), []);
     let outputs = handle(&mut c, received("b", &changes[5..7]));
     assert_eq!(outputs, [apply("b", &changes[5..7]), ask("d", "a", 7, 9)]);
 }
 
-/// Seed 330314: each change that came after a gap was asked for with all before it, so that of many
-/// most arrived over and over.
+/// A request for each batch after a gap would fetch the same changes repeatedly.
 #[test]
 fn what_comes_after_a_gap_is_asked_for_once() {
     let mut c = intake("c");
@@ -134,12 +133,12 @@ fn what_comes_after_a_gap_is_asked_for_once() {
     for later in 2..5 {
         assert_eq!(handle(&mut c, received("a", &changes[later..=later])), []);
     }
-    // The rest follows the answer.
+    // The rest is requested after the response.
     let outputs = handle(&mut c, received("a", &changes[..2]));
     assert_eq!(outputs, [apply("a", &changes[..2]), ask("a", "a", 2, 5)]);
 }
 
-/// Seed 330314: whatever moved while the answer was on its way asked for it again.
+/// Progress in other streams must not repeat a pending request.
 #[test]
 fn what_was_dropped_is_asked_for_once_when_there_is_room_again() {
     let waiting: Vec<_> = (1..=3).map(|seq| change("b", seq, &[("a", 1)])).collect();
@@ -154,7 +153,7 @@ fn what_was_dropped_is_asked_for_once_when_there_is_room_again() {
     }
 }
 
-/// After a cut: what others have written since rests on all that its region is still shipping.
+/// After a partition, other regions' changes depend on the backlog that the origin is still shipping.
 #[test]
 fn what_its_own_region_is_shipping_nobody_else_is_asked_for() {
     let mut c = intake("c");
@@ -163,7 +162,7 @@ fn what_its_own_region_is_shipping_nobody_else_is_asked_for() {
     assert_eq!(handle(&mut c, received("b", &[answer])), [ask("b", "a", 0, 4)]);
     let outputs = handle(&mut c, received("a", &changes[..1]));
     assert_eq!(outputs, [apply("a", &changes[..1])]);
-    // What was asked for before arrives, and is not followed by more.
+    // The response to the earlier request triggers no further one.
     let outputs = handle(&mut c, received("b", &changes[..2]));
     assert_eq!(outputs, [apply("b", &changes[1..2])]);
     let heard = || {
@@ -174,8 +173,7 @@ fn what_its_own_region_is_shipping_nobody_else_is_asked_for() {
     assert_eq!(c.handle(1_010, heard()), [ask("b", "a", 2, 4)]);
 }
 
-/// Seed 349867: a region that relayed what rests on its own changes was asked for those while it was
-/// shipping them, and they arrived twice.
+/// A region may relay dependants of changes that it is still shipping. Requesting those would duplicate them.
 #[test]
 fn what_a_region_is_shipping_it_is_not_asked_for_either() {
     let mut c = intake("c");
@@ -184,12 +182,11 @@ fn what_a_region_is_shipping_it_is_not_asked_for_either() {
     let relayed = change("b", 1, &[("a", 3)]);
     assert_eq!(handle(&mut c, received("a", &[relayed])), []);
     assert_eq!(handle(&mut c, received("a", &changes[1..2])), [apply("a", &changes[1..2])]);
-    // What was not kept it takes to be here, and is asked for; no more than that.
+    // The origin considers dropped changes delivered, so the request reaches up to those only.
     assert_eq!(handle(&mut c, received("a", &changes[3..])), [ask("a", "a", 2, 4)]);
 }
 
-/// Seed 502231: a region shipped what it had written in its latest life, which waited for what it had
-/// written in the one before. Of that it was asked for one batch, and for the next a second later.
+/// A region's latest incarnation may depend on an earlier one. Fetching that must not pause between batches.
 #[test]
 fn what_a_region_sends_on_request_is_not_taken_for_shipped() {
     let mut c = intake("c");
@@ -201,7 +198,7 @@ fn what_a_region_sends_on_request_is_not_taken_for_shipped() {
         let rest = ask("a", "a", at as u64 + 1, 4);
         assert_eq!(handle(&mut c, received("a", one)), [apply("a", one), rest]);
     }
-    // What comes twice is shipped as well: the next is waited for.
+    // A duplicate proves that the origin is shipping too, so wait for the next batch.
     assert_eq!(handle(&mut c, received("a", &changes[1..2])), []);
     assert_eq!(handle(&mut c, received("a", &changes[2..3])), [apply("a", &changes[2..3])]);
 }
@@ -216,8 +213,7 @@ fn what_was_given_up_is_asked_for_although_its_region_is_shipping() {
     assert_eq!(c.go_back(10, refused, &Streams::default()), [ask("a", "a", 0, 2)]);
 }
 
-/// Seed 1101453: a removed region had sent the first on request. Its author had shipped both, took them to
-/// be here, and was asked for neither.
+/// A removed region relays the first change. The author has shipped both and considers them delivered.
 #[test]
 fn what_is_refused_for_who_sent_it_is_asked_of_its_region() {
     let mut c = intake("c");
@@ -228,7 +224,7 @@ fn what_is_refused_for_who_sent_it_is_asked_of_its_region() {
     assert_eq!(c.go_back(10, refused, &Streams::default()), [ask("a", "a", 0, 2)]);
 }
 
-/// Whoever else had it would be refused in its turn, and its link be closed for what another has written.
+/// A relay would be refused too, and would lose its link over another region's change.
 #[test]
 fn what_was_refused_nobody_is_asked_for_before_its_region_has_come_again() {
     let mut c =
@@ -246,7 +242,7 @@ fn what_was_refused_nobody_is_asked_for_before_its_region_has_come_again() {
     c.refuses(9_000, replica("a"));
     c.handle(9_000, Input::Lost { peer: region("b") });
     assert_eq!(c.handle(10_000, heard()), []);
-    // Once something of it is taken again it is asked for like any other.
+    // Requests resume once a change of the stream is accepted.
     assert_eq!(c.handle(10_000, received("a", &changes[..1])), [apply("a", &changes[..1])]);
     assert_eq!(c.handle(10_000, received("a", &changes[2..])), [ask("a", "a", 1, 3)]);
 }

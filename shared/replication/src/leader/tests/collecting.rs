@@ -1,10 +1,10 @@
-//! Cuts: what they let go of, and who is refused for them.
+//! These tests check which tombstones a horizon collects and which changes it refuses.
 
 use super::*;
 use crate::Collected;
 use crate::leader::Condition;
 
-/// Two regions that have agreed to forget removals after `a` had deleted `k`; and the deletion.
+/// Returns two regions that have collected the tombstone of `k`, with the table and the deletion.
 fn forgotten() -> (Leader, Leader, TableId, Change) {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "notes", DataType::Register);
@@ -17,7 +17,7 @@ fn forgotten() -> (Leader, Leader, TableId, Change) {
         apply(&mut b, change, Some(&written.state));
     }
     assert_eq!((a.catalog(), b.catalog().cut().len()), (b.catalog(), 1));
-    // Its item is as one that nobody has ever written.
+    // The item behaves as if it had never been written.
     let again = b.decide(5, command(table, "k", put("2")), Some(&deleted.state)).unwrap();
     assert_eq!((again.existed, again.state.context().len()), (false, 1));
     apply(&mut a, &again.change, Some(&deleted.state));
@@ -29,7 +29,6 @@ fn apply(leader: &mut Leader, change: &Change, state: Option<&ItemState>) -> App
     leader.apply(change, |_| Ok::<_, Infallible>(state.clone())).unwrap()
 }
 
-/// Bug 2 of those that others had.
 #[test]
 fn a_removal_that_is_forgotten_has_no_effect_when_it_comes_again() {
     let (_, mut b, table, deleted) = forgotten();
@@ -41,7 +40,7 @@ fn a_removal_that_is_forgotten_has_no_effect_when_it_comes_again() {
 #[test]
 fn who_writes_without_removals_that_are_forgotten_is_refused() {
     let (mut a, b, table, _) = forgotten();
-    // An old copy of `b`, which knows the table and nothing of what came after.
+    // This old copy of `b` has only the table's definition.
     let known = [(a.replica(), 1)].into_iter().collect();
     let old = Applier::resume(known, HybridTimestamp::ZERO, Catalog::clone(b.catalog()));
     let replica = ReplicaId { incarnation: Incarnation(2), ..b.replica() };
@@ -58,7 +57,7 @@ fn a_cut_is_agreed_on_once_and_grows() {
     let before = Collected::clone(a.catalog().collected().unwrap());
     let change = a.decide_cut(7, a.applied().clone()).unwrap().unwrap();
     assert!(change.dot.seq > before.by.seq && a.catalog().cut().strictly_descends(&before.cut));
-    // Since then nothing was written but that change.
+    // The only new change is the announcement of the last horizon.
     assert_eq!(a.decide_cut(8, a.applied().clone()), Ok(None));
 }
 

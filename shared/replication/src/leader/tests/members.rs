@@ -1,4 +1,4 @@
-//! What is decided about members, and applied where it stands in the log.
+//! These tests check how membership changes are decided and applied.
 
 use super::*;
 use crate::{MemberAddress, MemberCommand, Membership};
@@ -34,7 +34,7 @@ fn a_member_is_added_by_one_change_which_carries_the_list() {
     let list = founding().after(add("c"), since);
     assert_eq!((change.dot, &change.body), (since, &Body::Members(Box::new(list.clone()))));
     assert_eq!(a.catalog().members().map(|members| &**members), Some(&list));
-    // The same wish again is no change.
+    // Repeating the command changes nothing.
     let again = a.decide_members(1_000, &founding(), add("c"));
     assert_eq!(again, Ok(MemberDecision::AsIs(Some(since))));
     assert_eq!(a.applied().get(&replica("a")), 1);
@@ -67,7 +67,7 @@ fn the_region_that_orders_removes_itself_last_and_the_next_goes_on_from_there() 
     assert!(!a.is_member());
     b.apply(&removal, no_state).unwrap();
     let added = decide(&mut b, add("c"));
-    // Whoever applies what the next orders has applied the removal.
+    // The next sequencer's changes depend on the removal.
     assert!(added.deps.contains(&removal.dot));
     let members = b.catalog().members().unwrap();
     assert_eq!((members.epoch(), members.orderer()), (2, Some(region("b"))));

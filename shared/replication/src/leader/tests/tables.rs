@@ -1,4 +1,4 @@
-//! What is decided about tables, and applied where it stands in the log.
+//! These tests check how table changes are decided and applied.
 
 use super::*;
 use crate::TableDefinition;
@@ -28,7 +28,7 @@ fn a_table_is_altered_by_one_change_and_not_by_an_equal_wish() {
         (altered.shape.consistency, altered.settled_by()),
         (Consistency::Session, change.dot)
     );
-    // What was defined is now another table than the one that is there.
+    // The original definition no longer matches the table.
     let name = TableName::new("users").unwrap();
     let asked = a.define(1_000, &name, &shape(DataType::Register));
     assert_eq!(asked, Err(Refusal::TableExists));
@@ -142,7 +142,7 @@ fn a_condition_on_a_table_holds_of_its_present_version_and_of_no_other() {
     let second = version(&a);
     assert_ne!(first, second);
     let before = a.applied().clone();
-    // Of a wish that would change nothing as well.
+    // The condition also applies to a command that would change nothing.
     for operation in
         [alter(Consistency::Eventual), alter(Consistency::Session), TableOperation::Drop]
     {
@@ -151,7 +151,7 @@ fn a_condition_on_a_table_holds_of_its_present_version_and_of_no_other() {
     }
     assert_eq!(*a.applied(), before);
     assert!(a.decide_table(1_000, on_users(TableOperation::Drop, only(&second))).is_ok());
-    // What is not there is that, whatever was to hold of it.
+    // A missing table is reported before the condition is checked.
     let gone = a.decide_table(1_000, on_users(TableOperation::Drop, only(&second)));
     assert_eq!(gone, Err(Refusal::NoSuchTable));
 }

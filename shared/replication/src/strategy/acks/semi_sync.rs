@@ -2,7 +2,7 @@
 
 use super::AckPolicy;
 
-/// See the module.
+/// The policy that waits for a fixed number of followers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SemiSync {
     /// The number of followers that a write waits for; at least 1.
