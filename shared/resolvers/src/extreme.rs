@@ -1,10 +1,8 @@
-//! The largest value stands, or the smallest, whenever it was written: not only among concurrent
-//! writes.
+//! The largest or smallest value wins among all writes, concurrent or not.
 //!
-//! A deletion opens a generation; a write belongs to that which its author saw, and a later
-//! generation stands over an earlier one. Within it the value decides, in the order of JSON values,
-//! then the smallest (stamp, replica). A write that does not reach what stands is durable, and an
-//! open conflict, unless it wrote the same: 5 and 5.0 are one value.
+//! A deletion opens a generation, and a write belongs to the generation that its author saw. A later
+//! generation wins. Within one, the order of JSON values decides, then the smallest (stamp, replica). A
+//! losing write is durable and an open conflict, unless it equals the winner: 5 and 5.0 are one value.
 
 use core::cmp::Ordering;
 
@@ -16,12 +14,12 @@ use tombolo_datatypes::{
 use crate::shown::has_lost;
 use crate::{Lost, Reason, Resolver, Shown, Told, keeping};
 
-/// See the module.
+/// The `max` and `min` resolvers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Extreme {
-    /// The largest.
+    /// The largest value wins.
     Max,
-    /// The smallest.
+    /// The smallest value wins.
     Min,
 }
 
@@ -47,13 +45,13 @@ fn order(
     generations
         .then_with(|| match (&one.value.value, &other.value.value) {
             (Some(one), Some(other)) => values(one, other),
-            // The deletion that opened the generation.
+            // Any value outranks the deletion that opened its generation.
             (one, other) => one.is_some().cmp(&other.is_some()),
         })
         .then_with(|| other.written().cmp(&one.written()))
 }
 
-/// Whether two writes say the same, in whatever digits.
+/// True if both writes are deletions or have equivalent values.
 fn wrote_the_same(one: &Write, other: &Write) -> bool {
     match (&one.value, &other.value) {
         (Some(one), Some(other)) => one.means(other),
@@ -74,7 +72,7 @@ impl Resolver for Extreme {
         self.standing(state).map_or(Shown::Nothing, |write| Told::of(write).shown())
     }
 
-    /// What stands, and the live writes of the same value.
+    /// Returns the winner and the live writes of the same value.
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
         let (TypeState::Register(register), Some(stands)) = (state.value(), self.standing(state))
         else {

@@ -1,8 +1,8 @@
-//! The smallest (stamp, replica) stands, for ever: for records that never change.
+//! The smallest (stamp, replica) wins forever, which suits immutable records.
 //!
-//! A region that has one refuses to write another or to delete it. Only regions that wrote at the
-//! same time leave more than one; all but the first are open conflicts. A later epoch goes before
-//! all times, so that a stranded write never unseats an acknowledged one.
+//! A region that holds the item refuses to overwrite or delete it. So only concurrent writes coexist, and all
+//! but the first are open conflicts. A later epoch outranks any time, so a stranded write never displaces an
+//! acknowledged one.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
@@ -12,7 +12,7 @@ use tombolo_datatypes::{
 
 use crate::{Lost, Resolver, Shown, Told, keeping};
 
-/// See the module.
+/// The `first_write_wins` resolver.
 #[derive(Debug)]
 pub(crate) struct FirstWriteWins;
 

@@ -1,5 +1,5 @@
-//! Flags: where one was enabled and disabled at the same time, one side prevails. The other side's
-//! live writes are open conflicts.
+//! One side wins when a flag is enabled and disabled concurrently. The other side's live writes are open
+//! conflicts.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Entry, FlagState, ItemState, TypeState};
@@ -7,12 +7,12 @@ use tombolo_datatypes::{Entry, FlagState, ItemState, TypeState};
 use crate::shown::has_lost;
 use crate::{Lost, Reason, Resolver, Shown, ShownValue, Told};
 
-/// See the module: which side prevails.
+/// A flag resolver, with the value that wins.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FlagWins(pub(crate) bool);
 
 impl FlagWins {
-    /// The flag and what it shows.
+    /// Returns the flag and its resolved value.
     fn of(self, state: &ItemState) -> Option<(&FlagState, bool)> {
         match state.value() {
             TypeState::Flag(flag) => Some((flag, flag.value(self.0)?)),

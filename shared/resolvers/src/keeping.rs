@@ -1,17 +1,16 @@
-//! Choices that hold for ever: of all the writes there have ever been, the same one stands, also
-//! when a later write has named it as replaced.
+//! A permanent winner outranks all writes ever made, and survives even if a later write replaces it.
 //!
-//! The choice is a maximum in a total order of writes, so it is commutative, associative and
-//! idempotent by itself; the register keeps it beside what lives.
+//! The winner is the maximum of a total order, so the choice is commutative, associative and idempotent. The
+//! register keeps it beside the live writes.
 
 use core::cmp::Ordering;
 
 use tombolo_datatypes::{Delta, Entry, ItemState, TypeState, Write, Written};
 
-/// Which of two writes stands: the greater.
+/// A total order of writes, in which the greater wins.
 pub(crate) type Order = fn(&Entry<Write>, &Entry<Write>) -> Ordering;
 
-/// The write that stands.
+/// Returns the winning write.
 pub(crate) fn standing(state: &ItemState, order: Order) -> Option<&Entry<Write>> {
     match state.value() {
         TypeState::Register(register) => register.writes().max_by(|a, b| order(a, b)),
@@ -19,7 +18,7 @@ pub(crate) fn standing(state: &ItemState, order: Order) -> Option<&Entry<Write>>
     }
 }
 
-/// Joins a delta and keeps what stands.
+/// Joins a delta and keeps the winner.
 pub(crate) fn join(state: &mut ItemState, order: Order, written: Written, delta: &Delta) -> bool {
     let before = standing(state, order).cloned();
     let is_new = state.apply(written.dot, written.stamp, delta);
@@ -29,7 +28,7 @@ pub(crate) fn join(state: &mut ItemState, order: Order, written: Written, delta:
     is_new
 }
 
-/// Joins a state and keeps what stands in either.
+/// Joins a state and keeps the greater of both winners.
 pub(crate) fn join_states(state: &mut ItemState, order: Order, other: &ItemState) {
     let before = [standing(state, order).cloned(), standing(other, order).cloned()];
     state.join(other);

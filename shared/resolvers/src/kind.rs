@@ -1,4 +1,4 @@
-//! The registry: which resolvers there are, their names, and which data types they resolve.
+//! This registry lists the resolvers, their names and their data types.
 
 use core::fmt;
 use core::str::FromStr;
@@ -14,32 +14,32 @@ use crate::merge::Merge;
 use crate::set_wins::SetWins;
 use crate::siblings::Siblings;
 
-/// A resolver by its name in a table's definition.
+/// A resolver, as named in a table's definition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResolverKind {
-    /// The largest (stamp, replica) stands.
+    /// The largest (stamp, replica) wins.
     LastWriteWins,
-    /// The smallest (stamp, replica) stands, for ever.
+    /// The smallest (stamp, replica) wins forever.
     FirstWriteWins,
-    /// Concurrent values stand side by side.
+    /// All concurrent values are visible.
     Siblings,
-    /// The largest value stands.
+    /// The largest value wins.
     Max,
-    /// The smallest value stands.
+    /// The smallest value wins.
     Min,
-    /// Everything stands.
+    /// All updates are combined.
     Merge,
-    /// An element that was added and removed at the same time is there.
+    /// An element that is added and removed concurrently is present.
     AddWins,
-    /// An element that was added and removed at the same time is not there.
+    /// An element that is added and removed concurrently is absent.
     RemoveWins,
-    /// A flag that was enabled and disabled at the same time is on.
+    /// A flag that is enabled and disabled concurrently is on.
     EnableWins,
-    /// A flag that was enabled and disabled at the same time is off.
+    /// A flag that is enabled and disabled concurrently is off.
     DisableWins,
 }
 
-/// Why a name is not the name of a resolver.
+/// An unknown resolver name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("there is no resolver {name:?}")]
 pub struct ResolverKindError {
@@ -48,7 +48,7 @@ pub struct ResolverKindError {
 }
 
 impl ResolverKind {
-    /// All of them.
+    /// All resolvers.
     pub const ALL: [Self; 10] = [
         Self::LastWriteWins,
         Self::FirstWriteWins,
@@ -62,7 +62,7 @@ impl ResolverKind {
         Self::DisableWins,
     ];
 
-    /// Its name in a table's definition.
+    /// Returns the name used in table definitions.
     pub fn name(self) -> &'static str {
         match self {
             Self::LastWriteWins => "last_write_wins",
@@ -78,12 +78,12 @@ impl ResolverKind {
         }
     }
 
-    /// Whether what is put may not be what stands, even where nobody else wrote.
+    /// True if values are ranked, so that a put can lose without any concurrent write.
     pub fn ranks(self) -> bool {
         matches!(self, Self::Max | Self::Min)
     }
 
-    /// The resolvers that a data type can have, its default first.
+    /// Returns the resolvers of a data type, default first.
     pub fn of(data_type: DataType) -> &'static [Self] {
         match data_type {
             DataType::Register => {
@@ -95,7 +95,7 @@ impl ResolverKind {
         }
     }
 
-    /// The strategy itself.
+    /// Returns the implementation.
     pub fn resolver(self) -> &'static dyn Resolver {
         match self {
             Self::LastWriteWins => &LastWriteWins,

@@ -1,14 +1,14 @@
-//! The largest (stamp, replica) stands. A deletion is a write like any other.
+//! The largest (stamp, replica) wins. A deletion is a write like any other.
 //!
-//! What has lost stays in the state, unseen by readers and named by the conflict log, until a write
-//! whose `ctx` holds it. Clocks decide which value stands; they never decide what is kept.
+//! A lost write is hidden from readers but stays in the state and the conflict log until a `ctx` names it.
+//! Clocks decide which value wins, never which values are kept.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Entry, ItemState, TypeState, Write};
 
 use crate::{Lost, Resolver, Shown, Told};
 
-/// See the module.
+/// The `last_write_wins` resolver.
 #[derive(Debug)]
 pub(crate) struct LastWriteWins;
 
@@ -24,7 +24,7 @@ impl Resolver for LastWriteWins {
         standing(state).map_or(Shown::Nothing, |write| Told::of(write).shown())
     }
 
-    /// What stands; of deletions all, since each wanted what is shown.
+    /// Returns the winner, or all deletions if a deletion wins, since they agree.
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
         match (state.value(), standing(state)) {
             (TypeState::Register(register), Some(write)) if write.value.value.is_none() => {

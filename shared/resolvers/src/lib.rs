@@ -1,8 +1,7 @@
-//! What an item shows when regions wrote it at the same time.
+//! Resolvers decide an item's visible value after concurrent writes.
 //!
-//! A [`Resolver`] is a strategy: one file each, chosen per table by the [`ResolverKind`] of its
-//! definition. It is commutative, associative and idempotent over the states it joins, depends on
-//! nothing but its inputs, and gives the same answer in every region.
+//! A table's [`ResolverKind`] selects its [`Resolver`]. Each resolver is a pure function of its inputs, and
+//! its join is commutative, associative and idempotent. So every region reaches the same result.
 
 mod extreme;
 mod first_write_wins;

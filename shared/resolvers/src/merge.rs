@@ -1,11 +1,11 @@
-//! Everything stands: the data type's own join is the answer, and nothing is ever lost.
+//! The data type's own join combines all updates, so no write ever loses.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{ItemState, TypeState};
 
 use crate::{Lost, Resolver, Shown, ShownValue};
 
-/// See the module.
+/// The `merge` resolver of counters.
 #[derive(Debug)]
 pub(crate) struct Merge;
 

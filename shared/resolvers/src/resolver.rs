@@ -1,4 +1,4 @@
-//! The strategy that every resolver is.
+//! This module defines the interface that every resolver implements.
 
 use core::fmt::Debug;
 
@@ -10,9 +10,9 @@ use tombolo_datatypes::{
 
 use crate::{Lost, Shown, settlement};
 
-/// Decides, from an item's state alone, what stands among concurrent writes.
+/// Picks the winner among concurrent writes from an item's state alone.
 pub trait Resolver: Debug + Sync {
-    /// Joins the delta of change `written` into `state`; answers whether it told anything new.
+    /// Joins the delta of change `written` into `state`. Returns true if it was new.
     ///
     /// The default is the data type's own join, which keeps every live write.
     fn join(&self, state: &mut ItemState, written: Written, delta: &Delta) -> bool {
@@ -24,33 +24,32 @@ pub trait Resolver: Debug + Sync {
         state.join(other);
     }
 
-    /// What a reader of `state` sees.
+    /// Returns the value that a reader of `state` sees.
     fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a>;
 
-    /// The dots that a write on top of `state` replaces, sorted: those behind what is shown.
+    /// Returns the sorted dots that a new write replaces: those behind the visible value.
     ///
-    /// Includes a deletion that stands. Excludes what has lost, which stays in the conflict log
-    /// until somebody who has seen it ends it. Of a set: the dots by which it exists; what a write
-    /// replaces of an element, its delta names there.
+    /// This includes a winning deletion. It excludes lost writes, which stay in the conflict log until
+    /// explicitly removed. For a set, these dots keep the set alive; the delta lists each element's
+    /// separately.
     fn replaces(&self, state: &ItemState) -> Vec<Dot>;
 
-    /// The live writes that have lost: the item's conflicts, open and settled, of the item itself
-    /// or of each element, in (stamp, dot) order.
+    /// Returns all conflicts, open and settled, in (stamp, dot) order within the item or each element.
     fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>>;
 
-    /// Those of them that do not stand and were not settled: the item's open conflicts.
+    /// Returns the open conflicts.
     fn lost<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
         let mut records = self.records(state);
         records.retain(|record| record.outcome == Outcome::Open);
         records
     }
 
-    /// How many they are.
+    /// Returns the number of open conflicts.
     fn conflicts(&self, state: &ItemState) -> usize {
         if state.is_contested() { self.lost(state).len() } else { 0 }
     }
 
-    /// What an operation on `state` builds upon.
+    /// Returns the basis for an operation on `state`.
     fn basis(&self, state: &ItemState) -> Basis {
         Basis {
             ctx: self.replaces(state),
@@ -61,8 +60,7 @@ pub trait Resolver: Debug + Sync {
         }
     }
 
-    /// Whether the resolver lets `operation` be done on `basis`. The default has nothing against
-    /// it.
+    /// Checks that the resolver allows `operation` on `basis`. The default allows everything.
     fn permit(
         &self,
         state: &ItemState,
@@ -76,12 +74,11 @@ pub trait Resolver: Debug + Sync {
 }
 
 impl dyn Resolver + '_ {
-    /// What `operation` by `author` does to `state`: the resolver decides what it builds upon, the
-    /// data type what it writes.
+    /// Computes the delta for `operation` by `author`. The resolver supplies the basis, and the data type the
+    /// content.
     ///
-    /// Where the client has named a `version`, a write replaces the dots of what it writes that
-    /// are in it, whether they stand or not, and no others but deletions: those may be forgotten
-    /// elsewhere, where nothing could stand beside the write.
+    /// If the client gives a `version`, the write replaces only the writes within it, winning or not. It also
+    /// replaces all deletions, because other regions may have collected them and would see no conflict.
     pub fn operate(
         &self,
         state: &ItemState,
@@ -102,7 +99,8 @@ impl dyn Resolver + '_ {
         Ok(delta)
     }
 
-    /// The same of anything but a settlement, where what it replaces may come forth again.
+    /// Computes the delta for an operation other than a settlement. Covered writes are left intact, so that
+    /// an undo can reinstate them.
     pub(crate) fn write(
         &self,
         state: &ItemState,

@@ -1,8 +1,8 @@
-//! Sets: where an element was added and removed at the same time, one side prevails.
+//! One side wins when a set element is added and removed concurrently.
 //!
-//! `add_wins`: it is present exactly when some adding of it was seen by no removing. `remove_wins`:
-//! exactly when it was added and every removing of it was seen by some adding. The other side's
-//! live writes are open conflicts of that element.
+//! Under `add_wins` an element is present exactly if it has an add that no removal observed. Under
+//! `remove_wins` it is present exactly if it was added and some add observed each removal. The other side's
+//! live writes are the element's open conflicts.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Basis, Element, ItemState, Live, Presence, SetState, TypeState, standing};
@@ -10,7 +10,7 @@ use tombolo_datatypes::{Basis, Element, ItemState, Live, Presence, SetState, Typ
 use crate::shown::has_lost;
 use crate::{Lost, Reason, Resolver, Shown, ShownSet, ShownValue, Told};
 
-/// See the module: which side prevails.
+/// A set resolver, with the side that wins.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SetWins(pub(crate) Presence);
 

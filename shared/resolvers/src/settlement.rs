@@ -1,8 +1,8 @@
-//! Settling a conflict: letting the lost write go, writing it anew, or taking either back.
+//! A settlement dismisses a lost write, restores it, or undoes either.
 //!
-//! What is settled is put out of effect and not ended, and so is what stood where a lost write is
-//! restored: undoing brings both forth again. Where somebody has written on top of what was restored, that
-//! stands, and only the conflict is open again.
+//! The settled write goes out of effect but stays live, as does the winner that a restore covers. An undo
+//! reinstates both. If the restored value was overwritten since, the newer write still wins and only the
+//! conflict reopens.
 
 use core::cmp::Reverse;
 
@@ -14,7 +14,7 @@ use tombolo_datatypes::{
 
 use crate::{Lost, Resolver, ShownValue};
 
-/// What `settlement` does to `state`.
+/// Computes the delta for `settlement`.
 pub(crate) fn settle(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -42,11 +42,11 @@ pub(crate) fn settle(
     Ok(delta)
 }
 
-/// Has `delta`, which writes on top of `state`, also end what is covered by what it ends.
+/// Extends `delta` to replace every write covered by one that it replaces.
 pub(crate) fn end_what_goes_with(state: &ItemState, delta: &mut Delta) {
     let mut marks = state.marks();
     marks.retain(|mark| mark.settled.outcome == Outcome::Covered);
-    // What covers was written later than what it covers.
+    // A covering write is later than the covered one, so one pass from the latest follows every chain.
     marks.sort_by_key(|mark| Reverse(mark.settled.by));
     for Mark { element, written, settled, .. } in marks {
         if delta.ended(element).binary_search(&settled.by.dot).is_ok() {
@@ -55,7 +55,7 @@ pub(crate) fn end_what_goes_with(state: &ItemState, delta: &mut Delta) {
     }
 }
 
-/// Writes `lost` anew. What stood in its place is covered.
+/// Writes `lost` again and marks the previous winners as covered.
 fn restored(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -64,7 +64,7 @@ fn restored(
     limits: &ItemLimits,
 ) -> Result<Delta, OperationError> {
     let mut delta = match resolver.write(state, author, again(lost), None, limits) {
-        // It removed what is no longer there.
+        // The lost write was a deletion, and the item is already gone.
         Err(OperationError::NoSuchItem) => return ending(state),
         delta => delta?,
     };
@@ -80,8 +80,8 @@ fn restored(
     }
 }
 
-/// Takes back what settled `record`: what was written anew, where it is still in effect, and with
-/// it what it covers.
+/// Undoes the settlement of `record`: removes any restoring writes still in effect, and reinstates the writes
+/// that they cover.
 fn taken_back(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -109,8 +109,8 @@ fn taken_back(
         }
     }
     let (after, _) = tried(resolver, state, author, &delta);
-    // Where the choice is for ever, naming what stands as replaced does not unseat it. By an
-    // element's dot the set exists as well, which it goes on to do.
+    // A permanent winner survives being replaced. Set elements are exempt from this check, because their dot
+    // also keeps the set alive.
     let stands = resolver.replaces(&after);
     if element.is_none() && restoring.iter().any(|by| stands.contains(&by.dot)) {
         return Err(OperationError::NotUndoable);
@@ -118,12 +118,12 @@ fn taken_back(
     Ok(delta)
 }
 
-/// A delta that writes nothing.
+/// Returns a delta that writes nothing.
 fn ending(state: &ItemState) -> Result<Delta, OperationError> {
     Delta::ending(state.data_type()).ok_or(OperationError::NoSuchConflict)
 }
 
-/// The operation that writes once more what has lost.
+/// Returns the operation that repeats a lost write.
 fn again(lost: &Lost<'_>) -> Operation {
     match (lost.element, lost.lost.value) {
         (Some(element), Some(_)) => {
@@ -139,7 +139,7 @@ fn again(lost: &Lost<'_>) -> Operation {
     }
 }
 
-/// The state after `delta`, whenever it is written, and the change that it is tried as.
+/// Applies `delta` to a copy of `state` as the latest possible change. Returns the copy and that change.
 fn tried(
     resolver: &dyn Resolver,
     state: &ItemState,

@@ -1,4 +1,4 @@
-//! What a reader sees of an item, and what has lost beside it.
+//! These types describe an item's visible value and its conflicts.
 
 use tombolo_datatypes::{
     Element, Entry, JsonText, Live, Outcome, Presence, RegisterState, SetState, Write, Written,
@@ -11,7 +11,7 @@ pub enum ShownValue<'a> {
     Json(&'a JsonText),
     /// A counter's value.
     Integer(i64),
-    /// The nearest to a counter's value that is shown: merging has taken it out of that range.
+    /// A counter's value, clamped because merging has pushed it out of range.
     Clamped(i64),
     /// A flag's value.
     Boolean(bool),
@@ -20,7 +20,7 @@ pub enum ShownValue<'a> {
 }
 
 impl ShownValue<'_> {
-    /// The value as a JSON text.
+    /// Converts the value to JSON text.
     pub fn to_json(self) -> JsonText {
         match self {
             Self::Json(text) => text.clone(),
@@ -41,48 +41,47 @@ pub struct ShownSet<'a> {
     pub(crate) wins: Presence,
 }
 
-/// Values that stand side by side.
+/// A register's concurrent values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Siblings<'a>(pub(crate) &'a RegisterState);
 
-/// What an item shows.
+/// An item as a reader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shown<'a> {
-    /// Nothing: never written, or deleted.
+    /// The item was never written, or is deleted.
     Nothing,
     /// One value, and the latest of the changes behind it.
     Value(ShownValue<'a>, Written),
-    /// Several values side by side.
+    /// Several concurrent values.
     Siblings(Siblings<'a>),
 }
 
-/// A write as it is told of: what it wrote, or nothing for a removal, and when.
+/// A write as reported to clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Told<'a> {
     /// The change.
     pub written: Written,
-    /// What it wrote; nothing where it removed.
+    /// The written value, or `None` for a removal.
     pub value: Option<ShownValue<'a>>,
 }
 
-/// A live write that has lost: it does not stand now, or did not when it was settled.
+/// A live write that loses now, or had lost when it was settled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lost<'a> {
-    /// The set's element that it wrote; nothing where it wrote the item itself.
+    /// The set element written, or `None` for the item itself.
     pub element: Option<&'a Element>,
-    /// What has lost.
+    /// The losing write.
     pub lost: Told<'a>,
-    /// What stands in its place.
+    /// The winning write.
     pub kept: Told<'a>,
-    /// Why.
+    /// The reason for the loss.
     pub reason: Reason,
-    /// What was decided about it; never that it is covered.
+    /// The conflict's outcome, which is never `Covered`.
     pub outcome: Outcome,
 }
 
 impl<'a> Lost<'a> {
-    /// The live writes of a register beside `standing`, each written without knowing of it. Of two
-    /// deletions neither has lost anything.
+    /// Returns a register's conflicts with `standing`. Two deletions do not conflict.
     pub(crate) fn beside(standing: &'a Entry<Write>, register: &'a RegisterState) -> Vec<Self> {
         let kept = Told::of(standing);
         let has_lost_to = |write: &Entry<Write>| {
@@ -102,7 +101,7 @@ impl<'a> Lost<'a> {
     }
 }
 
-/// Whether a write of this outcome has lost, which `loses` says of one about which nothing was decided.
+/// True if a write with `outcome` counts as lost. `loses` decides for an open one.
 pub(crate) fn has_lost(outcome: Outcome, loses: bool) -> bool {
     match outcome {
         Outcome::Open => loses,
@@ -111,21 +110,21 @@ pub(crate) fn has_lost(outcome: Outcome, loses: bool) -> bool {
     }
 }
 
-/// Why a write does not stand.
+/// The reason why a write lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// It was written without knowing of what stands.
+    /// The write was concurrent with the winner.
     Concurrent,
-    /// It is lower than what stands, and the table keeps the highest.
+    /// The value is below the winner, and the table keeps the maximum.
     LowerThanStanding,
-    /// It is higher than what stands, and the table keeps the lowest.
+    /// The value is above the winner, and the table keeps the minimum.
     HigherThanStanding,
-    /// It was written without knowing of a deletion that opened another generation since.
+    /// The author had not seen the deletion that opened the current generation.
     EarlierGeneration,
 }
 
 impl<'a> Shown<'a> {
-    /// The one value, where there is one.
+    /// Returns the value if there is exactly one.
     pub fn value(&self) -> Option<ShownValue<'a>> {
         match self {
             Self::Value(value, _) => Some(*value),
@@ -133,40 +132,40 @@ impl<'a> Shown<'a> {
         }
     }
 
-    /// Whether there is a value to show.
+    /// True if at least one value is visible.
     pub fn is_value(&self) -> bool {
         !matches!(self, Self::Nothing)
     }
 }
 
 impl<'a> ShownSet<'a> {
-    /// The elements, in the order of JSON values; a number once, in whatever digits it was added.
+    /// Returns the elements in JSON order. A number appears once, however many spellings it has.
     pub fn elements(self) -> impl Iterator<Item = &'a Element> + Clone {
         self.state.shown(self.wins)
     }
 }
 
 impl<'a> Siblings<'a> {
-    /// The live values of a register.
+    /// Wraps a register's live values.
     pub fn of(register: &'a RegisterState) -> Self {
         Self(register)
     }
 
-    /// A register that has these values and nothing else.
+    /// Builds a register that holds only these values.
     pub fn to_register(self) -> RegisterState {
         let values = self.values();
         let writes = values.map(|(value, written)| Entry::new(written, Some(value.clone()).into()));
         RegisterState { live: Live::from_entries(writes.collect()), kept: None }
     }
 
-    /// The values, earliest first, each with its change.
+    /// Returns the values with their changes, earliest first.
     pub fn values(self) -> impl Iterator<Item = (&'a JsonText, Written)> + Clone {
         self.0.live.iter().filter_map(|write| Some((write.value.value.as_ref()?, write.written())))
     }
 }
 
 impl Reason {
-    /// All of them.
+    /// All reasons.
     pub const ALL: [Self; 4] = [
         Self::Concurrent,
         Self::LowerThanStanding,
@@ -174,7 +173,7 @@ impl Reason {
         Self::EarlierGeneration,
     ];
 
-    /// Its name in a conflict record.
+    /// Returns the name used in conflict records.
     pub fn name(self) -> &'static str {
         match self {
             Self::Concurrent => "concurrent",
@@ -186,13 +185,13 @@ impl Reason {
 }
 
 impl<'a> Told<'a> {
-    /// A write to a register.
+    /// Wraps a register's write.
     pub(crate) fn of(write: &'a Entry<Write>) -> Self {
         let value = write.value.value.as_ref().map(ShownValue::Json);
         Self { written: write.written(), value }
     }
 
-    /// What a reader sees where it stands alone.
+    /// Returns the reader's view if this write is the sole winner.
     pub(crate) fn shown(self) -> Shown<'a> {
         self.value.map_or(Shown::Nothing, |value| Shown::Value(value, self.written))
     }

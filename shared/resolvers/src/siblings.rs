@@ -1,7 +1,6 @@
-//! Everything that lives stands: concurrent values are shown side by side until somebody who has
-//! seen them writes one in their place.
+//! All concurrent values stay visible until a write that has seen them replaces them.
 //!
-//! A deletion beside a value is not shown, and goes with the next write.
+//! A deletion concurrent with a value is hidden, and the next write removes it.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
@@ -10,7 +9,7 @@ use tombolo_datatypes::{
 
 use crate::{Lost, Resolver, Shown, ShownValue, Siblings as SideBySide};
 
-/// See the module.
+/// The `siblings` resolver.
 #[derive(Debug)]
 pub(crate) struct Siblings;
 
@@ -56,7 +55,7 @@ impl Resolver for Siblings {
         else {
             return Ok(());
         };
-        // A deletion counts too: the last that replaces nothing stays beside what it was to delete.
+        // Deletions count too: one that replaces nothing stays beside the values that it meant to delete.
         let live = register.live.iter();
         let left = live.filter(|write| basis.ctx.binary_search(&write.dot).is_err());
         let (max, bytes_max) = (limits.siblings_max, limits.conflict_bytes_max);

@@ -1,9 +1,8 @@
-//! The laws that every data type holds under every resolver, on states that regions can reach.
+//! Every data type obeys the CRDT laws under every resolver, on all reachable states.
 //!
-//! A history is made as regions make it: each of three regions writes on top of what it has
-//! applied, settles conflicts, and pulls the others' streams in causal order. Then every order and
-//! grouping in which the changes may arrive must give one state, and that state must show what a
-//! simpler model of the same history says.
+//! Three regions build a history: each writes on top of its state, settles conflicts, and pulls the others'
+//! streams in causal order. Every order and grouping of the changes must then give the same state, and that
+//! state must match a simpler model.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -25,7 +24,7 @@ use tombolo_resolvers::ResolverKind;
 
 use self::history::{Change, all_changes, run, steps};
 
-/// Joins `changes` in some causal order, which `picks` chooses, each of them twice.
+/// Joins each change twice, in a causal order that `picks` chooses.
 fn deliver(kind: ResolverKind, start: &ItemState, changes: &[Change], picks: &[u16]) -> ItemState {
     let (mut state, mut applied) = (start.clone(), VersionVector::new());
     let mut cut = VersionVector::new();
@@ -89,7 +88,7 @@ proptest! {
         }
     }
 
-    /// States as old as may be, in any order, with deltas in between.
+    /// Joins arbitrarily old states in any order, then the missing deltas.
     #[test]
     fn any_grouping_of_states_and_deltas_gives_one_state(steps in steps(), picks in picks()) {
         for (data_type, kind) in every_pair() {
@@ -121,9 +120,9 @@ proptest! {
     }
 }
 
-/// Joins the changes that `state` has not seen, in an order of causes before effects.
+/// Joins the changes that `state` lacks, in causal order.
 fn deliver_missing(kind: ResolverKind, mut state: ItemState, changes: &[Change]) -> ItemState {
-    // Causally later always means a larger stamp.
+    // A causally later change always has a larger stamp.
     let mut changes = changes.to_vec();
     changes.sort_by_key(|change| change.written);
     for change in &changes {

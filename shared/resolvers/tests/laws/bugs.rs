@@ -1,4 +1,4 @@
-//! Mistakes that others have made in merging, each held off by a test.
+//! Each test guards against a merge bug known from other systems.
 
 use tombolo_datatypes::{DataType, Element, ItemState, JsonText, Operation, TypeState};
 use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
@@ -55,20 +55,20 @@ fn a_late_tombstone_does_not_eat_a_key_written_anew() {
         let again = do_it(&mut a, put(2));
         b.receive(&deleted);
         b.receive(&again);
-        // The same tombstone once more.
+        // Deliver the same tombstone again.
         assert!(!kind.resolver().join(&mut b.state, deleted.written, &deleted.delta));
         assert_eq!(number(kind, &b.state).as_deref(), Some("2"), "{kind}");
     }
 }
 
-/// Bug 2 with collection. That the log brings no tombstone twice is the leader's to see to.
+/// Bug 2 with collection. The leader must ensure that no tombstone is delivered twice.
 #[test]
 fn a_key_written_anew_stands_whether_the_deletion_is_forgotten_or_not() {
     for kind in [ResolverKind::LastWriteWins, ResolverKind::Siblings, ResolverKind::Max] {
         let (mut a, mut b) = pair(DataType::Register, kind);
         b.receive(&do_it(&mut a, put(1)));
         b.receive(&do_it(&mut a, Operation::Delete));
-        // One has forgotten all of it, the other nothing: a lower value than before stands in both.
+        // Only one region has collected the item. A lower value than before wins in both.
         a.cut = a.applied.clone();
         assert!(!a.state.clone().forget(&a.cut), "nothing is left");
         let (one, other) = (do_it(&mut a, put(0)), do_it(&mut b, put(-1)));
@@ -80,14 +80,14 @@ fn a_key_written_anew_stands_whether_the_deletion_is_forgotten_or_not() {
     }
 }
 
-/// Bug 1 with collection: totals that were forgotten in one region and not in another.
+/// Bug 1 with collection: only one region has collected the totals.
 #[test]
 fn a_counter_that_was_forgotten_counts_on_exactly_wherever_it_is_remembered() {
     let (mut a, mut b) = pair(DataType::Counter, ResolverKind::Merge);
     b.receive(&do_it(&mut a, Operation::Increment(5)));
     a.receive(&do_it(&mut b, Operation::Delete));
     let cut = a.applied.clone();
-    // Somebody adds before the cut is heard of there: so the old totals stay beside.
+    // `b` increments before it learns the horizon, so it keeps the old totals.
     let added = do_it(&mut b, Operation::Increment(2));
     a.cut.clone_from(&cut);
     let anew = do_it(&mut a, Operation::Increment(1));
@@ -113,7 +113,7 @@ fn what_is_present_on_both_sides_is_not_removed_by_the_merge() {
     let kind = ResolverKind::AddWins;
     let (mut a, mut b) = pair(DataType::Set, kind);
     b.receive(&do_it(&mut a, add("1")));
-    // Both add it anew: each ends the dot that the other still has.
+    // Both add the element again, each replacing the original dot.
     do_it(&mut a, add("1"));
     do_it(&mut b, add("1"));
     for state in [joined(kind, &a.state, &b.state), joined(kind, &b.state, &a.state)] {
@@ -185,7 +185,7 @@ fn a_write_that_loses_by_its_clock_is_in_the_log_until_somebody_names_it() {
     let (lost, stands) = (do_it(&mut a, put(1)), do_it(&mut b, put(2)));
     a.receive(&stands);
     b.receive(&lost);
-    // An ordinary write on top of what is shown does not end what has lost.
+    // An ordinary overwrite does not remove the lost write.
     b.receive(&do_it(&mut a, put(3)));
     for region in [&a, &b] {
         let log = kind.resolver().lost(&region.state);

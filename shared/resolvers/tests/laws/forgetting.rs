@@ -1,4 +1,4 @@
-//! Forgetting removals changes nothing that anybody is shown or decides upon, whoever does it when.
+//! Garbage collection changes no read or decision, whenever and wherever it runs.
 
 use proptest::prelude::*;
 use tombolo_causality::VersionVector;
@@ -8,8 +8,7 @@ use tombolo_resolvers::{ResolverKind, Shown};
 use crate::every_pair;
 use crate::history::{Change, Cut, all_changes, join, run_with_cuts, steps_with_cuts};
 
-/// Joins `changes` in a causal order that `picks` chooses, and forgets as far as was agreed on
-/// whenever they say so.
+/// Joins `changes` in causal order. `picks` chooses the order and the moments of collection.
 fn deliver(
     (data_type, kind): (DataType, ResolverKind),
     changes: &[Change],
@@ -36,7 +35,7 @@ fn deliver(
     state
 }
 
-/// What a reader sees, as JSON.
+/// Returns the visible values as JSON.
 fn texts(kind: ResolverKind, state: &ItemState) -> Vec<String> {
     match kind.resolver().shown(state) {
         Shown::Nothing => Vec::new(),
@@ -103,7 +102,7 @@ proptest! {
         }
     }
 
-    /// Two sound regions join to the same, with any changes beyond the cut and any forgotten removals within.
+    /// Healthy regions report no losses, whatever they applied beyond the horizon or collected within it.
     #[test]
     fn no_sound_region_seems_to_have_lost_anything(steps in steps_with_cuts(), picks in picks()) {
         for (data_type, kind) in every_pair() {
@@ -121,7 +120,7 @@ proptest! {
         }
     }
 
-    /// Of two regions that have applied the same, each may have forgotten something else.
+    /// Two converged regions may have collected different tombstones.
     #[test]
     fn who_has_applied_the_same_compares_equal_and_joins_to_the_same(
         steps in steps_with_cuts(), one in picks(), other in picks(),

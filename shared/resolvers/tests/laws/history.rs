@@ -1,4 +1,4 @@
-//! Histories of one item in three regions, which may agree to forget removals.
+//! This module generates histories of one item in three regions, optionally with garbage collection.
 
 use proptest::prelude::*;
 use tombolo_causality::{
@@ -14,17 +14,17 @@ const REGIONS: usize = 3;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    /// Region writes.
+    /// A region writes.
     Operate(usize, u8),
-    /// Region writes on a version of the item that it once showed, where that may be an earlier one.
+    /// A region writes with a version of the item, possibly an old one.
     OperateOn(usize, u8, u8),
-    /// Region applies all that another one has applied.
+    /// A region applies everything that another has applied.
     Pull(usize, usize),
-    /// Region's wall clock moves.
+    /// A region's wall clock advances.
     Tick(usize, u64),
-    /// The first region has all agree on a cut.
+    /// The first region sets a collection horizon.
     Agree,
-    /// Region hears of the cuts that were agreed on, as far as it has what they depend on.
+    /// A region learns the horizons whose dependencies it has applied.
     Hear(usize),
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step(), 1..40)
 }
 
-/// The same with regions that forget removals, each when it hears that it may.
+/// Generates steps in which each region collects tombstones once it learns a horizon.
 pub(crate) fn steps_with_cuts() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         6 => step(),
@@ -52,7 +52,7 @@ pub(crate) fn steps_with_cuts() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..60)
 }
 
-/// Removals are forgotten up to `cut` by whoever has all of `deps`.
+/// A region that has applied `deps` may collect up to `cut`.
 #[derive(Clone, Debug)]
 pub(crate) struct Cut {
     pub(crate) cut: VersionVector,
@@ -62,15 +62,15 @@ pub(crate) struct Cut {
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
     pub(crate) written: Written,
-    /// All that its author had applied, its own changes too.
+    /// Everything that the author had applied, including its own changes.
     pub(crate) deps: VersionVector,
     pub(crate) operation: Operation,
     pub(crate) delta: Delta,
-    /// Up to where its author had forgotten removals: whoever applies it has as well.
+    /// The author's collection horizon, which every receiver adopts.
     pub(crate) cut: VersionVector,
 }
 
-/// Joins a change as a region does that has forgotten removals up to `cut`.
+/// Collects up to `cut`, then joins the change.
 pub(crate) fn join(
     kind: ResolverKind,
     state: &mut ItemState,
@@ -86,9 +86,9 @@ pub(crate) struct Region {
     clock: HybridClock,
     pub(crate) wall_ms: u64,
     pub(crate) applied: VersionVector,
-    /// What it has said to have, at one time or another.
+    /// Every vector that the region has acknowledged.
     said: Vec<VersionVector>,
-    /// Up to where it has forgotten removals.
+    /// The collection horizon.
     pub(crate) cut: VersionVector,
     pub(crate) log: Vec<Change>,
     pub(crate) state: ItemState,
@@ -173,7 +173,7 @@ impl Region {
         }
     }
 
-    /// Forgets as far as was agreed on by changes of which it has the causes.
+    /// Adopts the horizons whose dependencies are applied.
     fn hear(&mut self, cuts: &[Cut]) {
         for Cut { cut, .. } in cuts.iter().filter(|cut| self.applied.descends(&cut.deps)) {
             self.cut.join(cut);
@@ -213,7 +213,7 @@ impl Region {
     }
 }
 
-/// The elements of sets, one of them in three ways.
+/// The set elements, including three spellings of one number.
 pub(crate) const ELEMENTS: [&str; 5] = ["null", "1", "1.0", "\"a\"", "1e0"];
 
 fn some_of(bits: u8) -> Vec<Element> {
@@ -221,12 +221,12 @@ fn some_of(bits: u8) -> Vec<Element> {
     some.map(|(_, text)| Element::from_checked(text)).collect()
 }
 
-/// Runs `steps`; answers the regions as they then stand, not yet equal.
+/// Runs `steps` and returns the regions, which may not have converged.
 pub(crate) fn run(data_type: DataType, kind: ResolverKind, steps: &[Step]) -> Vec<Region> {
     run_with_cuts(data_type, kind, steps).0
 }
 
-/// The same, and the cuts that were agreed on.
+/// Runs `steps` and returns the regions and the agreed horizons.
 pub(crate) fn run_with_cuts(
     data_type: DataType,
     kind: ResolverKind,
@@ -255,7 +255,7 @@ pub(crate) fn run_with_cuts(
                 let operation = region.operation(choice);
                 region.operate_on(operation, Some(&version), false);
             }
-            // Where a deletion opens a generation nothing is ever forgotten.
+            // Registers with generations are never collected.
             Step::Agree if kind.ranks() => {}
             Step::Agree => cuts.extend(agree(&regions)),
             Step::Hear(at) => regions[at].hear(&cuts),
@@ -264,7 +264,7 @@ pub(crate) fn run_with_cuts(
     (regions, cuts)
 }
 
-/// What all have said to have, each when the first region has all that it then had.
+/// Takes the meet of each region's latest acknowledgement that the first region has fully applied.
 fn agree(regions: &[Region]) -> Option<Cut> {
     let deps = regions[0].applied.clone();
     let mut cut = deps.clone();
@@ -274,7 +274,7 @@ fn agree(regions: &[Region]) -> Option<Cut> {
     Some(Cut { cut, deps })
 }
 
-/// Every change once, in some causal order.
+/// Returns every change once, in a causal order.
 pub(crate) fn all_changes(regions: &[Region]) -> Vec<Change> {
     let mut changes: Vec<Change> = Vec::new();
     for change in regions.iter().flat_map(|region| &region.log) {

@@ -1,5 +1,5 @@
-//! What each resolver shows, told by a simpler model: the whole history, and who had seen what.
-//! The model forgets nothing; the regions forget removals.
+//! Each resolver must match a simple model that sees the whole causal history. The regions collect
+//! tombstones, and the model never does.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use tombolo_resolvers::{ResolverKind, Shown, ShownValue, Written};
 use crate::deliver;
 use crate::history::{Change, ELEMENTS, Step, all_changes, run, steps_with_cuts};
 
-/// The state that all changes of a history lead to.
+/// Returns the state after all changes of a history.
 fn outcome(data_type: DataType, kind: ResolverKind, changes: &[Change]) -> ItemState {
     deliver(kind, &ItemState::new(data_type), changes, &[0])
 }
@@ -26,7 +26,7 @@ fn written(change: &Change) -> Option<&Write> {
     }
 }
 
-/// The value that a change wrote to a register.
+/// Returns the value that a change wrote to a register.
 fn number(change: &Change) -> Option<i64> {
     let value = written(change)?.value.as_ref()?;
     Some(value.as_str().parse().unwrap())
@@ -54,7 +54,7 @@ fn is_dismissal(change: &Change) -> bool {
     }
 }
 
-/// The last that was decided about a write, and by which change.
+/// Returns the latest decision about a write, with the deciding change.
 fn last_decided(
     changes: &[Change],
     element: Option<&Element>,
@@ -72,9 +72,8 @@ fn outcome_of(changes: &[Change], element: Option<&Element>, dot: &Dot) -> Outco
     last_decided(changes, element, dot).map_or(Outcome::Open, |(_, outcome)| outcome)
 }
 
-/// The writes of a register that were restored while something else was decided about them, as far as
-/// what restored them is in effect: each is told of as restored. Of equal values the one about which
-/// something was decided first is.
+/// Returns the writes that count as restored despite a concurrent decision, because their restoring write is
+/// in effect. Among equal values, the one settled first counts.
 fn restored_all_the_same(changes: &[Change]) -> BTreeSet<Dot> {
     let writes = || changes.iter().filter(|c| written(c).is_some());
     let left: Vec<_> = writes().filter(|c| !is_replaced(changes, &c.written.dot)).collect();
@@ -105,7 +104,7 @@ fn undoes(change: &Change) -> bool {
     matches!(&change.operation, Operation::Settle(settlement) if undoes(settlement))
 }
 
-/// Whether what a change wrote was taken back, which is as though it had not been written.
+/// True if an undo removed the change's write, which then counts as never made.
 fn is_taken_back(changes: &[Change], element: Option<&Element>, change: &Change) -> bool {
     let ends = |undo: &&Change| undo.delta.ended(element).contains(&change.written.dot);
     changes.iter().filter(|change| undoes(change)).any(|undo| ends(&undo))
@@ -161,8 +160,8 @@ fn model_set(changes: &[Change], wins: Presence) -> Option<Vec<Element>> {
     exists.then(|| Element::each_once(present.cloned()).into_iter().collect())
 }
 
-/// What `add_wins` shows, told from the operations alone, whatever the digits: an element is there while
-/// some adding of it was seen by no removing.
+/// Models `add_wins` from the operations alone, ignoring spellings: an element is present if it has an add
+/// that no removal observed.
 fn model_numbers(changes: &[Change]) -> BTreeSet<Element> {
     let says = |change: &Change, element: &Element, presence: Presence| {
         let is_among = |elements: &[Element]| elements.iter().any(|other| other.is_same(element));
@@ -225,7 +224,7 @@ proptest! {
             let state = outcome(DataType::Register, kind, &changes);
             let writes = changes.iter().filter(|change| written(change).is_some());
             let stands = match kind {
-                // Of those that nobody has replaced or settled.
+                // Only writes that are neither replaced nor settled compete.
                 ResolverKind::LastWriteWins => writes
                     .filter(|c| !is_replaced(&changes, &c.written.dot))
                     .filter(|c| is_in_effect(&changes, None, c))
@@ -239,7 +238,7 @@ proptest! {
     #[test]
     fn siblings_are_the_values_that_nobody_has_seen(mut steps in steps_with_cuts()) {
         let kind = ResolverKind::Siblings;
-        // Who writes on an earlier version has seen more than the write replaces.
+        // A write on an old version replaces less than its author has seen.
         steps.retain(|step| !matches!(step, Step::OperateOn(..)));
         let changes = all_changes(&run(DataType::Register, kind, &steps));
         let state = outcome(DataType::Register, kind, &changes);
@@ -260,8 +259,7 @@ proptest! {
         prop_assert_eq!(shown, expected);
     }
 
-    /// The last deletion opens the present generation; of the values written on top of it the
-    /// largest (smallest) stands.
+    /// The last deletion opens the current generation, whose largest or smallest value wins.
     #[test]
     fn extremes_are_a_fold_over_the_present_generation(steps in steps_with_cuts()) {
         for kind in [ResolverKind::Max, ResolverKind::Min] {
@@ -285,8 +283,8 @@ proptest! {
             [(ResolverKind::AddWins, Presence::Added), (ResolverKind::RemoveWins, Presence::Removed)]
         {
             let changes = all_changes(&run(DataType::Set, kind, &steps));
-            // What is brought forth again had been seen by some who write at the same time; this model
-            // knows only when it was written.
+            // Concurrent writers may have seen a write that an undo reinstates. The model knows only when it
+            // was first written.
             if changes.iter().any(undoes) {
                 continue;
             }
@@ -305,7 +303,7 @@ proptest! {
     ) {
         let (data_type, kind) = (DataType::Set, ResolverKind::AddWins);
         let changes = all_changes(&run(data_type, kind, &steps));
-        // A conflict is settled in the digits in which it arose.
+        // A conflict is settled in the spelling in which it arose.
         if changes.iter().any(|change| matches!(change.operation, Operation::Settle(_))) {
             return Ok(());
         }
@@ -375,7 +373,7 @@ fn is_reset(delta: &Delta) -> bool {
     matches!(delta.body, DeltaBody::Counter(CounterDelta::Reset(_)))
 }
 
-/// By how much `change` moved its author's total.
+/// Returns the amount by which `change` moved its author's total.
 fn increment(changes: &[Change], change: &Change) -> i128 {
     if let DeltaBody::Counter(CounterDelta::Begun(tally)) = &change.delta.body {
         return tally.net();

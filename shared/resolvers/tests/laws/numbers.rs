@@ -1,4 +1,4 @@
-//! One number is one value, in whatever digits a client writes it.
+//! A number is one value, however a client spells it.
 
 use tombolo_datatypes::{DataType, ItemLimits, JsonText, Operation};
 use tombolo_resolvers::ResolverKind;
@@ -16,7 +16,7 @@ fn conflicts(kind: ResolverKind, region: &Region) -> usize {
     kind.resolver().conflicts(&region.state)
 }
 
-/// Has both regions write at the same time, and hear of it.
+/// Writes in both regions concurrently, then exchanges the changes.
 fn at_once((a, one): (&mut Region, Operation), (b, other): (&mut Region, Operation)) {
     let (one, other) = (do_it(a, one), do_it(b, other));
     a.receive(&other);
@@ -100,7 +100,7 @@ fn a_number_that_is_put_in_other_digits_is_there_whoever_adds_it_meanwhile() {
     }
 }
 
-/// Writes as regions of the first release do, which take each way to write a number for an element.
+/// Writes like the first release, which treats each spelling as a separate element.
 fn digit_by_digit(kind: ResolverKind, region: &mut Region, operation: Operation) -> Change {
     let basis = kind.resolver().basis(&region.state);
     let limits = ItemLimits::default();
