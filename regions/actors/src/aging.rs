@@ -1,7 +1,7 @@
-//! Marking when changes were applied, and forgetting what has been here for long enough.
+//! The expiry task marks when changes were applied, and expires old conflicts and idempotency records.
 //!
-//! The time is that of several clocks. A region that has peers and has heard of none since its start
-//! forgets nothing.
+//! It takes the time from several clocks. A region with peers expires nothing until one of them reports its
+//! clock.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -20,40 +20,40 @@ use crate::clock::{monotonic_us, ms, wall_ms};
 use crate::leader::{Forget, Leader};
 use crate::links::{Link, Links};
 
-/// How many marks are made in the shortest time for which anything is kept.
+/// The number of marks within the shortest retention period.
 const MARKS: u32 = 16;
 
 /// The longest time between two marks.
 const LONGEST: Duration = Duration::from_mins(10);
 
-/// The shortest.
+/// The shortest time between two marks.
 const SHORTEST: Duration = Duration::from_millis(50);
 
-/// See the module.
+/// The task that expires conflicts and idempotency records.
 pub(crate) struct Aging {
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) leader: Addr<Leader>,
-    /// How long answers to named requests are kept.
+    /// The retention period of idempotency records.
     pub(crate) requests_kept: Duration,
-    /// How long conflicts are kept.
+    /// The retention period of conflicts.
     pub(crate) conflicts_kept: Duration,
 }
 
-/// How soon after the start it is looked what may be forgotten. Not at once: a machine may set its clock
-/// right soon after it starts, and the peers have yet to tell theirs.
+/// The delay before the first round. A machine may correct its clock soon after it starts, and the peers have
+/// yet to report theirs.
 const FIRST_AFTER: Duration = Duration::from_secs(5);
 
 impl Aging {
-    /// Goes on for as long as the thread runs, which may block.
+    /// Runs until its thread ends, and may block that thread.
     pub(crate) async fn run(self) {
         let mut timeline = applied_at::read(&*self.disk).unwrap_or_else(|error| {
             let error = with_causes(&error);
             tracing::warn!(error, "conflicts and idempotency keys are kept for longer");
             Timeline::default()
         });
-        // No later than that it was when the last mark was made.
+        // The last mark gives a lower bound for the present time.
         let marked_ms = timeline.marks().last().and_then(|last| last.clocks.reached_ms());
         let started = Instant::now();
         let known = Aged { now_ms: marked_ms.unwrap_or_default(), ..Aged::default() };
@@ -80,7 +80,7 @@ impl Aging {
         }
     }
 
-    /// Reads this region's clock and those of the peers that have told theirs.
+    /// Reads this region's clock and the known clocks of its peers.
     fn clocks(&self) -> Clocks {
         let (links, now_us) = (self.links.all(), monotonic_us());
         let told = |link: &Arc<Link>| Some((link.peer, link.facts().clock_skew.peer_ms(now_us)?));
@@ -89,7 +89,7 @@ impl Aging {
     }
 
     fn mark(&self, timeline: &mut Timeline, now: &Clocks) {
-        // Nothing else of the view is kept: what the state held then could not be freed.
+        // Keep only the vector: holding the view would keep old state from being freed.
         let applied = Arc::clone(self.views.load().vector());
         let age_max = self.requests_kept.max(self.conflicts_kept);
         if timeline.mark(now, &applied, ms(age_max))

@@ -1,4 +1,4 @@
-//! The shell around the agreement's machine, for members and witnesses alike.
+//! These tasks run the agreement's state machine, on members and witnesses alike.
 //!
 //! ```text
 //!  Ordering ─ proposals, reads ─▶ Driver ─ packets ─▶ Transport ═▶ peers
@@ -27,13 +27,13 @@ use crate::error::{StartError, SubmitError};
 use crate::links::Links;
 use crate::watch;
 
-/// Inputs that wait for the driver. Further senders wait.
+/// The capacity of the driver's queue. Senders wait while it is full.
 const INPUTS_MAX: usize = 256;
 
 /// An input of the driver.
 #[derive(Debug)]
 pub(crate) enum Input {
-    /// A packet came on the connection with that region.
+    /// A packet arrived on the connection with that region.
     Packet(RegionId, Box<Packet>),
     /// A connection has begun or ended.
     Connections,
@@ -47,7 +47,7 @@ pub(crate) enum Input {
 pub(crate) struct Agreement {
     pub(crate) status: watch::Receiver<Arc<Status>>,
     pub(crate) transport: Arc<Transport>,
-    /// Held by the call that proposes: a region's calls would only displace each other.
+    /// Serializes this region's proposals, which would otherwise displace each other.
     pub(crate) proposing: Mutex<()>,
     /// Held while the sequencer decides, so that no group is founded meanwhile.
     pub(crate) sequencing: Mutex<()>,
@@ -56,17 +56,17 @@ pub(crate) struct Agreement {
     reads: watch::Sender<u64>,
 }
 
-/// A voter as it starts.
+/// A voter's state at startup.
 #[derive(Debug)]
 pub(crate) struct Voter {
     pub(crate) own: ReplicaId,
     pub(crate) stored: Stored,
-    /// Whether every member has confirmed the directory.
+    /// True if every member has confirmed the directory.
     pub(crate) is_confirmed: bool,
 }
 
 impl Agreement {
-    /// Makes the handle and its driver, which the caller runs.
+    /// Creates the handle and its driver. The caller runs the driver.
     pub(crate) fn new(
         settings: &Settings,
         Voter { own, stored, is_confirmed }: Voter,
@@ -117,7 +117,7 @@ impl Agreement {
         self.inputs.send(input).await.map_err(|_| SubmitError::Stopping)
     }
 
-    /// Begins a read, and answers its number.
+    /// Begins a read and returns its number.
     pub(crate) fn begin_read(&self) -> u64 {
         let mut read = 0;
         self.reads.send_modify(|latest| {

@@ -1,8 +1,6 @@
-//! Attending to changes of the list of members: a link for each that comes, the end of that of each
-//! that goes.
+//! The membership watcher opens a link to each added member and closes the link to each removed one.
 //!
-//! It looks at what is shown, so that what counts members (who confirms, what is kept for whom) does
-//! so from the moment at which the change is durable here.
+//! It follows the published view, so confirmations and retention use the new list once it is durable here.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +14,7 @@ use crate::connecting::Connecting;
 use crate::links::Links;
 use crate::roster::Roster;
 
-/// See the module.
+/// The task that keeps the links in step with the membership.
 #[derive(Debug)]
 pub(crate) struct Attending {
     pub(crate) roster: Arc<Roster>,
@@ -26,8 +24,7 @@ pub(crate) struct Attending {
 }
 
 impl Attending {
-    /// Attends to them for as long as the thread runs; `attended` are the members whose links are
-    /// open.
+    /// Runs until its thread ends, starting from the members whose links are already open.
     pub(crate) async fn run(self, mut attended: Arc<Membership>) {
         let mut shown = self.roster.watch();
         loop {
@@ -36,7 +33,7 @@ impl Attending {
                 self.attend(&members).await;
                 attended = members;
             }
-            // The sender lives as long as the roster.
+            // The sender lives as long as the membership view.
             if shown.changed().await.is_err() {
                 return;
             }
@@ -75,7 +72,7 @@ impl Attending {
         let was_paused = link.is_paused();
         self.links.remove(peer);
         if let Some(replication) = link.replication() {
-            // Where it has ended there is nothing to be told.
+            // An actor that has stopped needs no notice.
             replication.pause_changed().await.ok();
         }
         if was_paused {

@@ -1,9 +1,7 @@
-//! Writing backups of the region while it runs, one at a time.
+//! A running region writes backups, one at a time.
 //!
-//! A backup is of the view of the moment in which it begins, and is written by a thread of its own
-//! that leaves the processor to everybody else. It goes on to its end also where whoever asked has
-//! gone; only the region's stop breaks it off. What does not come to its end is taken away again,
-//! and has no manifest in any case.
+//! A low-priority thread copies the view that was current when the backup began. It continues if the caller
+//! leaves, and aborts only if the region stops. An incomplete backup is removed, and never has a manifest.
 
 use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
@@ -18,43 +16,43 @@ use tombolo_storage::{Exhausted, View, with_causes, yield_to_others};
 
 use crate::clock::{instant, wall_ms};
 
-/// Backups that are written at a time.
+/// The limit of concurrent backups.
 const RUNS_MAX: u32 = 1;
 
-/// A backup that is there, durably.
+/// A complete, durable backup.
 #[derive(Clone, Debug)]
 pub struct BackedUp {
-    /// Where.
+    /// The backup's directory.
     pub path: PathBuf,
-    /// What it is of.
+    /// The description of its content.
     pub manifest: Manifest,
-    /// How long it took.
+    /// The time taken to write it.
     pub duration: Duration,
 }
 
-/// Why there is no backup.
+/// The reason why no backup was written.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
     /// The region has no directory for backups.
     #[error("the setting backup.directory names no directory for backups")]
     NotConfigured,
-    /// It cannot be written there.
+    /// The destination cannot be used.
     #[error(transparent)]
     Place(PlaceError),
-    /// One is being written.
+    /// Another backup is running.
     #[error("a backup is being written already")]
     Running,
-    /// The region catches up by state.
+    /// A state transfer is in progress.
     #[error("the region catches up with the others: until it has, its items do not fit together")]
     CatchingUp,
-    /// There is no room for it.
+    /// The destination's disk is full.
     #[error("there is no room for the backup")]
     Full,
     /// Reading the region or writing the backup failed.
     #[error("the backup failed: {detail}")]
     Failed {
-        /// Why.
+        /// The cause.
         detail: String,
     },
     /// The region is stopping.
@@ -62,16 +60,16 @@ pub enum BackupError {
     Stopping,
 }
 
-/// What became of the last ones since the region started, in ms since 1970.
+/// The times of the latest backups since the region started, in ms since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LastBackups {
-    /// When the last one was there; 0 before.
+    /// The latest success, or 0.
     pub succeeded_at_ms: u64,
-    /// When the last one failed; 0 before.
+    /// The latest failure, or 0.
     pub failed_at_ms: u64,
 }
 
-/// See the module. Cloning shares it.
+/// The handle that starts and stops backups. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Backups(Arc<Shared>);
 
@@ -87,7 +85,7 @@ struct Shared {
 }
 
 impl Backups {
-    /// Backups of the region `author`, below `root`.
+    /// Creates the handle for backups of `author` below `root`.
     pub(crate) fn new(cluster: &str, author: ReplicaId, root: Option<PathBuf>) -> Self {
         Self(Arc::new(Shared {
             cluster: cluster.to_owned(),
@@ -100,7 +98,7 @@ impl Backups {
         }))
     }
 
-    /// Sees to it, on a thread of its own, that nobody else can read the backups that are there.
+    /// Makes existing backups unreadable for other users, on a separate thread.
     pub(crate) fn close_to_others(&self) {
         let Some(root) = self.0.root.clone() else { return };
         let closing = move || {
@@ -113,7 +111,6 @@ impl Backups {
         }
     }
 
-    /// What became of the last ones.
     pub(crate) fn last(&self) -> LastBackups {
         LastBackups {
             succeeded_at_ms: self.0.succeeded_at_ms.load(Ordering::Relaxed),
@@ -121,7 +118,7 @@ impl Backups {
         }
     }
 
-    /// Writes a backup of `view` to `path`. Answers when it is durable.
+    /// Writes a backup of `view` to `path`. Returns once it is durable.
     pub(crate) async fn write(
         &self,
         path: PathBuf,
@@ -143,11 +140,10 @@ impl Backups {
         Arc::clone(&self.0.turn).try_acquire_owned().map_err(|_| BackupError::Running)
     }
 
-    /// Breaks off what is being written, and answers when that has ended. From now on none comes to
-    /// its end.
+    /// Aborts the running backup and waits for it to end. Later backups abort too.
     pub(crate) async fn stop(&self) {
         self.0.is_stopping.store(true, Ordering::Relaxed);
-        // Closed by nobody; and if it were, nothing could be under way.
+        // The semaphore is never closed.
         self.0.turn.acquire_many(RUNS_MAX).await.ok();
     }
 }
@@ -168,7 +164,7 @@ impl Shared {
                 let (bytes, items) = (manifest.state_bytes, manifest.items);
                 tracing::info!(path = %path.display(), bytes, items, ?duration, "backed up");
             }
-            // Nothing was begun.
+            // The backup never began, so it does not count as failed.
             Err(BackupError::Place(error)) => tracing::warn!(%error, "a backup was refused"),
             Err(error) => {
                 self.failed_at_ms.store(wall_ms(), Ordering::Relaxed);
@@ -176,7 +172,7 @@ impl Shared {
             }
         }
         drop(turn);
-        // Whoever asked may have gone; the log has it.
+        // The caller may have left. The result is logged above.
         reply.send(written).ok();
     }
 
@@ -225,7 +221,7 @@ mod tests {
         ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(1))
     }
 
-    /// Whoever has it may be about to write there as well.
+    /// The process that holds the lock may be about to write there too.
     #[test]
     fn what_another_process_has_is_left_to_it() {
         let directory = tempfile::tempdir().unwrap();

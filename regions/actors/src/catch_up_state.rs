@@ -1,4 +1,4 @@
-//! Whether the region catches up by state, and what its items may have seen meanwhile.
+//! The transfer status tracks whether a state transfer is running, and which changes its items may reflect.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,28 +10,27 @@ use tombolo_storage::CatchingUp;
 /// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
 const ENDS_MAX: usize = 64;
 
-/// Whether the region catches up by state.
+/// The status of this region's state transfer, shared between tasks.
 #[derive(Debug)]
 pub(crate) struct CatchUpState {
     is_on: AtomicBool,
     told: Mutex<Told>,
     ends: mpsc::Sender<EndOfLog>,
-    /// Told when the region has caught up.
+    /// Notified when a transfer ends.
     ended: Notify,
 }
 
-/// The basis of the answer to a region that starts. One lock covers both fields, so that neither changes
-/// between reading them.
+/// The basis of the answer to a starting region. One lock keeps both fields consistent.
 #[derive(Debug, Default)]
 pub(crate) struct Told {
-    /// The changes beyond the shown ones that the items here may have seen, and those that they will have.
+    /// The unapplied changes that local items may reflect, now or later in the transfer.
     pub(crate) seen: Seen,
-    /// How many starts of other regions there were that asked this one what it knows of them.
+    /// The number of identity checks that starting peers have requested.
     pub(crate) starts: u64,
 }
 
 impl CatchUpState {
-    /// As it was when the region last ran, and what peers say of their logs.
+    /// Restores the status of the last run. Also returns the receiver of the peers' end-of-log reports.
     pub(crate) fn new(begun: Option<&CatchingUp>) -> (Arc<Self>, mpsc::Receiver<EndOfLog>) {
         let (ends, told) = mpsc::channel(ENDS_MAX);
         let seen = begun.map(|begun| begun.goal.seen.clone()).unwrap_or_default();
@@ -51,10 +50,10 @@ impl CatchUpState {
         self.is_on.load(Ordering::Acquire)
     }
 
-    /// A peer says that it no longer has what is missing here.
+    /// Reports that a peer's log no longer has changes that are missing here.
     pub(crate) fn is_told(&self, end: EndOfLog) {
         if self.ends.try_send(end).is_err() {
-            // It says so again on its next connection.
+            // The peer repeats the report on its next connection.
             tracing::debug!(peer = %end.peer, "more ends of logs than may wait");
         }
     }
@@ -64,13 +63,12 @@ impl CatchUpState {
         self.locked().seen.clone()
     }
 
-    /// A region starts and asks what is known of it: what others were asked before that counts no more
-    /// unless it has been told by now.
+    /// Counts a peer's identity check. This invalidates earlier pulls whose results are not recorded yet.
     pub(crate) fn somebody_begins(&self) {
         self.locked().starts += 1;
     }
 
-    /// From now on nothing is answered.
+    /// Marks the transfer as running. The region stops answering clients.
     pub(crate) fn begin(&self) {
         self.is_on.store(true, Ordering::Release);
     }
@@ -80,7 +78,7 @@ impl CatchUpState {
         self.ended.notify_one();
     }
 
-    /// Waits until the region has caught up since this was last asked.
+    /// Waits until a transfer has ended since the last call.
     pub(crate) async fn ended(&self) {
         self.ended.notified().await;
     }

@@ -1,10 +1,9 @@
-//! Catching up by state: taking what a peer shows, where no log holds any more what is missing here.
+//! A state transfer copies a peer's state when no log still holds the changes that this region lacks.
 //!
-//! A peer that can no longer ship what this region lacks says so, and that begins it. From before
-//! the first state is joined until everything that the states have seen is applied, the region
-//! answers nothing and decides nothing: items would be shown without their causes. That is durable,
-//! so a crash in between changes nothing. What other regions ship meanwhile is taken in as ever,
-//! and what was written here before is shipped.
+//! It begins when a peer reports that it cannot ship them. The region then neither answers nor decides until
+//! it has applied every change that the copied states reflect: otherwise items would be visible without their
+//! causes. This status survives a crash. Meanwhile the region still receives changes and ships its earlier
+//! writes.
 
 mod givers;
 mod giving;

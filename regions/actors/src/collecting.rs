@@ -1,7 +1,6 @@
-//! Now and then the region that orders tables proposes up to where removals are forgotten.
+//! The sequencer periodically proposes the horizon up to which tombstones are collected.
 //!
-//! What it may propose is [`collection::cut`]'s to say, and what comes of it the leader's.
-//! Everyone hears of it by the log.
+//! [`collection::cut`] computes the horizon, the leader decides on it, and the log carries it to all regions.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -14,7 +13,7 @@ use crate::catch_up_state::CatchUpState;
 use crate::leader::Collect;
 use crate::ordering::{Caller, Orderer, Ordering};
 
-/// See the module.
+/// The task that proposes collection horizons.
 #[derive(Debug)]
 pub(crate) struct Collecting {
     pub(crate) ordering: Ordering,
@@ -36,11 +35,11 @@ impl Collecting {
         }
     }
 
-    /// The cut that may be proposed, where that is this region's to do.
+    /// Returns the horizon to propose, if this region is the sequencer and is ready.
     async fn cut(&self) -> Option<VersionVector> {
         let ordering = &self.ordering;
         let orders = || !self.state.is_on() && matches!(ordering.orderer(), Ok(Orderer::Here));
-        // One that has lost what it had ordered does not know of the cut before.
+        // A sequencer that has lost its earlier changes does not know the previous horizon.
         if !orders() || ordering.ready(None, Caller::Here).await.is_err() || !orders() {
             return None;
         }

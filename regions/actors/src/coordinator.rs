@@ -1,4 +1,4 @@
-//! The coordinator takes one request to where its table's strategy and its read level want it.
+//! The coordinator routes one request according to its table's strategy and its read level.
 //!
 //! ```text
 //! multi_leader     session ─▶ write ─▶ w regions
@@ -28,22 +28,22 @@ use crate::forwarding::{ForwardReply, ForwardRequest};
 use crate::leader::Answer;
 use crate::region::{MayWait, Region};
 
-/// The guarantees that a request asks for. The table decides those that it leaves open.
+/// The guarantees that a request asks for. The table supplies the defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Guarantees {
     /// The read level.
     pub consistency: Option<Consistency>,
     /// The bound on staleness.
     pub staleness_ms_max: Option<u64>,
-    /// The regions that a read asks.
+    /// The number of regions that a read consults.
     pub r: Option<usize>,
-    /// The regions that must hold a write.
+    /// The number of regions that must hold a write.
     pub w: Option<usize>,
-    /// Whether a condition must hold for the whole cluster.
+    /// True if a condition must hold for the whole cluster.
     pub is_global: bool,
-    /// The wait for the session's changes, and for a region that cannot be reached.
+    /// The time to wait for the session's changes, or for an unreachable region.
     pub wait: Duration,
-    /// The wait for the answers of other regions.
+    /// The time to wait for answers from other regions.
     pub timeout: Duration,
 }
 
@@ -61,47 +61,47 @@ impl Default for Guarantees {
     }
 }
 
-/// The client of a request, and all that its answer must tell it, also after a failure.
+/// The client's state during a request. The response reports it, even after a failure.
 #[derive(Clone, Debug)]
 pub struct Client {
-    /// Whether another region has forwarded the request.
+    /// The request's origin: the client itself, or a forwarding region.
     pub hop: Hop,
-    /// Its writes and reads, this request included as it goes on.
+    /// The client's writes and reads, updated as the request proceeds.
     pub session: Session,
-    /// The streams of which the session has let go, and where they end.
+    /// The streams whose lost changes the session has dropped, each with its last remaining sequence.
     pub lost: BTreeMap<ReplicaId, u64>,
-    /// Whether conditions were decided for the whole cluster.
+    /// True if conditions were decided for the whole cluster.
     pub is_decided_globally: bool,
     /// The quorums of the request, if they do not overlap.
     pub weak_quorum: Option<Quorum>,
 }
 
 impl Client {
-    /// A client with `session`.
+    /// Creates the context for a client with `session`.
     pub fn new(hop: Hop, session: Session) -> Self {
         Self { hop, session, lost: BTreeMap::new(), is_decided_globally: false, weak_quorum: None }
     }
 }
 
-/// The place where a request was answered.
+/// A local result, or the reply of another region.
 #[derive(Debug)]
 pub enum Served<T> {
     /// This region has the result.
     Here(T),
-    /// The caller passes this reply on as it is.
+    /// The caller passes this reply on unchanged.
     Elsewhere(ForwardReply),
 }
 
-/// A write that has its guarantees.
+/// A write that has met its guarantees.
 #[derive(Debug)]
 pub struct Written {
     /// The leader's answer.
     pub answer: Answer,
-    /// The regions that hold it, if that may be more than this one.
+    /// The regions that hold the write, if others than this one may.
     pub holders: Option<Vec<RegionId>>,
 }
 
-/// See the module.
+/// The coordinator of one read or write.
 #[derive(Debug)]
 pub struct Coordinator<'a, F> {
     region: &'a Region,
@@ -111,7 +111,7 @@ pub struct Coordinator<'a, F> {
 }
 
 impl<'a, F: Fn(Duration) -> ForwardRequest> Coordinator<'a, F> {
-    /// The coordinator of one request. `to_forward` packs the request for a peer, with a timeout.
+    /// Creates a coordinator. `to_forward` packs the request for a peer, with a timeout.
     pub fn new(
         region: &'a Region,
         client: &'a mut Client,

@@ -1,4 +1,4 @@
-//! Opening a data directory: for a region that starts, and for what operators do to one that does not run.
+//! Startup and the offline commands share these functions to open a data directory.
 
 use tombolo_causality::Incarnation;
 use tombolo_replication::idempotency::LedgerLimits;
@@ -9,7 +9,7 @@ use tombolo_topology::Settings;
 use crate::error::StartError;
 use crate::{clock, host};
 
-/// Whether a directory is that of the region of `settings`.
+/// Checks that the directory belongs to the region and cluster in `settings`.
 pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<(), StorageError> {
     let (cluster, region) = (settings.cluster.id.as_str(), settings.region.name);
     if identity.cluster != cluster || identity.replica.region != region {
@@ -21,7 +21,7 @@ pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<()
     Ok(())
 }
 
-/// How a directory is opened.
+/// Derives the store's options from `settings`.
 pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
     let mut journal = JournalOptions::new(clock::random().map_err(StartError::Random)?);
     journal.segment_bytes = settings.journal.segment_bytes;
@@ -43,7 +43,7 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
     })
 }
 
-/// An incarnation that never was.
+/// Returns a new random incarnation.
 pub(crate) fn mint() -> Result<Incarnation, StartError> {
     clock::random().map(Incarnation).map_err(StartError::Random)
 }

@@ -1,4 +1,4 @@
-//! What a region answers when it cannot do what it was asked.
+//! A region reports its failures with these errors.
 
 mod request;
 
@@ -12,40 +12,40 @@ use tombolo_storage::{Exhausted, StorageError};
 
 pub use self::request::{RequestError, Shortfall};
 
-/// Why a region did not start.
+/// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The data directory could not be opened, or another process has it.
+    /// The data directory could not be opened, or another process has locked it.
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
-    /// What it holds could not be opened.
+    /// The directory's content could not be opened.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The replication listener could not be bound.
     #[error("cannot listen for other regions on {address}: is another process there?")]
     Listen {
-        /// Where.
+        /// The configured address.
         address: SocketAddr,
-        /// Why not.
+        /// The cause.
         source: io::Error,
     },
-    /// Another process of the region runs, on a copy of the directory or on what this is a copy of.
+    /// Another process of this region is running, on another copy of the directory.
     #[error(
         "another process of this region is connected to {peer}: two of them would write different \
          changes under one name; stop it, or do without this one"
     )]
     Running {
-        /// Who hears of it.
+        /// The peer that is connected to that process.
         peer: RegionId,
     },
-    /// The directory has another history than a peer knows under the same name.
+    /// A peer knows a different history of this region.
     #[error(
         "{peer} knows another history of this region: the data directory is a copy that was written to; \
          run `tombolo recover-fork --config FILE`, which keeps what both have, and start the region then"
     )]
     Forked {
-        /// Who knows it.
+        /// The peer.
         peer: RegionId,
     },
     /// The voter's record cannot be used.
@@ -60,7 +60,7 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// The resource that was used up, if the same start may succeed later.
+    /// Returns the exhausted resource, if a retry may succeed.
     pub(crate) fn exhausted(&self) -> Option<Exhausted> {
         match self {
             Self::Directory(error) => error.exhausted(),
@@ -70,39 +70,39 @@ impl StartError {
     }
 }
 
-/// Why a command was not done.
+/// The reason why a command failed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum SubmitError {
-    /// More waits than may wait. Nothing was done.
+    /// A queue or another resource is at its limit. Nothing was done.
     #[error("the region has more to do than it may keep waiting")]
     Overloaded,
     /// The disk is full. Nothing was done.
     #[error("the disk is full; reads go on, and so do writes once there is room")]
     StorageFull,
-    /// The region's clock is far ahead of most others'. Only regions of release 0.1 refuse so; the code
-    /// stays documented for their clients.
+    /// The region's clock is far ahead of most others'. Only release 0.1 returns this; the code stays
+    /// documented for its clients.
     #[error(
         "this region's clock is far ahead of most others', which would not take what it writes"
     )]
     ClockAhead,
-    /// The region is still making sure of who it is. Nothing was done.
+    /// The region is still checking its identity. Nothing was done.
     #[error("the region is starting")]
     Starting,
-    /// The region catches up by state. Nothing was done.
+    /// A state transfer is in progress. Nothing was done.
     #[error("the region catches up with the others: until it has, its items do not fit together")]
     CatchingUp,
     /// The region was removed from its cluster. Nothing was done.
     #[error("this region is no longer a member")]
     NotAMember,
-    /// By the settings of two regions different ones order tables and members. Nothing was done.
+    /// The settings of two regions name different sequencers. Nothing was done.
     #[error(
         "the settings of {region} and of another region differ in who orders tables and members: \
          `cluster.regions` must name the same regions in the same order everywhere; correct it, and restart \
          the regions that have it wrong"
     )]
     SettingsDiffer {
-        /// One of them, and not the one that was asked.
+        /// A peer involved in the disagreement.
         region: RegionId,
     },
     /// The region is stopping. Nothing was done.
@@ -111,32 +111,31 @@ pub enum SubmitError {
     /// The table has another home, or a takeover is under way. The caller gets its command back.
     #[error("this region is not the table's home")]
     NotHome(Box<Command>),
-    /// Refused. Nothing was done.
+    /// The leader refused the command. Nothing was done.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The present state could not be read. Nothing was done.
     #[error("the present state cannot be read: {detail}")]
     Unreadable {
-        /// Why.
+        /// The cause.
         detail: String,
     },
-    /// Making it durable failed: it may or may not be. The region stops.
+    /// The commit failed, so the write may or may not be durable. The region stops.
     #[error("the disk failed while the write was being made durable")]
     Unknown,
 }
 
-/// Why a request is answered nowhere. Nothing was done.
+/// The reason why no region answers a request. Nothing was done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RouteError {
-    /// As many requests wait as may.
+    /// The limit of waiting requests is reached.
     #[error("as many requests wait as may wait")]
     Overloaded,
-    /// This region does not show what is required, and no region that does can be reached.
+    /// Neither this region nor a reachable one has applied the required changes.
     #[error("no region that can be reached is known to show what this session has seen")]
     Stale,
-    /// This region may lack writes for longer than the request allows, and so may every region that can be
-    /// asked.
+    /// This region and every reachable one may be staler than the request allows.
     #[error(
         "what {peer} has written lately may be missing here, for longer than the request allows, and no \
          region that can be asked is known to have it"
@@ -150,11 +149,11 @@ pub enum RouteError {
     Stopping,
 }
 
-/// Why a call on a table was not done, or is not known to be.
+/// The reason why a table call failed or is unconfirmed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum TableError {
-    /// Done, and another call has dropped the table since.
+    /// The call succeeded, but another call has since dropped the table.
     #[error("the table was dropped by another call at the same time")]
     Gone,
     /// The call needs agreement, which these regions' release lacks. Nothing was done.
@@ -163,98 +162,94 @@ pub enum TableError {
         /// The members that run an earlier release.
         regions: Vec<RegionId>,
     },
-    /// Done, but not yet confirmed by these regions.
+    /// The change is applied but not yet confirmed everywhere.
     #[error("not yet confirmed by {regions:?}")]
     Pending {
-        /// Who has not confirmed.
+        /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
     },
-    /// The region that orders has begun anew, and does not know yet what these regions have of what it
-    /// ordered before. Nothing was done.
+    /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
     #[error("it is not known yet what {regions:?} have of what was ordered before")]
     Unsettled {
-        /// Who has not said, or has more than is here.
+        /// The regions that have not reported, or are ahead.
         regions: Vec<RegionId>,
     },
-    /// Proposed, and not agreed in time. It may still be.
+    /// The proposal was not agreed in time. It may still be.
     #[error("no majority has agreed on it yet; {regions:?} are not heard")]
     Undecided {
-        /// The members and witnesses that are not heard.
+        /// The silent members and witnesses.
         regions: Vec<RegionId>,
     },
-    /// The region that orders definitions cannot be reached. Nothing was done, or nobody knows.
+    /// The region that orders tables is unreachable. The call may or may not have been applied.
     #[error("{region}, which orders table definitions, cannot be reached")]
     OrdererUnreachable {
-        /// That region.
+        /// The unreachable region.
         region: RegionId,
     },
-    /// Not decided.
+    /// The command was refused or failed.
     #[error(transparent)]
     Submit(#[from] SubmitError),
 }
 
-/// Why a member was not added or removed, or is not known to be.
+/// The reason why a membership call failed or is unconfirmed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum MemberError {
-    /// Done, but not yet confirmed by these regions.
+    /// The change is applied but not yet confirmed everywhere.
     #[error("not yet confirmed by {regions:?}")]
     Pending {
-        /// Who has not confirmed.
+        /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
     },
-    /// The region that is to be added was removed before, which these regions have not confirmed.
-    /// Nothing was done.
+    /// The earlier removal of the region to be added is not yet confirmed. Nothing was done.
     #[error("its earlier removal is not yet confirmed by {regions:?}")]
     RemovalPending {
-        /// Who has not confirmed.
+        /// The regions that have not confirmed the removal.
         regions: Vec<RegionId>,
     },
-    /// The region that is asked would itself be removed: only one that stays can say when that is
-    /// agreed. Nothing was done.
+    /// The region was asked to remove itself, but only a remaining member can confirm that. Nothing was done.
     #[error("the region that is asked is the one that is to be removed")]
     AskedToLeave,
-    /// The region that orders has begun anew, and does not know yet what these regions have of what it
-    /// ordered before. Nothing was done.
+    /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
     #[error(
         "it is not known yet what {regions:?} have of what was ordered before; a region that is gone \
          for good can be removed as `lost`"
     )]
     Unsettled {
-        /// Who has not said, or has more than is here.
+        /// The regions that have not reported, or are ahead.
         regions: Vec<RegionId>,
     },
-    /// The same of the region that orders, which was asked to decide it. Nothing was done.
+    /// The call was forwarded to the sequencer, which is still waiting for its peers. Nothing was done.
     #[error(
         "{region}, which orders members, does not know yet what others have of what was ordered before; \
          asked itself, it names them"
     )]
     UnsettledThere {
-        /// Which.
+        /// The sequencer.
         region: RegionId,
     },
-    /// Proposed, and not agreed in time. It may still be.
+    /// The proposal was not agreed in time. It may still be.
     #[error("no majority has agreed on it yet; {regions:?} are not heard")]
     Undecided {
-        /// The members and witnesses that are not heard.
+        /// The silent members and witnesses.
         regions: Vec<RegionId>,
     },
     /// A promotion would leave out regions that are alive. Nothing was done.
     #[error("{regions:?} do not vote but are still connected: upgrade, repair or stop them first")]
     StillConnected {
-        /// Those regions.
+        /// The regions that are still connected.
         regions: Vec<RegionId>,
     },
-    /// A promotion has not ended in time.
+    /// A promotion timed out.
     #[error("the regions that are heard have not agreed yet; one of them may be catching up")]
     NotPromoted,
-    /// The region that orders members cannot be reached. Nothing was done, or nobody knows.
+    /// The region that orders members is unreachable. The call may or may not have been applied.
     #[error("{region}, which orders members, cannot be reached")]
     OrdererUnreachable {
-        /// That region.
+        /// The unreachable region.
         region: RegionId,
     },
-    /// Not decided.
+    /// The command was refused or failed.
     #[error(transparent)]
     Submit(#[from] SubmitError),
 }
@@ -268,7 +263,7 @@ impl From<Exhausted> for SubmitError {
     }
 }
 
-/// Why something that was ordered is not known to have arrived.
+/// The reason why a catalog change is unconfirmed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Unconfirmed {
     /// These regions have not confirmed it.

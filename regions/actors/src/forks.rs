@@ -1,5 +1,5 @@
-//! The way out of a forked history: what an old copy of a directory wrote before it met its peers is
-//! written anew under another name, and the rest is given back by them.
+//! Fork recovery repairs an old copy of a directory that took writes before it reached its peers. It rewrites
+//! those writes under a new incarnation, and the peers supply the rest.
 //!
 //! ```text
 //!  stopped:  ask the members where the histories part ─▶ new names ─▶ an empty directory beside
@@ -7,8 +7,8 @@
 //!  started:  the region begins anew, is given what it had ─▶ takes those changes in ─▶ ships them
 //! ```
 //!
-//! The old directory is set aside whole. Nothing is decided while a peer's answer is missing that
-//! could tell of more, unless the operator says which peers are to be done without.
+//! The old directory is kept whole. Recovery needs an answer from every peer that the operator has not
+//! excluded.
 
 mod answering;
 mod asking;
@@ -31,37 +31,36 @@ pub use self::recovering::recover_fork;
 pub use self::rewriting::{ForkedDisk, Rewritten};
 use crate::error::StartError;
 
-/// What came of it.
+/// The result of a fork recovery.
 #[derive(Clone, Debug)]
 pub struct Recovered {
-    /// Whose history had forked: of the lives that the region has had, the one after which the peers know
-    /// another; one of them, where there are more.
+    /// The incarnation whose history forked, or one of them if several did.
     pub from: ReplicaId,
-    /// The last change that is as elsewhere.
+    /// The last sequence that both histories share.
     pub common: u64,
-    /// Who has written now what came after it.
+    /// The new author of the changes after the fork.
     pub heir: ReplicaId,
-    /// Changes that are written anew, those of later lives included, which rest on them.
+    /// The number of rewritten changes, including those of later incarnations, which depend on them.
     pub reauthored: u64,
-    /// Changes of others that no peer has, and that are taken in again.
+    /// The number of other regions' changes that are carried over because no peer has them.
     pub carried: u64,
-    /// What cannot be written anew.
+    /// The parts of changes that cannot be rewritten.
     pub left_over: Vec<LeftOver>,
-    /// Where the old directory is now.
+    /// The new path of the old directory.
     pub set_aside: PathBuf,
 }
 
-/// Why nothing was done. The directory is as it was.
+/// The reason why fork recovery failed. The old directory's data is unchanged.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotRecovered {
     /// The directory could not be opened: a region may still run on it.
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
-    /// What it holds could not be read.
+    /// The directory's content could not be read.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// What every start needs is not to be had, or the directory is another region's.
+    /// A prerequisite of startup is missing, or the directory belongs to another region.
     #[error(transparent)]
     Start(#[from] StartError),
     /// The directory is empty.
@@ -70,41 +69,41 @@ pub enum NotRecovered {
     /// No peer knows another history.
     #[error("no peer knows another history of {own}: start the region as ever")]
     NotForked {
-        /// Whose history it would be.
+        /// The directory's replica.
         own: ReplicaId,
     },
-    /// All members were to be done without, or there are no others.
+    /// The region has no peers, or all were excluded.
     #[error("nobody was asked, so nobody can say whether the history of {own} has forked")]
     NobodyAsked {
-        /// Whose history it would be.
+        /// The directory's replica.
         own: ReplicaId,
     },
-    /// One that is to be done without is none.
+    /// An excluded region is not a peer.
     #[error("{region} is no other member of the cluster: there is nothing to do without")]
     NoSuchMember {
         /// Its name.
         region: RegionId,
     },
-    /// A peer does not say what it knows.
+    /// A peer did not answer.
     #[error("{peer} does not say what it knows of this region: {because}")]
     Unanswered {
-        /// Which.
+        /// The peer.
         peer: RegionId,
-        /// Why not.
+        /// The cause.
         because: String,
     },
-    /// Peers have taken in changes of both histories.
+    /// Some peers have applied one history, and some the other.
     #[error(
         "{peer} has taken in changes of this history up to {seq}, other peers of the other one: \
          they disagree among themselves, and no region can settle that for them"
     )]
     Split {
-        /// One that has this history.
+        /// A peer that has this directory's history.
         peer: RegionId,
-        /// How far.
+        /// The last sequence of that history that it has.
         seq: u64,
     },
-    /// The logs no longer tell where the histories part.
+    /// The logs no longer reach back to the fork point.
     #[error(
         "the histories part somewhere between {from} and {to}, and the log of {peer} or of this \
          region no longer tells where; keep the data directory, which may hold writes that no other \
@@ -113,12 +112,12 @@ pub enum NotRecovered {
     LogTooShort {
         /// The peer with the other history.
         peer: RegionId,
-        /// Not before this change.
+        /// The lower bound of the fork point.
         from: u64,
-        /// Not after this one.
+        /// The upper bound of the fork point.
         to: u64,
     },
-    /// No peer has a change that is here, and the log no longer has it.
+    /// A change exists only here, and is no longer in the log.
     #[error(
         "no peer that has answered has {dot}, and it is no longer in the log here: bring up the \
          region that has it"
@@ -127,15 +126,15 @@ pub enum NotRecovered {
         /// The first such change of its stream.
         dot: Dot,
     },
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("{} cannot be made or exchanged: {source}", path.display())]
     Io {
-        /// What.
+        /// The affected path.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// It can be exchanged for no other directory.
+    /// The data directory is a mount point, so it cannot be swapped.
     #[error(
         "{} is a file system of its own, and cannot be exchanged for a new directory: move what it holds \
          into a folder in it, and name that as `region.data_dir`",
@@ -145,14 +144,14 @@ pub enum NotRecovered {
         /// The data directory.
         path: PathBuf,
     },
-    /// An earlier attempt was broken off.
+    /// An earlier attempt was interrupted.
     #[error(
         "{} is there already: an attempt was broken off. Without a file `identity` in it, it can be \
          removed; with one, it is the old directory, and the region can be started",
         path.display()
     )]
     InTheWay {
-        /// What.
+        /// The directory that it left behind.
         path: PathBuf,
     },
 }

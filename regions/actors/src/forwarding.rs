@@ -1,8 +1,7 @@
-//! Having a client's request answered by a peer, where this region is behind and the peer is not.
+//! Forwarding lets a peer answer a request that this region cannot.
 //!
-//! Requests travel on a connection of their own, so that none waits behind a batch. They are
-//! bounded in number, size and time; a paused link carries none, and breaks off those under way.
-//! What answers them in the peer is handed in from above, since actors know no API.
+//! Requests use their own connection, so none waits behind a batch. Their number, size and time are bounded.
+//! Pausing a link aborts them. The API layer supplies the handler, because this crate does not know the API.
 
 mod answering;
 mod asking;
@@ -19,25 +18,25 @@ pub(crate) use self::answering::{Answering, is_safe};
 pub(crate) use self::asking::Asking;
 pub use crate::links::{ForwardError, ForwardReply, ForwardRequest};
 
-/// The status of an answer that has nothing else, where nothing was done.
+/// The status of an empty reply that means "nothing was done".
 pub(crate) const NOT_DONE: u16 = 503;
 
-/// The same where it may have been done, and what came of it is too long to be sent.
+/// The status of an empty reply that means "possibly done, but the answer is too large to send".
 const UNKNOWN: u16 = 504;
 
-/// The method of a health check. Any answer passes it, also the refusal of an older release.
+/// The method of a health check. Any answer passes, even an older release's refusal.
 const HEALTH_CHECK: &str = "PING";
 
-/// An answer that is being made.
+/// The future reply to a forwarded request.
 pub type Answer = Pin<Box<dyn Future<Output = ForwardReply>>>;
 
-/// Whoever answers requests that peers pass on.
+/// A handler for requests that peers forward.
 pub trait Answerer: Debug + Send + Sync {
-    /// Answers `request` of a client of the region `from`. It must go no further.
+    /// Answers a request from the region `from`. It must not forward the request again.
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> Answer;
 }
 
-/// The answerers of clients' requests and of probes, for as long as they live.
+/// Weak references to the handlers of client requests and of probes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Answers {
     requests: Arc<OnceLock<Weak<dyn Answerer>>>,
@@ -45,12 +44,12 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
-    /// Has `answerer` answer clients' requests. The first one stays.
+    /// Sets the handler of client requests. Only the first call has an effect.
     pub(crate) fn by(&self, answerer: &Arc<dyn Answerer>) {
         self.requests.get_or_init(|| Arc::downgrade(answerer));
     }
 
-    /// Has `answerer` answer probes. The first one stays.
+    /// Sets the handler of probes. Only the first call has an effect.
     pub(crate) fn probes_by(&self, answerer: Weak<dyn Answerer>) {
         self.probes.get_or_init(|| answerer);
     }

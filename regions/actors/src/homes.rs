@@ -35,14 +35,14 @@ use crate::ordering::Reach;
 use crate::replicas::Replicas;
 use crate::tables::Tables;
 
-/// The pause between two looks at a duty.
+/// The pause between two rounds of a table's task.
 const TICK: Duration = Duration::from_millis(100);
-/// The wait for one round of answers from other regions.
+/// The timeout for one round of answers from other regions.
 const ROUND: Duration = Duration::from_secs(2);
-/// A process that stood still for longer may have missed a failover.
+/// A process that was suspended for longer may have missed a failover.
 const PAUSE_MS_MAX: u64 = 1_000;
 
-/// See the module.
+/// This region's part in the reigns of all leader-follower tables.
 #[derive(Debug)]
 pub struct Homes {
     replicas: Arc<Replicas>,
@@ -75,7 +75,7 @@ impl Homes {
         }
     }
 
-    /// Whether this region takes the writes of `table` now.
+    /// Returns true if this region accepts writes to `table` now.
     pub(crate) fn serves(&self, table: &TableDefinition) -> bool {
         table.reign.is_held_by(self.replicas.own) && self.is_awake()
     }
@@ -115,10 +115,10 @@ impl Homes {
         }
     }
 
-    /// Asks a majority for the catalog after a start and after a pause, before this region serves again.
+    /// Confirms the catalog with a majority after a start or a suspension, before this region serves again.
     ///
-    /// Safety does not rest on this. It keeps a former `async` home from stranding more writes. Without a
-    /// majority the region serves all the same, as an `async` home does when it is cut off.
+    /// Safety does not depend on this. It keeps a former `async` home from stranding more writes. Without a
+    /// majority the region serves anyway, as a partitioned `async` home does.
     async fn stay_awake(self: Arc<Self>) {
         loop {
             if !self.is_awake() && self.tables.ordering.read_index(ROUND).await.is_err() {
@@ -150,7 +150,7 @@ impl Homes {
         }
     }
 
-    /// Has `step` agreed, unless the table has changed since it was `table`.
+    /// Proposes `step` on the condition that `table` is still the current version.
     async fn propose(
         &self,
         table: &TableDefinition,

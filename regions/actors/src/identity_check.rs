@@ -1,9 +1,8 @@
-//! Who a region is when it starts on a directory that it has used before.
+//! The identity check decides whether a restarting region may keep its incarnation.
 //!
-//! What was journaled is there, but whether something that was already shipped is not (a disk that
-//! lied, a directory put back from a copy) is the peers' to know. Each of them, its old connection
-//! dropped, says how much of this replica it knows, and whether that and the region's earlier lives are
-//! what they are here.
+//! Only the peers can tell whether shipped changes are missing here, after a faulty sync or a restore from a
+//! copy. Each peer drops its old connection and reports its position in this replica's stream. The region
+//! then compares the histories of all its incarnations with the peer's.
 
 use core::cell::Cell;
 use core::time::Duration;
@@ -22,30 +21,30 @@ use crate::dialling::hello;
 use crate::forks::Witness;
 use crate::links::Link;
 
-/// How long after a failed attempt a peer is dialled again.
+/// The pause before a peer is dialled again.
 pub(crate) const ASK_AGAIN: Duration = Duration::from_millis(50);
 
-/// What comes of their answers.
+/// The combined result of the peers' answers.
 #[derive(Clone, Debug)]
 pub(crate) struct Checked {
     pub(crate) verdict: Verdict,
-    /// A peer for whose answer it is so, and what that was.
+    /// A peer whose answer caused the verdict, and that answer.
     pub(crate) because: Option<(RegionId, String)>,
-    /// Whose state is taken first, where the region lacks what it had said to have.
+    /// The donor for a state transfer, if the region has lost acknowledged data.
     pub(crate) giver: Option<RegionId>,
 }
 
-/// What a region asks its peers with.
+/// The local state that the peers' answers are checked against.
 #[derive(Debug)]
 pub(crate) struct Question {
     pub(crate) cluster: String,
     pub(crate) replica: ReplicaId,
     pub(crate) here: StreamPosition,
     pub(crate) vector: VersionVector,
-    /// All that it has ever been, and where that stands.
+    /// All incarnations of this region, with their positions.
     pub(crate) lives: Vec<(ReplicaId, StreamPosition)>,
     pub(crate) journal: JournalReader,
-    /// Whether the directory was restored from a backup, and nothing was written there since.
+    /// True if the directory was restored from a backup and not written to since.
     pub(crate) is_restored: bool,
 }
 
@@ -62,7 +61,7 @@ pub(crate) async fn check(question: &Question, peers: &[Arc<Link>], wait: Durati
     let ahead = || question.is_restored.then(|| furthest_ahead(shown, &question.vector)).flatten();
     let giver = newcomer_to(&refusals).or_else(|| forgotten.giver(&question.vector)).or_else(ahead);
     let verdict = verdict(answers.iter().map(|answer| answer.testimony));
-    // Of its answer alone the same would come.
+    // Find a peer whose answer alone gives the same verdict.
     let decides = |testimony| self::verdict([testimony]) == verdict;
     let mut answers = peers.iter().zip(answers);
     let because = answers.find(|(_, answer)| decides(answer.testimony));
@@ -70,16 +69,16 @@ pub(crate) async fn check(question: &Question, peers: &[Arc<Link>], wait: Durati
     Checked { verdict, because, giver }
 }
 
-/// What a peer says.
+/// One peer's answer.
 struct Answer {
     testimony: Testimony,
-    /// The same for people.
+    /// The answer in words, for the log.
     text: String,
-    /// Up to where it has forgotten removals.
+    /// The peer's collection horizon.
     cut: VersionVector,
-    /// The changes that it shows.
+    /// The changes that the peer has applied.
     vector: VersionVector,
-    /// Why it has not let the region in.
+    /// The peer's reason for refusing the connection.
     refusal: Option<RefusalCode>,
 }
 
@@ -100,7 +99,7 @@ async fn ask(question: &Question, link: &Link, wait: Duration) -> Answer {
                 Err(ConnectionError::Refused { code: RefusalCode::Running, .. })
             ));
             match answered {
-                // What it had said last may still have been on its way.
+                // The previous process's last frames may still have been in transit.
                 Err(_) if still_runs.get() => sleep(ASK_AGAIN).await,
                 // A peer that is starting as well may not listen yet.
                 Err(ConnectionError::Closed | ConnectionError::Io(_)) => sleep(ASK_AGAIN).await,
@@ -136,15 +135,15 @@ async fn ask(question: &Question, link: &Link, wait: Duration) -> Answer {
     }
 }
 
-/// What the peer says, where it is there and lets the region in.
+/// Queries a peer once and evaluates its answer.
 async fn testify(
     question: &Question,
     link: &Link,
 ) -> Result<(Testimony, Welcome), ConnectionError> {
     let Question { replica, here, vector, .. } = question;
     let (welcome, contradicts) = look(question, link, Purpose::Identify).await?;
-    // Answers name no stream. Two that were swapped on their way look like another history, and the region
-    // would not start: so it looks once more.
+    // Answers name no stream, so two swapped in transit look like a fork. A fork prevents the start, so check
+    // again.
     let contradicts =
         contradicts && !matches!(look(question, link, Purpose::History).await, Ok((_, false)));
     let Welcome { yours, vector: theirs, knows_others, .. } = &welcome;
@@ -156,7 +155,7 @@ async fn testify(
     Ok((testimony, welcome))
 }
 
-/// Asks the peer for its identity and its history of this region; answers whether that is another one.
+/// Returns the peer's welcome, and true if its history of this region differs.
 async fn look(
     question: &Question,
     link: &Link,
@@ -170,7 +169,7 @@ async fn look(
     Ok((witness.welcome, contradicts.is_some()))
 }
 
-/// All results, in order, the futures having run beside each other.
+/// Runs the futures concurrently and returns their results in order.
 pub(crate) async fn join_all<F: Future>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
     let mut running: Vec<_> = futures.map(|f| (Box::pin(f), None)).collect();
     core::future::poll_fn(|task| {

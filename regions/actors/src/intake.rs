@@ -1,9 +1,9 @@
-//! The intake's actor: one for the region, because what is held back from one peer may come from
-//! another.
+//! The intake actor hands incoming changes to the leader in causal order. A region has only one, because a
+//! change from one peer may depend on a change from another.
 //!
-//! It hands over one run of changes at a time, and adds to it until the leader begins with it: one that waits for
-//! its disk then finds all that has arrived, and syncs it at once. From there on nothing is looked at until the
-//! leader has taken the run. How much may wait, those who bring it see to: the rest stays in the peers' sockets.
+//! It hands over one run at a time and extends it until the leader starts on it. Changes that arrive during a
+//! sync thus share the next one. Later inputs queue until the leader has accepted the run. Each connection
+//! bounds its queued inputs; the rest stays in its socket.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,22 +21,22 @@ use crate::links::Links;
 use crate::meters::Meters;
 use crate::vital::Vital;
 
-/// See the module.
+/// The actor around the intake's state machine.
 #[derive(Debug)]
 pub(crate) struct Intake {
     machine: Machine,
     leader: Addr<Leader>,
     links: Arc<Links>,
     meters: Arc<Meters>,
-    /// What the leader was handed and has not taken yet.
+    /// The run that the leader has not accepted yet.
     handed_over: Option<OpenRun>,
-    /// What was added to that since.
+    /// The bytes added to that run since the handover.
     added_bytes: usize,
     waiting: VecDeque<Waiting>,
     _vital: Vital,
 }
 
-/// What has arrived and was not looked at.
+/// A queued message.
 #[derive(Debug)]
 enum Waiting {
     Input(Input, oneshot::Sender<Result<(), Refusal>>),
@@ -51,18 +51,18 @@ impl Waiting {
         }
     }
 
-    /// How long the changes in it are.
+    /// Returns the size of the message's changes.
     fn bytes(&self) -> usize {
         let Self::Input(Input::Received { batch, .. }, _) = self else { return 0 };
         batch.change_bytes()
     }
 }
 
-/// What is added to a run that the leader has not begun with. It may wait while that is looked at.
+/// The most bytes added to a run after its handover. The leader may block while they are processed.
 const ADDED_BYTES_MAX: usize = 32 << 10;
 
-/// Something arrived. The reply comes when it is taken in, which waits while the leader has a run; it is a refusal
-/// where the link must be closed for it. What nobody waits for any more is passed over.
+/// Delivers an input to the intake. The reply follows its processing, which may wait for the leader. A
+/// refusal means that the connection must close. The input is skipped if its sender has left.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Arrived {
@@ -70,8 +70,7 @@ pub(crate) struct Arrived {
     pub(crate) reply: oneshot::Sender<Result<(), Refusal>>,
 }
 
-/// How far the stream of that replica has come, with what is held back. The reply comes once all that had arrived
-/// before is taken in.
+/// Requests a stream's position, including held-back changes. The reply follows all earlier inputs.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct HowFar {
@@ -109,7 +108,7 @@ impl Handler<Arrived> for Intake {
 
     fn handle(&mut self, Arrived { input, reply }: Arrived, ctx: &mut Self::Context) {
         if matches!(input, Input::Lost { .. }) {
-            // What a connection had brought goes with it, also while the leader takes nothing.
+            // Drop a lost connection's inputs, even while the leader accepts nothing.
             self.waiting.retain(|waiting| !waiting.is_given_up());
         }
         self.waiting.push_back(Waiting::Input(input, reply));
@@ -126,16 +125,17 @@ impl Handler<HowFar> for Intake {
     }
 }
 
-/// Tells whoever asked; who no longer waits need not be told.
+/// Sends a reply, unless the caller has left.
 fn answer<T>(reply: oneshot::Sender<T>, result: T) {
     reply.send(result).ok();
 }
 
 impl Intake {
-    /// Looks at what waits, up to what has to wait for the leader.
+    /// Processes queued messages until one must wait for the leader.
     fn go_on(&mut self, ctx: &mut Context<Self>) {
         if let Some(handed_over) = self.handed_over.clone() {
-            // The leader may wait for this: where much is held back, one change can set free all of it.
+            // The leader may block on this lock. Skip a large backlog, since one change can release all of
+            // it.
             if self.machine.held_bytes() <= ADDED_BYTES_MAX
                 && let Some(run) = &mut *handed_over.lock()
             {
@@ -150,7 +150,7 @@ impl Intake {
         }
     }
 
-    /// Adds to a run what waits, until `bytes_max` were added. Whether more may be.
+    /// Adds up to `bytes_max` of queued changes to `run`. Returns true if the run may be extended later.
     fn gather(&mut self, run: &mut Vec<Handed>, bytes_max: usize) -> bool {
         while let Some(next) = self.waiting.pop_front() {
             if next.is_given_up() {
@@ -176,8 +176,8 @@ impl Intake {
         true
     }
 
-    /// Whether the leader must have taken all before. Also what may be refused comes alone, since all that
-    /// follows in a run is given up with it.
+    /// Returns true if the leader must first accept all earlier changes. A batch that may be refused also
+    /// runs alone, because a refusal discards the rest of its run.
     fn comes_alone(&self, next: &Waiting) -> bool {
         match next {
             Waiting::Input(Input::Received { batch, .. }, _) => {
@@ -197,7 +197,7 @@ impl Intake {
         performed
     }
 
-    /// Performs what the machine wants; changes for the leader are added to `run`.
+    /// Performs the state machine's outputs. Changes for the leader go into `run`.
     fn perform(&self, outputs: Vec<Output>, run: &mut Vec<Handed>) -> Result<(), Refusal> {
         let mut refused = Ok(());
         for output in outputs {
@@ -207,7 +207,7 @@ impl Intake {
                     let frame = Frame::Ask { origin, after, up_to };
                     let sent = self.links.get(&peer).is_some_and(|link| link.try_send(frame));
                     if !sent {
-                        // Asked again when the peer is next heard.
+                        // The request is repeated at the peer's next message.
                         tracing::debug!(%peer, %origin, "missing changes could not be asked for");
                     }
                 }
@@ -234,7 +234,7 @@ impl Intake {
             match taken {
                 Some(Ok(())) => {}
                 Some(Err(not_taken)) => actor.not_taken(&not_taken),
-                // The leader has ended; nothing can be taken in any more.
+                // The leader has stopped, so no change can be applied.
                 None => return ctx.stop(),
             }
             actor.handed_over = None;
@@ -242,7 +242,7 @@ impl Intake {
         }));
     }
 
-    /// Goes back to where the leader stands, and ends the connection on which it came.
+    /// Rewinds to the leader's position and closes the connection that sent the rejected change.
     fn not_taken(&mut self, not_taken: &NotTaken) {
         let NotTaken { dot, sender, code, detail, streams } = not_taken;
         let refusal = Frame::Refused { code: *code, detail: detail.clone() };
@@ -250,18 +250,18 @@ impl Intake {
         if !link.is_some_and(|link| link.try_send(refusal)) {
             tracing::debug!(%dot, "the connection of what was not taken has ended");
         }
-        // Of a removed member others have it, and it is taken of them.
+        // If the sender was merely removed, other members may still relay the change.
         if *code != RefusalCode::Unavailable {
             self.machine.refuses(monotonic_ms(), dot.replica);
         }
         let outputs = self.machine.go_back(monotonic_ms(), (*dot, *sender), streams);
-        // It asks: nothing is refused or handed over.
+        // These outputs only request changes: none refuses or applies any.
         self.perform(outputs, &mut Vec::new()).ok();
         self.meters.held_back_bytes.set(self.machine.held_bytes() as u64);
     }
 }
 
-/// Has the intake take in `input`, and waits until it has. Nothing where the region stops.
+/// Delivers `input` to the intake and waits for the result. Returns `None` if the region is stopping.
 pub(crate) async fn arrives(intake: &Addr<Intake>, input: Input) -> Option<Result<(), Refusal>> {
     let (reply, answered) = oneshot::channel();
     intake.send(Arrived { input, reply }).await.ok()?;

@@ -1,10 +1,11 @@
-//! The region's journal, as its leader has it: one write and one fdatasync for each group.
+//! The leader's journal commits each group with one write and one fdatasync.
 //!
-//! An error is the end: what was being written may or may not be durable, a sync is never tried
-//! again, and the process is to stop. A full disk is none, and neither are file descriptors that have run
-//! out: both are met where the next segment is made ready, before anything is written to it, and a full
-//! disk in a write as well where the file system copies what is overwritten. From then on nothing new is
-//! taken in, and a group that cannot be written waits until it can.
+//! An error is fatal: the group may or may not be durable, a sync is never retried, and the process must
+//! stop.
+//!
+//! A full disk and exhausted file descriptors are not fatal. They occur while the next segment is prepared; a
+//! copy-on-write file system can also fill up during a write. The region then accepts nothing new, and an
+//! unwritten group waits.
 
 use std::sync::Arc;
 
@@ -15,14 +16,14 @@ use tombolo_storage::{Exhausted, Group, Room, Shortage, StorageError};
 use crate::clock::instant;
 use crate::meters::Meters;
 
-/// See the module.
+/// The journal's writer, with its metrics and shortage state.
 #[derive(Debug)]
 pub(crate) struct Journal {
     log: Log,
     meters: Arc<Meters>,
     room: Arc<Room>,
     is_preparing: bool,
-    /// There while no next segment can be made ready.
+    /// Set while a resource is exhausted.
     shortage: Option<Shortage>,
 }
 
@@ -31,8 +32,7 @@ impl Journal {
         Self { log, meters, room, is_preparing: false, shortage: None }
     }
 
-    /// Makes a group durable, and answers where the journal ends after it, or what the group has to
-    /// wait for. Blocks for as long as the disk takes.
+    /// Makes a group durable, blocking on the disk. Returns the journal's new end, or the exhausted resource.
     pub(crate) fn append(
         &mut self,
         group: &Group,
@@ -56,12 +56,12 @@ impl Journal {
         Ok(self.log.end())
     }
 
-    /// Segments before this one are needed by nobody.
+    /// Releases the segments before `segment`.
     pub(crate) fn release_before(&mut self, segment: u64) {
         self.log.release_before(segment);
     }
 
-    /// What has work to do on another thread, unless it is at it.
+    /// Returns the preparer to run on another thread, if it has work and is not running.
     pub(crate) fn prepares(&mut self) -> Option<Preparer> {
         let preparer = self.log.preparer();
         let begins = !self.is_preparing && preparer.has_work();
@@ -77,7 +77,7 @@ impl Journal {
         self.is_preparing
     }
 
-    /// Lets nothing new be taken in; whether that is new.
+    /// Stops the region from accepting writes. Returns true if the shortage is new.
     pub(crate) fn runs_short(&mut self, of: Exhausted) -> bool {
         let is_new = self.shortage.is_none();
         if is_new {

@@ -1,8 +1,8 @@
-//! The leader's actor: the shell around the region's only writer.
+//! The leader actor is the region's only writer.
 //!
-//! Commands and changes of other regions are decided as they come, and staged. When nothing more
-//! waits in the mailbox, all that was decided is made durable together: group commit without a
-//! timer. Meanwhile the mailbox fills, so that a stalled disk is felt there and answered with 503.
+//! It decides and stages client commands and remote changes as they arrive. When the mailbox is empty or the
+//! group is full, it makes them durable together: group commit without a timer. During the sync the mailbox
+//! fills, so a stalled disk leads to 503 answers.
 
 mod answer;
 mod applying;
@@ -49,7 +49,7 @@ use crate::standing::Standing;
 use crate::vital::Vital;
 use crate::watch;
 
-/// How much may gather, at most.
+/// The size limits of the mailbox and of a group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) mailbox_commands: usize,
@@ -57,17 +57,17 @@ pub(crate) struct Limits {
     pub(crate) group_bytes: usize,
 }
 
-/// Who waits for a group to be durable, with what they are then told.
+/// The callers that wait for a group to be durable.
 type Waiting = Vec<Waiter>;
 
-/// One of them. Commands are told without a box of their own.
+/// A waiting caller. Commands have their own variant to avoid an allocation.
 enum Waiter {
     Command(oneshot::Sender<Result<Answer, SubmitError>>, Answer),
     Other(Box<dyn FnOnce(Result<(), SubmitError>)>),
 }
 
 impl Waiter {
-    /// Tells that it was made durable, and when, or that it was not.
+    /// Reports the time at which the group became durable, or its failure.
     fn tell(self, result: Result<Instant, SubmitError>, meters: &Meters) {
         match self {
             Self::Command(reply, mut decided) => {
@@ -82,30 +82,30 @@ impl Waiter {
     }
 }
 
-/// See the module.
+/// The actor around the leader's state machine, overlay and journal.
 pub(crate) struct Leader {
     machine: Machine,
     overlay: Overlay,
     limits: Limits,
     journal: Journal,
     materializer: Addr<Materializer>,
-    /// Told of every published view.
+    /// Signals each published view.
     published: watch::Sender<u64>,
     vital: Vital,
-    /// Told from where a restart would replay.
+    /// Publishes the position from which a restart would replay.
     replay_from: watch::Sender<Option<Position>>,
     meters: Arc<Meters>,
     observed: Observed,
     room: Arc<Room>,
     gathering: Waiting,
-    /// The group that waits for room on the disk.
+    /// The closed group that waits for the disk.
     held: Option<Closed>,
-    /// Whoever hands changes over waits here while the overlay or the disk is full.
+    /// Senders of changes wait here while the overlay or the disk is full.
     crowded_out: Vec<Box<dyn FnOnce()>>,
     flush_scheduled: bool,
     stopping: Option<oneshot::Sender<()>>,
     is_failed: bool,
-    /// Whether the region catches up by state.
+    /// True during a state transfer.
     is_catching_up: bool,
     roster: Arc<Roster>,
     standing: Arc<Standing>,
@@ -117,7 +117,7 @@ impl core::fmt::Debug for Leader {
     }
 }
 
-/// What a leader is made of.
+/// The arguments for creating the leader actor.
 #[derive(Debug)]
 pub(crate) struct Parts {
     pub(crate) machine: Machine,
@@ -125,7 +125,7 @@ pub(crate) struct Parts {
     pub(crate) limits: Limits,
     pub(crate) journal: Journal,
     pub(crate) materializer: Addr<Materializer>,
-    /// What it is to begin with.
+    /// A sealed layer to materialize first.
     pub(crate) sealed: Option<SealedLayer>,
     pub(crate) published: watch::Sender<u64>,
     pub(crate) vital: Vital,
@@ -168,7 +168,7 @@ impl Leader {
         leader
     }
 
-    /// Why nothing is taken in now, where that is so.
+    /// Returns the reason why writes are refused now, if any.
     fn closed(&self) -> Option<SubmitError> {
         if self.is_failed {
             Some(SubmitError::Unknown)
@@ -205,7 +205,7 @@ impl Leader {
             match self.machine.repeated(request) {
                 Ok(None) => {}
                 Ok(Some(kept)) => {
-                    // It may be of a change that is not durable yet, and is then waited for.
+                    // The original change may not be durable yet, so wait for it.
                     self.meters.repeated.inc();
                     let repeated = Answer::repeated(command.item, kept);
                     return self.when_durable(move |result| {
@@ -239,7 +239,7 @@ impl Leader {
         }
     }
 
-    /// Calls `tell` when everything decided so far is durable.
+    /// Runs the callback once everything decided so far is durable.
     fn when_durable(&mut self, tell: impl FnOnce(Result<(), SubmitError>) + 'static) {
         if self.overlay.staged_records() > 0 {
             self.gathering.push(Waiter::Other(Box::new(tell)));
@@ -250,7 +250,7 @@ impl Leader {
         }
     }
 
-    /// A refusal may rest on what is not durable yet; it then waits for it as an answer does.
+    /// Sends a refusal once the staged changes are durable, since it may depend on them.
     fn refuse<T: 'static>(
         &mut self,
         refusal: Refusal,
@@ -264,7 +264,7 @@ impl Leader {
         });
     }
 
-    /// Stages a change of this region; `waiter` is told when it is durable.
+    /// Stages a local change. Notifies `waiter` once it is durable.
     fn stage(
         &mut self,
         change: Change,
@@ -272,7 +272,7 @@ impl Leader {
         ctx: &mut Context<Self>,
         waiter: Waiter,
     ) {
-        // Waits with the group in which the change is, also when that group is closed at once.
+        // Register the waiter first, because staging may close the group at once.
         self.gathering.push(waiter);
         #[cfg(feature = "planted-bugs")]
         crate::planted::early(&mut self.gathering, |it| it.tell(Ok(instant()), &self.meters));
@@ -301,19 +301,19 @@ impl Leader {
         })));
     }
 
-    /// Calls `tell`, that more may be handed over, once there is room in the overlay and on the disk.
+    /// Runs the callback once the overlay and the disk have space for more changes.
     fn when_roomy(&mut self, tell: impl FnOnce() + 'static, ctx: &mut Context<Self>) {
         self.crowded_out.push(Box::new(tell));
         self.let_in(ctx);
         if !self.crowded_out.is_empty() {
-            // What was to share a sync with what follows does not wait for that.
+            // The next changes are delayed, so flush the staged ones without them.
             self.schedule_flush(ctx);
         }
     }
 
     fn let_in(&mut self, ctx: &mut Context<Self>) {
         if self.crowded_out.is_empty() || self.overlay.is_full() {
-            // A full overlay is looked at again when the next layer is installed.
+            // A full overlay is checked again when the next layer is installed.
         } else if self.room.is_short() {
             ctx.run_later(ROOM_SOUGHT_EVERY, Self::let_in);
         } else {
@@ -321,7 +321,7 @@ impl Leader {
         }
     }
 
-    /// Flushes when all that waits in the mailbox has been decided.
+    /// Flushes once the mailbox is empty, or at once if the group is full.
     fn schedule_flush(&mut self, ctx: &mut Context<Self>) {
         if self.group_is_full() {
             self.flush(ctx);
@@ -340,25 +340,25 @@ impl Leader {
             || self.overlay.staged_bytes() >= self.limits.group_bytes
     }
 
-    /// At a graceful stop, when nothing is under way: moves the rest into the state, and has it closed.
+    /// Continues a graceful stop once the leader is idle: materializes the overlay, then closes the state.
     fn stop_if_done(&mut self, ctx: &mut Context<Self>) {
         if self.stopping.is_none() || self.held.is_some() || self.overlay.is_materializing() {
             return;
         }
-        // Where there is no room the rest stays in the journal, from which the next start has it.
+        // On a full disk the rest stays in the journal, and the next start replays it.
         if !self.room.is_short()
             && let Some(rest) = self.overlay.seal_rest()
         {
             return self.materialize(rest, ctx);
         }
         if let Some(done) = self.stopping.take() {
-            // Whoever asked is told by `done`'s end: also where there is no materializer any more.
+            // Dropping `done` wakes the caller, even if the materializer is gone.
             self.materializer.try_send(Close { closed: done }).ok();
             ctx.stop();
         }
     }
 
-    /// The end: what is staged may or may not become durable, and nothing more is decided.
+    /// Stops deciding for good. Staged changes may or may not become durable.
     fn fail(&mut self, error: &(dyn std::error::Error + 'static)) {
         tracing::error!(error, "the region cannot go on and stops");
         self.is_failed = true;
@@ -366,12 +366,12 @@ impl Leader {
         let held = self.held.take().map(|held| held.waiting);
         let waiting = held.into_iter().flatten().chain(self.gathering.drain(..));
         waiting.for_each(|waiter| waiter.tell(Err(SubmitError::Unknown), &self.meters));
-        // Whoever waits for the stop has nothing more to wait for.
+        // Wake a caller that waits for the stop.
         self.stopping = None;
     }
 }
 
-/// Tells a client; one that went away needs no answer.
+/// Sends a reply, unless the caller has left.
 fn answer<T>(reply: oneshot::Sender<T>, result: T) {
     reply.send(result).ok();
 }

@@ -1,7 +1,7 @@
-//! What is known of each peer: shared by the tasks of its connections and whoever looks.
+//! A link holds this region's knowledge of one peer. Connection tasks update it, and other tasks read it.
 //!
-//! Locks are held for a few instructions and never across a wait. Which peers there are changes as
-//! members are added and removed: whoever holds a link keeps it, and learns that it has ended.
+//! Locks are held briefly and never across a wait. When a member is removed, its link stays valid for its
+//! holders and reports that it has ended.
 
 mod breakers;
 mod forwarder;
@@ -38,10 +38,10 @@ use crate::clock::{monotonic_ms, wall_ms};
 use crate::connection::ConnectionError;
 use crate::watch;
 
-/// Frames that may wait to be sent to one peer beside its batches.
+/// The capacity of one peer's queue of control frames.
 pub(crate) const OUTBOX_FRAMES_MAX: usize = 256;
 
-/// Calls about tables and members of one peer that may wait to be decided.
+/// The limit of one peer's concurrent table and membership calls.
 pub(crate) const CALLS_MAX: usize = 64;
 
 /// All peers of a region.
@@ -49,7 +49,7 @@ pub(crate) const CALLS_MAX: usize = 64;
 pub(crate) struct Links {
     own: RegionId,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
-    /// Told whenever a peer's vector has grown or a heartbeat is answered, and when a peer has come or gone.
+    /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
 }
 
@@ -58,79 +58,79 @@ pub(crate) struct Links {
 pub(crate) struct Link {
     own: RegionId,
     pub(crate) peer: RegionId,
-    /// Where it is dialled.
+    /// The peer's host and port.
     pub(crate) address: (String, u16),
-    /// The change that added it, where one has.
+    /// The change that added the peer, or `None` for a founding member.
     pub(crate) since: Option<Dot>,
     facts: Mutex<Facts>,
     pub(crate) breakers: Arc<Breakers>,
-    /// Told when the link is paused here, no longer is, or has ended.
+    /// Signals when the link is paused here, resumed, or ended.
     passage: watch::Sender<Passage>,
-    /// What keeps the connection to the peer, once the region is open.
+    /// The peer's replication actor, once the region is open.
     replication: OnceLock<ReplicationHandle>,
-    /// What has it answer requests, once the region is open.
+    /// The queue of forwarded requests, once the region is open.
     forwarder: OnceLock<Forwarder>,
-    /// The right to have a call decided here.
+    /// The permits for the peer's table and membership calls.
     pub(crate) calls: Arc<Semaphore>,
     acknowledged: watch::Sender<u64>,
-    /// Told when the peer has a new connection for forwarding.
+    /// Counts the peer's forwarding connections.
     forwarding: watch::Sender<u64>,
-    /// Told when the peer has a new connection for comparing.
+    /// Counts the peer's verification connections.
     verifying: watch::Sender<u64>,
-    /// Told when the peer has a new connection for catching up.
+    /// Counts the peer's state transfer connections.
     catching_up: watch::Sender<u64>,
 }
 
-/// What is known of a peer.
+/// The mutable knowledge of a peer.
 #[derive(Debug)]
 pub(crate) struct Facts {
     pub(crate) breaker: circuit_breaker::State,
-    /// Why it is not up.
+    /// The reason why the link is not up.
     pub(crate) reason: Option<String>,
     pub(crate) paused_by_peer: bool,
     pub(crate) needs_snapshot: bool,
-    /// Whether the peer knows another history of this very replica.
+    /// True if the peer knows a different history of this region.
     pub(crate) is_forked: bool,
-    /// The life of the peer that has said that it knows the earlier lives of this region as they are.
+    /// The peer's incarnation that has confirmed the histories of this region's earlier incarnations.
     pub(crate) confirmed_by: Option<ReplicaId>,
     pub(crate) lag: Lag,
     /// The staleness against the peer, by its answers to heartbeats (see `region::staleness`).
     pub(crate) answered: Lag,
-    /// When it was last heard, or what it had said before still waited to be taken in.
+    /// The last time that the peer sent data, or that its data was still waiting for the intake.
     pub(crate) last_heard_ms: Option<u64>,
-    /// When anything of it has last arrived.
+    /// The last time that data arrived from the peer.
     pub(crate) last_spoke_ms: Option<u64>,
     pub(crate) rtt_us: Option<u64>,
     pub(crate) clock_skew: ClockSkew,
-    /// What the peer is known to have, durably, and to show.
+    /// The changes that the peer is known to hold durably and to have applied.
     pub(crate) known: Known,
-    /// Since when it has been the life that it is.
+    /// The time at which the peer's current incarnation was first seen.
     pub(crate) lives_since_ms: u64,
-    /// What of that it has said itself, and is shown here as well.
+    /// The changes that the peer has itself announced and that are applied here too.
     pub(crate) said: Said,
-    /// Who orders tables and members by its settings, as it has last said.
+    /// The sequencer in the peer's settings, as last reported.
     pub(crate) orderer: Option<RegionId>,
-    /// The protocol of its last greeting.
+    /// The protocol version of the last handshake.
     pub(crate) protocol: Option<u8>,
     pub(crate) in_flight_bytes: u64,
     pub(crate) bytes_sent: u64,
     pub(crate) bytes_received: u64,
     pub(crate) batches_sent: u64,
-    /// When a process of the peer was told that it may go on, where it has not connected since.
+    /// The time at which the peer's identity check was answered, until it connects.
     pub(crate) let_go_on_ms: Option<u64>,
-    /// To the connection on which the peer ships to us.
+    /// The number and the send queue of the inbound connection.
     outbox: Option<(u64, mpsc::Sender<Frame>)>,
     connections: u64,
     state_change: StateChange,
 }
 
 impl Links {
-    /// The links of `own`, of which there are none yet.
+    /// Creates an empty set of links for `own`.
     pub(crate) fn new(own: RegionId) -> Self {
         Self { own, peers: ArcSwap::default(), acknowledged: watch::Sender::new(0) }
     }
 
-    /// A link with `peer`, in the place of one that there was.
+    /// Adds a link to `peer`, replacing any earlier one.
     pub(crate) fn add(
         &self,
         peer: RegionId,
@@ -160,7 +160,7 @@ impl Links {
         link
     }
 
-    /// Takes the link with `peer` out and ends it.
+    /// Removes and ends the link to `peer`.
     pub(crate) fn remove(&self, peer: RegionId) -> Option<Arc<Link>> {
         let link = self.get(&peer)?;
         self.change(|peers| {
@@ -170,7 +170,7 @@ impl Links {
         Some(link)
     }
 
-    /// One thread changes the links, so nothing is lost between reading and writing.
+    /// Updates the map. Only one thread does so, hence no update is lost.
     fn change(&self, change: impl FnOnce(&mut BTreeMap<RegionId, Arc<Link>>)) {
         let mut peers = BTreeMap::clone(&self.peers.load());
         change(&mut peers);
@@ -187,21 +187,21 @@ impl Links {
         self.peers.load().get(peer).cloned()
     }
 
-    /// All that there are now.
+    /// Returns the current links, sorted by peer.
     pub(crate) fn all(&self) -> Vec<Arc<Link>> {
         self.peers.load().values().cloned().collect()
     }
 
-    /// What `to` may be told of the other peers, by replica.
+    /// Returns the other peers' vectors to pass on to `to`.
     pub(crate) fn others(&self, to: RegionId) -> Vec<(ReplicaId, VersionVector)> {
         let others = self.all().into_iter().filter(|link| link.peer != to);
         others.filter_map(|link| link.facts().known.to_pass_on()).collect()
     }
 
-    /// A peer tells what it knows of others.
+    /// Records the vectors that a peer reports for other regions.
     pub(crate) fn are_said(&self, others: &[(ReplicaId, VersionVector)]) {
         for (replica, vector) in others {
-            // Of this region nobody needs to be told, and others may have members of their own.
+            // Skip this region itself, and members that only the reporter knows.
             if let Some(link) = self.get(&replica.region)
                 && link.is_said(*replica, vector)
             {
@@ -210,8 +210,8 @@ impl Links {
         }
     }
 
-    /// A region begins, and perhaps has forgotten something: what any of them has said
-    /// before counts no more towards forgetting removals.
+    /// Discards all announced vectors, because a starting region may have lost data. They no longer count
+    /// towards the collection horizon.
     pub(crate) fn somebody_begins(&self) {
         self.all().iter().for_each(|link| link.facts().said.forget());
     }
@@ -253,30 +253,30 @@ impl Facts {
         }
     }
 
-    /// Something of the peer has arrived.
+    /// Records that data has arrived from the peer.
     pub(crate) fn hears(&mut self) {
         self.last_spoke_ms = Some(monotonic_ms());
         self.last_heard_ms = self.last_spoke_ms;
     }
 
-    /// Whether the peer speaks for itself.
+    /// Returns whether the peer is in direct contact.
     pub(crate) fn contact(&self) -> Contact {
         self.breaker.into()
     }
 
-    /// Whether there is a connection on which the peer ships to us.
+    /// Returns true if an inbound connection is open.
     pub(crate) fn is_connected(&self) -> bool {
         self.outbox.is_some()
     }
 }
 
 impl Link {
-    /// The facts, for a moment.
+    /// Locks the facts. Release the guard promptly.
     pub(crate) fn facts(&self) -> MutexGuard<'_, Facts> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the peer is known to run a release without agreement.
+    /// Returns true if the peer is known to run a release without agreement.
     pub(crate) fn lacks_agreement(&self) -> bool {
         self.facts().protocol.is_some_and(|protocol| protocol < Protocols::WITH_AGREEMENT)
     }
@@ -285,17 +285,17 @@ impl Link {
         *self.passage.borrow() == Passage::Paused
     }
 
-    /// Whether nothing may pass: it is paused here, or has ended.
+    /// Returns true if the link is paused here or has ended.
     pub(crate) fn is_closed(&self) -> bool {
         *self.passage.borrow() != Passage::Open
     }
 
-    /// Whether the peer is no longer a member.
+    /// Returns true if the peer is no longer a member.
     pub(crate) fn has_ended(&self) -> bool {
         *self.passage.borrow() == Passage::Ended
     }
 
-    /// Pauses or resumes it; one that has ended stays so.
+    /// Pauses or resumes the link, unless it has ended.
     pub(crate) fn set_paused(&self, paused: bool) {
         self.passage.send_if_modified(|passage| {
             let is_other = *passage != Passage::Ended && *passage != Passage::of(paused);
@@ -306,7 +306,7 @@ impl Link {
         });
     }
 
-    /// Ends when nothing may pass any more, with the reason that a connection is closed for.
+    /// Waits until the link is paused or ends. Returns the error that closes its connections.
     pub(crate) async fn closed(&self) -> ConnectionError {
         let mut passage = self.passage.subscribe();
         // The sender lives as long as the link.
@@ -314,14 +314,14 @@ impl Link {
         closed.map_or(ConnectionError::Stopped, |passage| passage.refusal(self.peer))
     }
 
-    /// Ends when the peer is no longer a member.
+    /// Waits until the peer is no longer a member.
     pub(crate) async fn ended(&self) {
         let mut passage = self.passage.subscribe();
         // The sender lives as long as the link.
         passage.wait_for(|passage| *passage == Passage::Ended).await.ok();
     }
 
-    /// What keeps the connection, and what has requests answered: made once the region is open.
+    /// Attaches the replication actor and the forwarder, once the region is open.
     pub(crate) fn is_served_by(&self, replication: ReplicationHandle, forwarder: Forwarder) {
         self.replication.get_or_init(|| replication);
         self.forwarder.get_or_init(|| forwarder);
@@ -335,7 +335,7 @@ impl Link {
         self.forwarder.get()
     }
 
-    /// Whether the peer can be asked something: connected both ways, and heard lately.
+    /// Returns true if the link is connected and not paused, and the peer is not silent.
     pub(crate) fn is_usable(&self, silence_ms_max: u64) -> bool {
         let now_ms = monotonic_ms();
         let facts = self.facts();
@@ -345,8 +345,7 @@ impl Link {
         heard && closed && !facts.paused_by_peer && !self.is_closed()
     }
 
-    /// The peer says at the beginning of a connection who it is and what it has: less than before,
-    /// where it has lost its directory.
+    /// Records the peer's welcome. Its vector is lower than before if it has lost its directory.
     pub(crate) fn begin_from(&self, replica: ReplicaId, vector: &VersionVector) {
         {
             let mut facts = self.facts();
@@ -358,25 +357,25 @@ impl Link {
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
-    /// The peer calls as `replica`, and has `vector`, durably.
+    /// Records the peer's hello: it is `replica` and holds `vector` durably.
     pub(crate) fn greet(&self, replica: ReplicaId, vector: &VersionVector) {
         self.facts().known.greets(replica, vector);
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
-    /// Whether the peer orders by its own settings and not by those here, by which `ours` does, or the other way
-    /// round.
+    /// Returns true if the peer's settings and the local ones, which name `ours`, disagree on whether the
+    /// peer is the sequencer.
     pub(crate) fn disagrees(&self, ours: RegionId) -> bool {
         let theirs = self.facts().orderer;
         theirs.is_some_and(|theirs| (theirs == self.peer) != (ours == self.peer))
     }
 
-    /// The peer, as `replica`, has set these changes aside.
+    /// Records the changes that the peer has quarantined as `replica`.
     pub(crate) fn sets_aside(&self, replica: ReplicaId, dots: &[Dot]) {
         self.facts().known.sets_aside(replica, dots);
     }
 
-    /// The peer acknowledges `vector`: it has it, durably.
+    /// Records that the peer holds `vector` durably.
     pub(crate) fn acknowledge(&self, vector: &VersionVector) {
         let is_news = self.facts().known.says(vector);
         if is_news {
@@ -384,16 +383,16 @@ impl Link {
         }
     }
 
-    /// The peer has answered a heartbeat that was sent `rtt_us` ago, with the `vector` that it shows. This
-    /// region shows `shown`.
+    /// Records the peer's `vector` from its answer to a heartbeat sent `rtt_us` ago. The last argument is the
+    /// local vector.
     pub(crate) fn answers(&self, rtt_us: u64, vector: VersionVector, shown: &VersionVector) {
         let (now_ms, ago_ms) = (monotonic_ms(), rtt_us.div_ceil(1_000));
         self.facts().answered.heard(now_ms, ago_ms, vector, shown);
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
-    /// Another peer says that this one is `replica` and has `vector`, durably. Answers whether that is a
-    /// life that began where it cannot be heard.
+    /// Records another region's report that this peer is `replica` and holds `vector` durably. Returns true
+    /// if that is a new incarnation of an unreachable peer.
     fn is_said(&self, replica: ReplicaId, vector: &VersionVector) -> bool {
         let (is_news, begins_anew) = {
             let mut facts = self.facts();
@@ -407,8 +406,8 @@ impl Link {
         begins_anew
     }
 
-    /// A connection takes the place of the one before; answers its number and what is to be sent
-    /// on it.
+    /// Registers a new inbound connection in place of the previous one. Returns its number and its send
+    /// queue.
     pub(crate) fn open_outbox(&self) -> (u64, mpsc::Receiver<Frame>) {
         let (sender, receiver) = mpsc::channel(OUTBOX_FRAMES_MAX);
         let mut facts = self.facts();
@@ -419,13 +418,13 @@ impl Link {
         (connection, receiver)
     }
 
-    /// Ends the connection on which the peer ships to us, where there is one.
+    /// Closes the inbound connection, if any.
     pub(crate) fn hang_up(&self) {
         let (connection, _) = self.open_outbox();
         self.close_outbox(connection);
     }
 
-    /// The connection of that number has ended.
+    /// Unregisters the inbound connection with that number.
     pub(crate) fn close_outbox(&self, connection: u64) {
         let mut facts = self.facts();
         if facts.outbox.as_ref().is_some_and(|(open, _)| *open == connection) {
@@ -433,8 +432,7 @@ impl Link {
         }
     }
 
-    /// Sends a frame on the connection on which the peer ships to us; false where there is none or
-    /// too much waits on it.
+    /// Queues a frame on the inbound connection. Returns false if there is none or its queue is full.
     pub(crate) fn try_send(&self, frame: Frame) -> bool {
         let outbox = self.facts().outbox.as_ref().map(|(_, sender)| sender.clone());
         outbox.is_some_and(|sender| sender.try_send(frame).is_ok())

@@ -1,6 +1,7 @@
-//! Adding and removing members: agreed by a majority, confirmed when all members hold it durably.
+//! A membership call adds or removes a member. A majority agrees on it, and it is confirmed once all members
+//! hold it durably.
 //!
-//! Until it is confirmed it is pending, and a repeated call waits for the same change.
+//! Until then it is pending, and a repeated call waits for the same change.
 
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -14,23 +15,23 @@ use crate::leader::{DecideMembers, MembersDecision};
 use crate::links::Question;
 use crate::ordering::{Agreed, Caller, Orderer, Ordering, Reach, Unready};
 
-/// Whether a call has changed the list.
+/// The effect of a membership call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberAnswer {
-    /// It has.
+    /// The call changed the list.
     Changed,
-    /// The list was as asked for.
+    /// The list was already as requested.
     AsItWas,
 }
 
-/// See the module. Cloning shares it.
+/// The handle that executes membership calls. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Members {
     pub(crate) ordering: Ordering,
 }
 
 impl Members {
-    /// Has a call decided, and waits until it is agreed.
+    /// Executes a call and waits until all members confirm it.
     pub(crate) async fn call(&self, command: MemberCommand) -> Result<MemberAnswer, MemberError> {
         if gone(&command) == Some(self.ordering.links.own()) {
             self.ordering.orderer()?;
@@ -55,7 +56,7 @@ impl Members {
         Ok(answer)
     }
 
-    /// Decides for a peer that does not order.
+    /// Decides a call that a peer has forwarded.
     pub(crate) async fn decide_for_peer(&self, asked: MemberAction) -> MemberReply {
         let refused = |code: &str| MemberReply::Refused { code: code.to_owned() };
         let Some(command) = asked.into_command() else { return refused(calls::MALFORMED) };
@@ -124,7 +125,7 @@ impl Members {
         }
     }
 
-    /// Who has not confirmed the removal before `command`, as far as this region knows.
+    /// Returns the members not known to hold the removal that precedes `command`.
     fn not_known_to_have_removal(&self, command: &MemberCommand) -> Vec<RegionId> {
         let removal = self.ordering.roster.members().removal_before(command);
         removal.map_or_else(Vec::new, |removal| self.ordering.missing(&removal, Reach::Everywhere))
@@ -143,7 +144,7 @@ impl From<Unready> for MemberError {
     }
 }
 
-/// The region that is to be removed, where one is.
+/// Returns the region that `command` removes, if any.
 fn gone(command: &MemberCommand) -> Option<RegionId> {
     match command {
         MemberCommand::Remove { region, .. } => Some(*region),

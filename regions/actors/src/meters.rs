@@ -21,15 +21,15 @@ const GROUP_BOUNDS: &[f64] =
 /// The instruments of one region. Durations are in seconds.
 #[derive(Debug)]
 pub struct Meters {
-    /// From being offered to the leader until it looked.
+    /// The time that a command spends in the leader's mailbox.
     pub mailbox: Histogram,
-    /// Deciding and staging.
+    /// The time to decide and stage a command.
     pub decide: Histogram,
-    /// From being staged until its group was durable and shown.
+    /// The time from staging until the group is durable and visible.
     pub journal: Histogram,
-    /// Commands that were found to have been done before, and were answered as then.
+    /// Repeated requests that got their recorded answer.
     pub repeated: IntCounter,
-    /// Commands refused because the item was not as their condition says.
+    /// Commands refused because their condition failed.
     pub conditions_unmet: IntCounter,
     /// Writes that too few regions were known to hold in time.
     pub concerns_unmet: IntCounter,
@@ -39,15 +39,15 @@ pub struct Meters {
     pub homes_unavailable: IntCounter,
     /// Takeovers that this region has seen begin.
     pub takeovers: IntCounter,
-    /// How long requests waited for what their session has seen.
+    /// The time that requests wait for this region to be fresh enough.
     pub freshness_wait: Histogram,
     /// Requests that a peer has answered in this region's place.
     pub forwards_answered: IntCounter,
-    /// Requests that were passed on to a peer, which did not answer.
+    /// Forwarded requests that got no answer.
     pub forwards_unanswered: IntCounter,
-    /// Requests that could not be passed on to the peer that was meant to answer.
+    /// Requests that could not be forwarded.
     pub forwards_not_sent: IntCounter,
-    /// Requests refused because as many waited for other regions as may.
+    /// Requests refused at the limit of waiting requests.
     pub refused_waiting: IntCounter,
     /// Commands refused because the leader's mailbox was full.
     pub refused_mailbox: IntCounter,
@@ -59,23 +59,23 @@ pub struct Meters {
     pub sync: Histogram,
     /// Bytes of groups written to the journal.
     pub journal_bytes: IntCounter,
-    /// Moving a layer into the state file.
+    /// The time to move a layer into the state file.
     pub materialize: Histogram,
-    /// Items that are gone from the state file since only removals were remembered of them.
+    /// Items collected from the state file because they held only tombstones.
     pub items_forgotten: IntCounter,
     /// Changes of this region.
     pub changes_local: IntCounter,
     /// Changes of other regions.
     pub changes_remote: IntCounter,
-    /// Live writes that came to be lost: conflicts that opened.
+    /// Conflicts opened: live writes that lost.
     pub conflicts: IntCounter,
     /// Bytes of changes that wait for what they depend on.
     pub held_back_bytes: GenericGauge<AtomicU64>,
-    /// Spans of items that were compared with a peer's because this region asked.
+    /// Spans compared in verifications that this region began.
     pub spans_compared: IntCounter,
-    /// Items whose state came to be another one by joining a peer's.
+    /// Items changed by joining a peer's state.
     pub states_joined: IntCounter,
-    /// States of peers that no region could have sent, or that this one does not take.
+    /// Peers' states that were invalid or refused.
     pub states_refused: IntCounter,
 }
 

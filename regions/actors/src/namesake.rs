@@ -1,11 +1,10 @@
-//! Whether a region that starts still runs elsewhere: another process, on a copy of its directory.
+//! This check detects a duplicate process: a starting peer that already runs on a copy of its directory.
 //!
-//! Two of them would write different changes under one name. A process that has ended closes its
-//! connections, or is silent; one that still speaks is alive. What was on its way when it ended may
-//! sound the same for a moment, so whoever is told that it still runs asks again.
+//! Two such processes would write different changes under the same dots. A process that still sends is alive.
+//! Frames in transit from a dead one look the same for a moment, so a refused region retries.
 //!
-//! Deliberately absent: certainty. A process that stands still or is cut off is not heard of. Should
-//! both go on under one name, their histories part, and that is found where they meet.
+//! The check misses a suspended or partitioned process. If both continue, their histories fork, which is
+//! detected when they meet.
 
 use core::time::Duration;
 
@@ -14,11 +13,9 @@ use tokio::time::sleep;
 use crate::clock::monotonic_ms;
 use crate::links::Link;
 
-/// How often it is looked whether something was heard.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// Whether the peer of `link` says anything more within that time, on a connection that it has or is
-/// about to open.
+/// Returns true if the peer sends anything in that time, on an open or an expected connection.
 pub(crate) async fn still_runs(link: &Link, within: Duration) -> bool {
     let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
     let asked_ms = monotonic_ms();
@@ -30,14 +27,14 @@ pub(crate) async fn still_runs(link: &Link, within: Duration) -> bool {
     }
 }
 
-/// Whether it does, as far as that is known by now.
+/// Returns the result, or `None` if it is not known yet.
 fn look(link: &Link, asked_ms: u64, within_ms: u64) -> Option<bool> {
     let facts = link.facts();
     let now_ms = monotonic_ms();
     if facts.is_connected() && facts.last_spoke_ms.is_some_and(|spoke_ms| spoke_ms > asked_ms) {
         return Some(true);
     }
-    // Another may just have been told that it may go on.
+    // Another process may have just passed its identity check and be about to connect.
     let is_awaited = facts.let_go_on_ms.is_some_and(|told_ms| now_ms - told_ms <= 2 * within_ms);
     let may_speak = facts.is_connected() || is_awaited;
     (!may_speak || now_ms - asked_ms > within_ms).then_some(false)
@@ -50,7 +47,7 @@ mod tests {
     use super::*;
     use crate::links::Links;
 
-    /// It was killed, its last words wait for room on a full disk, and it could not start again.
+    /// A killed peer must be able to restart while its last frames wait for disk space here.
     #[test]
     fn who_has_said_nothing_since_does_not_run_however_long_its_last_words_wait() {
         let [own, peer] = ["a", "b"].map(|name| RegionId::new(name).unwrap());

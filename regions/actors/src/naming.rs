@@ -1,17 +1,17 @@
-//! Telling a peer what this region has and does not show.
+//! The announcer reports this region's quarantined changes to a peer.
 
 use tombolo_protocol::Frame;
 use tombolo_storage::View;
 
-/// What one connection has been told: before it is told that it is here.
+/// Tracks the announcements on one connection. Each must precede any vector that covers its changes.
 #[derive(Debug, Default)]
 pub(crate) struct Naming {
-    /// How many changes were named: they only grow in number.
+    /// The number of changes announced. The quarantine only grows.
     named: usize,
 }
 
 impl Naming {
-    /// What is to be said before the vector of `view` is, where that is anything.
+    /// Returns the frame to send before the vector of `view`, if the quarantine has grown.
     pub(crate) fn due(&mut self, view: &View) -> Option<Frame> {
         let exceptions = view.exceptions();
         if exceptions.len() == self.named {
@@ -22,7 +22,7 @@ impl Naming {
     }
 }
 
-/// All that `view` has and does not show.
+/// Returns a frame that lists all quarantined changes in `view`.
 pub(crate) fn all(view: &View) -> Frame {
     Frame::SetAside { dots: view.exceptions().dots().collect() }
 }

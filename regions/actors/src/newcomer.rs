@@ -1,12 +1,10 @@
-//! Whether a region that begins with an empty directory comes to a cluster that is there already.
+//! The join check decides whether a region with an empty directory needs a state transfer first.
 //!
-//! One that the cluster began with finds peers that begin as well, and is open at once. Where these
-//! have data it has lost its directory, or comes late. One that was added later, or is yet to be, is
-//! told so by whoever answers. Both take what a member shows before they are asked anything, and keep
-//! trying until they are let in.
+//! A founding member whose peers are empty too opens at once. If the peers have data, it has lost its
+//! directory or starts late. A region added later, or not added yet, learns that from their refusals. Both
+//! kinds copy a member's state before they serve, and retry until they are admitted.
 //!
-//! Where nobody answers, only the settings say which of them it is. A region that its peers still hear is
-//! somebody else's: this one does not start beside it.
+//! If no peer answers, the settings decide. If a peer reports a duplicate process, the region does not start.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -23,10 +21,10 @@ use crate::error::StartError;
 use crate::identity_check::{ASK_AGAIN, join_all};
 use crate::links::Link;
 
-/// What `own` is to take before it is asked anything: where a member does not take it for one
-/// that the cluster began with, or has data, and always where it `joins` others.
-/// Nothing otherwise, as far as they answer within `wait`. An error where a peer hears another process
-/// of this region all that time.
+/// Returns the state transfer that `own` needs before it serves, judging by the answers within `wait`.
+///
+/// It needs one if a member has data or does not know it as a founder, or if it `joins`. Fails if a peer
+/// keeps reporting a duplicate process.
 pub(crate) async fn met_by(
     cluster: &str,
     own: ReplicaId,
@@ -55,8 +53,8 @@ pub(crate) async fn met_by(
     Ok(giver.map(CatchingUp::from_the_first_part))
 }
 
-/// A peer's answer by then. It is asked again while it does not listen, as it may be starting too, and while
-/// something may still be on its way there of what a process that has ended had said last.
+/// Returns the peer's last answer before `until`. Retries if the peer is not listening, since it may be
+/// starting too, or if it reports a duplicate, since old frames may be in transit.
 async fn ask(
     link: &Link,
     hello: &Hello,

@@ -1,5 +1,5 @@
-//! Noting when this region was last level with each peer, so that the lag goes on where it was after a restart
-//! during a cut.
+//! The lag recorder stores when this region was last caught up with each peer, so that the lag survives a
+//! restart during a partition.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use tombolo_storage::{LastLevel, with_causes};
 use crate::clock::{monotonic_ms, wall_ms};
 use crate::links::Links;
 
-/// By how much the lag may be too large after a restart, until the peer is heard. It is too small only where the
-/// clock was put back.
+/// After a restart, the lag may be too high by this much until the peer responds. It is too low only if the
+/// clock was set back.
 const EVERY: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// The task that stores the links' lags.
 #[derive(Debug)]
 pub(crate) struct Noting {
     pub(crate) links: Arc<Links>,
@@ -23,7 +23,7 @@ pub(crate) struct Noting {
 }
 
 impl Noting {
-    /// Goes on for as long as the thread runs, which may block.
+    /// Runs until its thread ends, and may block that thread.
     pub(crate) async fn run(self) {
         let (mut due, mut noted) = (interval(EVERY), LastLevel::default());
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);

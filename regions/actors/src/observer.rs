@@ -1,4 +1,4 @@
-//! Reports the progress of traced changes: written here, acknowledged by a peer, applied here.
+//! An observer follows traced changes: written here, acknowledged by a peer, or applied here.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
@@ -6,16 +6,16 @@ use std::time::Instant;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::SpanContext;
 
-/// A traced change of another region that is durable and shown here.
+/// A traced change of another region that is durable and visible here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applied {
     /// The change.
     pub change: Dot,
     /// The span in which it was written.
     pub written_in: SpanContext,
-    /// When the leader took it, after whatever it depends on.
+    /// The time at which the leader applied it, after its dependencies.
     pub taken: Instant,
-    /// When it was durable and shown.
+    /// The time at which it became durable and visible.
     pub durable: Instant,
 }
 
@@ -26,7 +26,7 @@ pub struct Authored {
     pub change: Dot,
     /// The span in which it was written.
     pub written_in: SpanContext,
-    /// When it was durable and shown.
+    /// The time at which it became durable and visible.
     pub durable: Instant,
 }
 
@@ -41,11 +41,11 @@ pub trait Observer: Send + Sync {
     /// `peer` has acknowledged all changes in `vector`.
     fn acknowledged(&self, _peer: RegionId, _vector: &VersionVector) {}
 
-    /// A group is durable and shown, with its payload in the journal.
+    /// A group with this journal payload is durable and visible.
     fn committed(&self, _payload: &[u8]) {}
 }
 
-/// Where the observer is named, once there is one.
+/// A shared slot for the region's observer.
 #[derive(Clone, Default)]
 pub(crate) struct Observed(Arc<OnceLock<Weak<dyn Observer>>>);
 
@@ -56,12 +56,12 @@ impl core::fmt::Debug for Observed {
 }
 
 impl Observed {
-    /// Tells `observer` from now on, for as long as it lives; the first that is named is the only one.
+    /// Sets the observer, as a weak reference. Only the first call has an effect.
     pub(crate) fn by(&self, observer: &Arc<dyn Observer>) {
         self.0.get_or_init(|| Arc::downgrade(observer));
     }
 
-    /// Who is told now.
+    /// Returns the observer, if it is set and alive.
     pub(crate) fn observer(&self) -> Option<Arc<dyn Observer>> {
         self.0.get()?.upgrade()
     }

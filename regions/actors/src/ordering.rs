@@ -1,7 +1,7 @@
-//! The order of catalog changes, and their confirmation by all members.
+//! This module orders catalog changes and waits for the members to confirm them.
 //!
-//! A majority agrees on the order. Until agreement has begun, the first member orders alone as the
-//! sequencer. It also proposes the collection horizon, which needs every member anyway.
+//! A majority agrees on the order. Until agreement has begun, the first member orders alone as the sequencer.
+//! It also proposes the collection horizon, which needs every member anyway.
 
 mod majority;
 mod proposing;
@@ -29,50 +29,50 @@ use crate::roster::Roster;
 use crate::standing::Standing;
 use crate::watch;
 
-/// Who waits for what is decided here.
+/// The origin of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Caller {
-    /// This region, or a client of it.
+    /// This region, or one of its clients.
     Here,
-    /// A region that does not order.
+    /// A peer that forwarded the call.
     Peer,
 }
 
-/// Where a call must be known to have arrived before it is answered.
+/// The regions that must confirm a call before it is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// In every region.
+    /// Every region.
     Everywhere,
-    /// In this region, and in every other that confirms it in time.
+    /// This region. The call also waits for the others, but succeeds if they time out.
     AtLeastHere,
-    /// In this region.
+    /// Only this region.
     Here,
 }
 
-/// The region that orders.
+/// The location of the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Orderer {
-    /// This one.
+    /// This region.
     Here,
-    /// That one.
+    /// A peer.
     There(RegionId),
 }
 
-/// Why nothing can be decided here, or not yet.
+/// The reason why a call is not decided here.
 #[derive(Clone, Debug)]
 pub(crate) enum Unready {
-    /// This is waited for first.
+    /// This precondition is not met yet.
     Before(Before),
-    /// That region decides it.
+    /// Another region decides the call.
     Elsewhere(RegionId),
-    /// It is proposed and may still be agreed. These regions are not heard.
+    /// The proposal may still be agreed. These regions are silent.
     Undecided(Vec<RegionId>),
-    /// Nothing can be ordered, or the region is stopping.
+    /// The call was refused, or the region is stopping.
     Refused(SubmitError),
 }
 
 impl SubmitError {
-    /// By which code a peer is told of it that has passed a call on.
+    /// Returns the error code for a peer that forwarded the call.
     pub(crate) fn code_for_peer(&self) -> &'static str {
         match self {
             Self::Refused(refusal) => calls::code_of(refusal),
@@ -81,8 +81,7 @@ impl SubmitError {
         }
     }
 
-    /// What `orderer` has refused a call for by this code; nothing where it says only that nothing is known to be
-    /// decided.
+    /// Decodes the sequencer's error code. Returns `None` if the code leaves the outcome unknown.
     pub(crate) fn told_by(orderer: RegionId, code: &str) -> Option<Self> {
         if code == calls::SETTINGS_DIFFER {
             return Some(Self::SettingsDiffer { region: orderer });
@@ -91,9 +90,9 @@ impl SubmitError {
     }
 }
 
-/// Why a wait has ended in vain.
+/// The reason why a wait failed.
 enum Waited<T> {
-    /// The time is up, and this is still missing.
+    /// The wait timed out with this still missing.
     Still(T),
     Stopping,
 }
@@ -107,7 +106,7 @@ impl From<Waited<Before>> for Unready {
     }
 }
 
-/// See the module. Cloning shares it.
+/// The handle that orders and confirms catalog changes. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Ordering {
     pub(crate) agreement: Arc<Agreement>,
@@ -122,10 +121,10 @@ pub(crate) struct Ordering {
 }
 
 impl Ordering {
-    /// Who orders, as far as this region shows it.
+    /// Returns the sequencer according to the current view.
     ///
-    /// Nobody does for a region that no longer takes part, nor while two regions would by their settings: two
-    /// tables of one name would hide each other's items.
+    /// Fails if this region was removed, or if the settings name two sequencers: two tables of one name would
+    /// hide each other's items.
     pub(crate) fn orderer(&self) -> Result<Orderer, SubmitError> {
         if !self.standing.is_member() {
             return Err(SubmitError::NotAMember);
@@ -141,7 +140,7 @@ impl Ordering {
         })
     }
 
-    /// Whether it is this region that orders.
+    /// Checks that this region is the sequencer.
     fn is_here(&self) -> Result<(), Unready> {
         match self.orderer() {
             Ok(Orderer::Here) => Ok(()),
@@ -150,8 +149,8 @@ impl Ordering {
         }
     }
 
-    /// An operator says that `command` removes a region that is lost for good: that its settings may have been
-    /// wrong hinders nobody any more. One that is still connected is not lost, and its settings count.
+    /// Declares a region lost if `command` removes it as lost, so that its settings no longer block calls. A
+    /// region that is still connected is not lost, and its settings count.
     pub(crate) async fn heeds_loss(&self, command: &MemberCommand) -> Result<(), SubmitError> {
         if let MemberCommand::Remove { region, is_lost: true } = command
             && let Some(link) = self.links.get(region)
@@ -163,8 +162,8 @@ impl Ordering {
         Ok(())
     }
 
-    /// Waits until the sequencer may decide here, and keeps agreement from beginning while the guard
-    /// lives. Nothing if agreement has begun.
+    /// Waits until this region may decide as the sequencer. The guard keeps agreement from beginning. Returns
+    /// `None` if it has begun.
     pub(crate) async fn sequence(
         &self,
         command: Option<&MemberCommand>,
@@ -174,7 +173,7 @@ impl Ordering {
             return Ok(None);
         }
         self.ready(command, caller).await?;
-        // Members of this release may have begun without this directory. Their reports tell.
+        // Members of this release may have begun agreement without this directory. Wait for their reports.
         let unheard = || {
             let status = self.agreement.status();
             let is_known = status.has_heard_all || !self.earlier_releases().is_empty();
@@ -196,18 +195,18 @@ impl Ordering {
         Ok(self.until_none(lacking, self.wait).await?)
     }
 
-    /// Passes a question on to `orderer`; false where that cannot be.
+    /// Forwards a call to the sequencer. Returns false if it cannot be queued.
     pub(crate) async fn ask(&self, orderer: RegionId, question: Question) -> bool {
         let link = self.links.get(&orderer);
         let Some(way) = link.as_ref().and_then(|link| link.replication()) else { return false };
         way.ask(question).await
     }
 
-    /// Waits until a call may be decided here: one on members, where there is a `command`. Who has
-    /// ordered nothing in this life must first have all that was ordered in lives that are over, its own
-    /// and others', since what it orders now must not be ordered otherwise already.
+    /// Waits until a call may be decided here. `command` is set for a membership call.
     ///
-    /// A peer that has passed the call on gives up after as long, so it hears sooner what was waited for.
+    /// An incarnation that has ordered nothing yet must first have every change that past incarnations of any
+    /// region ordered, so that it contradicts none. A forwarded call waits half as long, so that the peer
+    /// gets the reason before its own timeout.
     pub(crate) async fn ready(
         &self,
         command: Option<&MemberCommand>,
@@ -227,7 +226,7 @@ impl Ordering {
             let has_no_more = |peer: RegionId| {
                 self.links.get(&peer).is_some_and(|link| {
                     let facts = link.facts();
-                    // It may speak where it cannot be dialled.
+                    // A peer may have an inbound connection although it cannot be dialled.
                     let is_heard = facts.is_connected();
                     let contact = if is_heard { Contact::Direct } else { facts.contact() };
                     facts.known.has_no_more(contact, (own, &living), view.vector())
@@ -239,23 +238,23 @@ impl Ordering {
         };
         let wait = if caller == Caller::Peer { self.wait / 2 } else { self.wait };
         self.until_none(before, wait).await?;
-        // Meanwhile it may have heard that another one does.
+        // The sequencer may have changed during the wait.
         self.is_here()
     }
 
-    /// Waits until the change `dot` has arrived.
+    /// Waits until the required regions hold the change `dot`.
     pub(crate) async fn confirm(&self, dot: Dot, reach: Reach) -> Result<(), Unconfirmed> {
         let missing = || Some(self.missing(&dot, reach)).filter(|missing| !missing.is_empty());
         match self.until_none(missing, self.wait).await {
             Ok(()) => Ok(()),
-            // The others hear of it in time.
+            // The others receive it later.
             Err(Waited::Still(_)) if reach == Reach::AtLeastHere && self.shows(&dot) => Ok(()),
             Err(Waited::Still(regions)) => Err(Unconfirmed::Pending(regions)),
             Err(Waited::Stopping) => Err(Unconfirmed::Stopping),
         }
     }
 
-    /// Waits until `missing` is nothing, for as long as `wait`.
+    /// Waits up to `wait` until `missing` returns `None`.
     async fn until_none<T>(
         &self,
         missing: impl Fn() -> Option<T>,
@@ -282,7 +281,7 @@ impl Ordering {
         }
     }
 
-    /// Of the regions that are waited for, those that are not known to hold the change `dot`.
+    /// Returns the required regions that are not known to hold the change `dot`.
     pub(crate) fn missing(&self, dot: &Dot, reach: Reach) -> Vec<RegionId> {
         let own = self.links.own();
         let has =

@@ -1,36 +1,36 @@
-//! Not too often: what is said to a peer of each group that was made durable.
+//! The pacer limits how often committed groups trigger frames to a peer.
 //!
-//! What comes alone is said at once. Under load a group is durable every few tenths of a millisecond,
-//! and a frame for each, on every link and in both directions, costs more than the groups themselves;
-//! on a way of many milliseconds nobody notices that some share one.
+//! A lone group is sent at once. Under load a group commits every few tenths of a millisecond, and a frame
+//! for each, on every link and in both directions, costs more than the groups do. The added delay is small
+//! beside the network's latency.
 
 use core::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// How long is waited at least between two frames.
+/// The minimum time between two frames.
 const APART_MIN: Duration = Duration::from_millis(1);
 
-/// See the module.
+/// The rate limiter of one connection's frames.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     last: Option<Instant>,
 }
 
 impl Pace {
-    /// Ends when the next may be said. May be cancelled.
+    /// Waits until the next frame may be sent. Cancel safe.
     pub(crate) async fn ready(&self) {
         if let Some(next) = self.next(Instant::now()) {
             sleep_until(next).await;
         }
     }
 
-    /// Something is said `now`.
+    /// Records a send at `now`.
     pub(crate) fn says(&mut self, now: Instant) {
         self.last = Some(now);
     }
 
-    /// When the next may be said, where that is not now.
+    /// Returns the earliest time for the next frame, or `None` if it may go now.
     fn next(&self, now: Instant) -> Option<Instant> {
         self.last.map(|last| last + APART_MIN).filter(|next| *next > now)
     }

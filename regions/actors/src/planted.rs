@@ -1,8 +1,7 @@
-//! Known bugs of a region, planted one at a time: worlds of the simulation must find each of them.
+//! Tests plant these known bugs one at a time, and the simulation must find each.
 //!
-//! Compiled with the feature `planted-bugs` alone, which only tests switch on: the binary that ships
-//! contains none of this. Each function stands where the region has decided something, and changes
-//! that while its bug is planted.
+//! Only the test feature `planted-bugs` compiles this module, so the shipped binary lacks it. Each hook
+//! alters one of the region's decisions while its bug is planted.
 
 use core::cell::Cell;
 use std::sync::Arc;
@@ -21,27 +20,27 @@ use tombolo_storage::{ListingLimits, Overlay, View};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Bug {
-    /// Clients are told of their writes before the sync.
+    /// Writes are acknowledged before the sync.
     AcknowledgedEarly,
-    /// Of two writes with equal stamps the one that arrives wins: `>=` for `>`.
+    /// The later arrival wins between equal stamps: `>=` instead of `>`.
     TieToTheLatecomer,
-    /// The incarnation lives on, whatever the peers say.
+    /// The region keeps its incarnation regardless of the peers' answers.
     IncarnationReused,
     /// The intake hands changes over as they come, whatever their `deps`.
     NotHeldBack,
     /// Deletions of other regions have lost their `ctx`.
     RemovalForgotten,
-    /// Removals are forgotten as soon as the region that orders shows them.
+    /// Tombstones are collected as soon as the sequencer has applied them.
     CollectedEarly,
-    /// The founding list of members goes before every later one.
+    /// The founding list of members overrides every later one.
     EpochSkipped,
-    /// Spans are compared by the XOR of the values that they show: missing pairs hide, and so does an item
-    /// that shows the same and remembers something else.
+    /// Spans are compared by the XOR of their visible values. This hides missing pairs, and items that differ
+    /// only in metadata.
     XorDigests,
 }
 
 impl Bug {
-    /// All of them.
+    /// All bugs.
     pub const ALL: [Self; 8] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
@@ -93,19 +92,19 @@ fn is(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)
 }
 
-/// Tells those who wait for the next sync before it has begun.
+/// Notifies the waiters before the sync.
 pub(crate) fn early<T>(waiting: &mut Vec<T>, tell: impl FnMut(T)) {
     if is(Bug::AcknowledgedEarly) {
         waiting.drain(..).for_each(tell);
     }
 }
 
-/// The verdict on an incarnation.
+/// Overrides the verdict on an incarnation.
 pub(crate) fn judged(verdict: Verdict) -> Verdict {
     if is(Bug::IncarnationReused) { Verdict::LivesOn } else { verdict }
 }
 
-/// An input of the intake.
+/// Strips the `deps` from an input of the intake.
 pub(crate) fn arrived(mut input: Input) -> Input {
     if is(Bug::NotHeldBack)
         && let Input::Received { batch, .. } = &mut input
@@ -117,7 +116,7 @@ pub(crate) fn arrived(mut input: Input) -> Input {
     input
 }
 
-/// A change of another region, as the leader joins it.
+/// Corrupts a remote change before the leader applies it.
 pub(crate) fn joined(mut sealed: SealedChange, overlay: &Overlay) -> SealedChange {
     match PLANTED.get() {
         Some(Bug::NotHeldBack) => ignore_missing(&mut sealed, &overlay.position().streams),
@@ -128,7 +127,7 @@ pub(crate) fn joined(mut sealed: SealedChange, overlay: &Overlay) -> SealedChang
     sealed
 }
 
-/// The leader checks the `deps` again: they name what is here, and nothing that is missing.
+/// Lowers the `deps` to the applied changes, because the leader checks them again.
 fn ignore_missing(sealed: &mut SealedChange, here: &Streams) {
     let Ok(Change { deps, .. }) = decode_change(&sealed.bytes) else { return };
     let deps = deps.iter().map(|(replica, seq)| (replica, seq.min(here.get(&replica).seq)));
@@ -163,7 +162,7 @@ fn has_stamp(state: &ItemState, stamp: HybridTimestamp) -> bool {
     register.live.iter().any(|write| write.stamp == stamp)
 }
 
-/// The vectors that peers have announced, as the sequencer takes them, which shows `visible`.
+/// Replaces the peers' announced vectors with the sequencer's own, `visible`.
 pub(crate) fn said(
     said: impl Fn(RegionId) -> Option<VersionVector>,
     visible: &VersionVector,
@@ -171,12 +170,12 @@ pub(crate) fn said(
     move |peer| if is(Bug::CollectedEarly) { Some(visible.clone()) } else { said(peer) }
 }
 
-/// The agreed list of members, where it goes before the founding one.
+/// Hides the agreed list of members, so that the founding one applies.
 pub(crate) fn listed(members: Option<&Arc<Membership>>) -> Option<&Arc<Membership>> {
     members.filter(|_| !is(Bug::EpochSkipped))
 }
 
-/// The next question of a comparison.
+/// Replaces the digest of an outgoing comparison with an XOR digest.
 pub(crate) fn asked(view: &View, output: Output) -> Output {
     match output {
         Output::Compare(compare) if is(Bug::XorDigests) => {
@@ -187,7 +186,7 @@ pub(crate) fn asked(view: &View, output: Output) -> Output {
     }
 }
 
-/// The same question as the peer understands it.
+/// Makes an incoming comparison match if the XOR digests are equal.
 pub(crate) fn understood(view: &View, compare: Compare, limits: ListingLimits) -> Compare {
     if !is(Bug::XorDigests) || xor_of_values(view, &compare.span) != Some(compare.digest) {
         return compare;

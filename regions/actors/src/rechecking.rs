@@ -1,8 +1,8 @@
-//! Comparing with the peers after the region has caught up by state.
+//! A region verifies its data against its peers after each state transfer.
 //!
-//! The state that it has taken may lack items. If several regions lose their disks at about the same time,
-//! each has another part of the lost data, and equal version vectors hide the difference. A comparison finds
-//! such items and joins them.
+//! The transferred state may lack items. If several regions lose their disks at about the same time, each has
+//! a different part of the lost data, and equal version vectors hide that. A verification finds and joins
+//! such items.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use tokio::time::sleep;
 use crate::catch_up_state::CatchUpState;
 use crate::verifying::{Verified, Verifier};
 
-/// How long it waits before the second attempt, and at most: each wait is twice the one before.
+/// The first and the longest retry delay. The delay doubles each time.
 const AGAIN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_mins(10));
 
-/// See the module.
+/// The task that triggers those verifications.
 #[derive(Debug)]
 pub(crate) struct Rechecking {
     pub(crate) state: Arc<CatchUpState>,
@@ -23,7 +23,7 @@ pub(crate) struct Rechecking {
 }
 
 impl Rechecking {
-    /// Compares after each catch-up, for as long as the region runs.
+    /// Verifies after each transfer, until the region stops.
     pub(crate) async fn run(self) {
         loop {
             self.state.ended().await;
@@ -35,7 +35,8 @@ impl Rechecking {
         }
     }
 
-    /// Whether a peer was compared with to the end: the others hold the same, or find out by themselves.
+    /// Verifies once. One complete comparison is enough: the other peers hold the same data, or find out
+    /// themselves.
     async fn is_compared(&self) -> bool {
         let is_complete = |verified: &Verified| verified.reason.is_none();
         let verified = self.verifier.verify().await;

@@ -1,4 +1,4 @@
-//! The handle of a running region: what the API and the binary hold.
+//! The API and the binary control a running region through this handle.
 
 mod agreement;
 mod members;
@@ -41,7 +41,7 @@ pub use self::waiting::{MayWait, Routed};
 pub struct Region(pub(crate) Arc<Running>);
 
 impl Region {
-    /// Opens the region's directory, makes sure of who it is, and starts its actors.
+    /// Opens the region's directory, checks its identity, and starts its actors.
     ///
     /// Runs in an actix system, which must outlive the region.
     pub async fn start(settings: Settings) -> Result<Self, StartError> {
@@ -49,27 +49,27 @@ impl Region {
         Self::start_on(Arc::new(disk.await?), settings).await
     }
 
-    /// The same on a disk of the caller's, such as a simulated one.
+    /// Starts a region on the given disk, such as a simulated one.
     pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
         boot::start(disk, settings).await.map(|running| Self(Arc::new(running)))
     }
 
-    /// Its name.
+    /// The region's name.
     pub fn name(&self) -> RegionId {
         self.0.settings.region.name
     }
 
-    /// Who it writes as.
+    /// The replica that authors this region's writes.
     pub fn replica(&self) -> ReplicaId {
         self.0.identity.replica
     }
 
-    /// The settings it runs with.
+    /// The region's settings.
     pub fn settings(&self) -> &Settings {
         &self.0.settings
     }
 
-    /// When it started, in ms since 1970.
+    /// The start time, in ms since 1970.
     pub fn started_at_ms(&self) -> u64 {
         self.0.started_at_ms
     }
@@ -79,25 +79,25 @@ impl Region {
         clock::wall_ms()
     }
 
-    /// Where the clock stands that stamps changes, in ms since 1970: ahead of the wall clock where it
-    /// follows another region, by `leader.clock_skew_ms_max` at most.
+    /// The clock that stamps changes, in ms since 1970. It follows other regions up to
+    /// `leader.clock_skew_ms_max` ahead of the wall clock.
     pub fn hybrid_clock_ms(&self) -> u64 {
         let (now_ms, latest_ms) = (self.now_ms(), self.view().stamp_floor().millis());
         let ahead_ms_max = clock::ms(self.settings().leader.clock_skew_max);
         latest_ms.clamp(now_ms, now_ms.saturating_add(ahead_ms_max))
     }
 
-    /// Where other regions connect.
+    /// The address on which other regions connect.
     pub fn replication_address(&self) -> SocketAddr {
         self.0.replication_address
     }
 
-    /// Everything that is shown now, unchanging.
+    /// Returns the current immutable view.
     pub fn view(&self) -> Arc<View> {
         self.0.views.load_full()
     }
 
-    /// Whether it takes commands.
+    /// Returns true if the region accepts commands.
     pub fn is_ready(&self) -> bool {
         self.0.leader.connected()
             && !*self.0.failed.borrow()
@@ -105,24 +105,24 @@ impl Region {
             && self.is_member()
     }
 
-    /// Whether it catches up by state: what its views show then is nothing to be answered with.
+    /// Returns true during a state transfer. Views must not be served to clients then.
     pub fn is_catching_up(&self) -> bool {
         self.0.state.is_on()
     }
 
-    /// Whether it refuses writes because its disk is full.
+    /// Returns true if the region refuses writes because its disk is full.
     pub fn is_storage_full(&self) -> bool {
         self.0.room.exhausted() == Some(Exhausted::Space)
     }
 
-    /// Ends when the region cannot go on, because its disk has failed or one of its actors has ended:
-    /// the process must end, and recovers when it starts again. A region that was stopped has ended too.
+    /// Waits until the disk fails or an essential actor ends, also by a stop. The process must then exit, and
+    /// recovers at its next start.
     pub async fn failed(&self) {
-        // Without a sender all of them have ended.
+        // A closed channel means that all actors have ended.
         self.0.failed.clone().wait_for(|failed| *failed).await.ok();
     }
 
-    /// What it has counted of its work.
+    /// The region's metrics.
     pub fn meters(&self) -> &Meters {
         &self.0.meters
     }
@@ -132,12 +132,12 @@ impl Region {
         &self.0.journal
     }
 
-    /// What its journal's retained segments take on the disk, in bytes.
+    /// The disk space of the retained journal segments, in bytes.
     pub fn journal_kept_bytes(&self) -> u64 {
         self.0.journal.retained_bytes()
     }
 
-    /// Has a command decided, in the order of the calls; answers when it is durable here.
+    /// Submits a command to the leader, in call order. The future resolves once the write is durable here.
     pub fn submit(
         &self,
         command: Command,
@@ -151,7 +151,7 @@ impl Region {
         command: Command,
     ) -> Result<oneshot::Receiver<Result<Answer, SubmitError>>, SubmitError> {
         if let Some(exhausted) = self.0.room.exhausted() {
-            // Said here as well: a leader with both its groups full looks at nothing.
+            // Check here too, because a leader that waits for the disk may not read its mailbox.
             return Err(exhausted.into());
         }
         let (reply, answer) = oneshot::channel();
@@ -160,8 +160,7 @@ impl Region {
         Ok(answer)
     }
 
-    /// The answer to a named request that has settled a conflict, if it was done before; comes when
-    /// that is durable here.
+    /// Returns the recorded answer to an idempotent request that settled a conflict, once it is durable here.
     pub async fn recall(&self, request: RequestIdentity) -> Result<Option<Answer>, SubmitError> {
         let (reply, answer) = oneshot::channel();
         let recall = Recall { request, reply };
@@ -184,16 +183,15 @@ impl Region {
         }
     }
 
-    /// Tells `observer` of traced changes of other regions as they become visible here, for as long
-    /// as it lives. There is one.
+    /// Reports traced changes to `observer` until it is dropped. Only the first call has an effect.
     pub fn observed_by(&self, observer: &Arc<dyn Observer>) {
         self.0.observed.by(observer);
     }
 
-    /// Defines, alters or drops a table; answers when that has arrived as far as `reach` says.
+    /// Defines, alters or drops a table, and waits for the required confirmations.
     ///
-    /// Where the table is as asked for already, nothing is written. A request that its client has
-    /// named is done once, and answered as it was the first time.
+    /// Writes nothing if the table is already as requested. An idempotent request runs once, and repeats get
+    /// the first answer.
     pub async fn call_table(
         &self,
         command: TableCommand,
@@ -227,7 +225,7 @@ impl Region {
         let links = self.0.links.all();
         let paused_peers =
             links.iter().filter(|link| if link.peer == peer { paused } else { link.is_paused() });
-        // Durable first: a pause that was answered outlives a restart.
+        // Store the pause first, so that an acknowledged pause survives a restart.
         PausedLinks(paused_peers.map(|link| link.peer).collect()).write(&*self.0.disk)?;
         link.set_paused(paused);
         if let Some(replication) = link.replication() {
@@ -236,8 +234,8 @@ impl Region {
         Ok(self.status(&link))
     }
 
-    /// Compares what is held here with what every peer holds, and repairs what differs, here and
-    /// there. In the order of the peers' names.
+    /// Compares this region's data with every peer's, in order of name, and repairs differences on both
+    /// sides.
     pub async fn verify(&self) -> Result<Vec<Verified>, VerifyError> {
         if self.is_catching_up() {
             return Err(VerifyError::CatchingUp);
@@ -250,14 +248,13 @@ impl Region {
         self.0.verifier.history()
     }
 
-    /// Whether it compares itself with its peers now.
+    /// Returns true while a verification that this region began is running.
     pub fn is_verifying(&self) -> bool {
         self.0.verifier.is_busy()
     }
 
-    /// Begins to compare all that is held here with what `peer` holds, to repair what differs on
-    /// both sides, and has it caught up by state where its log ends too late for the link. Answers
-    /// before that is done.
+    /// Starts a comparison and repair with `peer`, and returns before it ends. Also prompts a state transfer
+    /// if the peer needs changes that the journal no longer holds.
     pub async fn resync(&self, peer: RegionId) -> Result<LinkStatus, ResyncError> {
         let link = self.0.links.get(&peer).ok_or(UnknownPeer { peer })?;
         if self.is_catching_up() {
@@ -270,18 +267,18 @@ impl Region {
         Ok(self.status(&link))
     }
 
-    /// Writes a backup of what is shown now to `path`, below the configured directory. Answers when
-    /// it is durable; goes on to its end also where whoever asked has gone.
+    /// Backs up the current view to `path`, below the configured directory. Returns once the backup is
+    /// durable. It continues if the caller leaves.
     pub async fn back_up(&self, path: PathBuf) -> Result<BackedUp, BackupError> {
         let view = self.view();
-        // Only now: what is joined of a peer's state comes after the region has turned silent.
+        // Check after loading the view: a transfer sets this flag before it joins any state.
         if self.is_catching_up() {
             return Err(BackupError::CatchingUp);
         }
         self.0.backups.write(path, view).await
     }
 
-    /// What became of the last backups.
+    /// Returns the times of the latest successful and failed backups.
     pub fn last_backups(&self) -> LastBackups {
         self.0.backups.last()
     }
@@ -302,25 +299,25 @@ impl Region {
         status
     }
 
-    /// Whose clock is wrong, where a peer's is ahead by `skew_ms`.
+    /// Returns the clock at fault, if any, when a peer's is ahead by `skew_ms`.
     fn wrong_clock(&self, skew_ms: i64) -> Option<WrongClock> {
         let links = self.0.links.all().into_iter();
         let all_ms: Vec<_> = links.filter_map(|link| link.facts().clock_skew.ms()).collect();
         WrongClock::find(skew_ms, &all_ms, clock::ms(self.settings().leader.clock_skew_max))
     }
 
-    /// Waits for no room on a full disk any more. To be called before a server is stopped that waits for its
-    /// answers. What is not written is in the journal, or is not acknowledged.
+    /// Stops waiting for disk space. Call it before stopping a server that waits for this region's answers.
+    /// Unwritten data is either in the journal or unacknowledged.
     pub fn give_up_waiting(&self) {
         self.0.room.give_up();
     }
 
-    /// Makes everything durable, moves it into the state, and ends in good order.
+    /// Commits and materializes everything, then stops the region's threads.
     pub async fn stop(&self) {
         self.give_up_waiting();
         self.0.backups.stop().await;
         let (done, stopped) = oneshot::channel();
-        // Where the leader has ended already, what was acknowledged is in the journal.
+        // If the leader has already ended, all acknowledged writes are in the journal.
         if self.0.leader.send(Stop { done }).await.is_ok() {
             stopped.await.ok();
         }
@@ -330,25 +327,25 @@ impl Region {
     }
 }
 
-/// Why a peer was not compared with.
+/// The reason why a resync did not start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ResyncError {
     /// There is no such peer.
     #[error(transparent)]
     UnknownPeer(#[from] UnknownPeer),
-    /// Not now.
+    /// A verification cannot start now.
     #[error(transparent)]
     Verify(#[from] VerifyError),
 }
 
-/// Why a link was not paused or resumed.
+/// The reason why a link was not paused or resumed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PauseError {
     /// There is no such peer.
     #[error(transparent)]
     UnknownPeer(#[from] UnknownPeer),
-    /// It could not be made durable.
+    /// The setting could not be stored.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The region is stopping.

@@ -1,7 +1,7 @@
-//! The other replicas, as quorums and homes need them: probes, acknowledgements, and waiting for both.
+//! Quorums and homes use this module to probe other replicas and wait for their acknowledgements.
 //!
-//! No item state travels here. A probe names changes, and the log brings them, so causal delivery holds
-//! for quorum reads as for all others.
+//! No item state travels here. A probe names changes and the log delivers them, so causal delivery holds for
+//! quorum reads too.
 
 mod amnesia;
 mod probing;
@@ -22,7 +22,7 @@ use crate::links::{Links, Path};
 use crate::roster::Roster;
 use crate::watch;
 
-/// See the module.
+/// This region's access to the other replicas.
 #[derive(Debug)]
 pub(crate) struct Replicas {
     pub(crate) own: ReplicaId,
@@ -39,7 +39,8 @@ pub(crate) struct Replicas {
 }
 
 impl Replicas {
-    /// Calls `look` after each new view and each acknowledgement, until it finds something or time is up.
+    /// Runs the closure after each new view and acknowledgement, until it returns a value or `deadline`
+    /// passes.
     pub(crate) async fn until<T>(
         &self,
         deadline: Instant,
@@ -64,7 +65,7 @@ impl Replicas {
         timeout_at(deadline, found).await.ok().flatten()
     }
 
-    /// Waits until this region shows `changes`. Returns false if time is up before.
+    /// Waits until this region has applied `changes`. Returns false on timeout.
     pub(crate) async fn shows(&self, changes: &VersionVector, deadline: Instant) -> bool {
         self.until(deadline, |view| view.vector().descends(changes).then_some(())).await.is_some()
     }
@@ -80,10 +81,10 @@ impl Replicas {
         held.ok_or_else(|| self.shortfall(members, self.followers(&self.views.load(), &shown)))
     }
 
-    /// The members that hold `changes`, which this region shows.
+    /// Returns the members that hold `changes`, which this region has applied.
     ///
     /// This is the fence. A peer with a later catalog than `view` may have answered a new home before it got
-    /// the changes, so it does not count until this region has seen that catalog too.
+    /// the changes, so it does not count until this region has that catalog too.
     pub(crate) fn followers(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
         let holds = |region: &RegionId| {
             let Some(link) = self.links.get(region) else { return *region == self.own.region };
@@ -98,7 +99,7 @@ impl Replicas {
         members.members().iter().map(|member| member.region).filter(holds).collect()
     }
 
-    /// The time since `region` was last heard. A region that is no member is silent for ever.
+    /// Returns the time since `region` was last active, or `u64::MAX` for a non-member.
     pub(crate) fn silence_ms(&self, region: RegionId) -> u64 {
         if region == self.own.region {
             return 0;
@@ -108,12 +109,12 @@ impl Replicas {
         })
     }
 
-    /// Whether `region` has been silent for longer than a link bears.
+    /// Returns true if `region` has exceeded the silence timeout.
     pub(crate) fn is_silent(&self, region: RegionId) -> bool {
         self.silence_ms(region) > self.silence_ms_max
     }
 
-    /// Whether `region` is this one, or is connected and heard.
+    /// Returns true if `region` is this one, or is connected and not silent.
     pub(crate) fn is_usable(&self, region: RegionId) -> bool {
         let link = self.links.get(&region);
         link.map_or(region == self.own.region, |link| link.is_usable(self.silence_ms_max))

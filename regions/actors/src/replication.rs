@@ -1,9 +1,8 @@
-//! The replication actor of one peer: keeps a connection to it, or waits to try again.
+//! A replication actor maintains the outbound connection to one peer.
 //!
-//! The circuit breaker says when to try. Pausing ends the connection at once and outlives a
-//! restart; while the peer says that it has paused the link, it is asked now and then whether it
-//! still does. Questions wait for the link, unless it is paused. When the peer is no longer a member
-//! it ends.
+//! Its circuit breaker schedules the attempts. A pause closes the connection at once and survives a restart.
+//! If the peer has paused the link, the actor retries periodically. Catalog calls wait for the link unless it
+//! is paused. The actor stops when the peer is removed.
 
 use std::sync::Arc;
 
@@ -20,7 +19,7 @@ use crate::links::{Ask, ConnectAnew, PauseChanged, PeerCalled, Question};
 use crate::shipping::Shipping;
 use crate::standing::Standing;
 
-/// See the module.
+/// The actor that connects and reconnects to one peer.
 #[derive(Debug)]
 pub(crate) struct Replication {
     standing: Arc<Standing>,
@@ -28,18 +27,17 @@ pub(crate) struct Replication {
     limits: Limits,
     journal: JournalReader,
     breaker: CircuitBreaker,
-    /// The connection under way, and how questions reach it.
+    /// The current connection and its queue of catalog calls.
     connection: Option<(SpawnHandle, mpsc::Sender<Question>)>,
     attempt: Option<SpawnHandle>,
-    /// Counts the attempts that were scheduled: what belongs to an earlier one has no say any more.
-    /// A cancelled timer that is due at that moment still fires, and one attempt too many would be
-    /// two connections that replace each other for ever.
+    /// The number of the latest scheduled attempt; events of earlier ones are ignored. A cancelled timer
+    /// still fires if it is already due, and two connections would replace each other for ever.
     turn: u64,
-    /// Questions for the next connection.
+    /// Catalog calls for the next connection.
     waiting: Vec<Question>,
 }
 
-/// Questions that may wait on one connection, or for one.
+/// The limit of queued catalog calls.
 const QUESTIONS_MAX: usize = 64;
 
 impl Replication {
@@ -97,7 +95,7 @@ impl Replication {
             .beginning_with(shipping.link.since);
         let (address, turn) = (ctx.address(), self.turn);
         let connected = move || {
-            // A full mailbox delays what is shown, nothing else.
+            // Shipping does not depend on the delivery of this notice.
             address.try_send(Connected { turn }).ok();
         };
         let run = shipping.run(shipper, self.journal.log(), asked, connected);
@@ -175,7 +173,7 @@ impl Handler<Connected> for Replication {
         }
         self.show_breaker();
         if let Some((_, questions)) = &self.connection {
-            // No more wait than a connection takes.
+            // The connection's queue has capacity for all of them.
             self.waiting.drain(..).for_each(|question| drop(questions.try_send(question)));
         }
         tracing::info!(peer = %self.shipping.link.peer, "the link is up");

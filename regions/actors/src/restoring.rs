@@ -1,4 +1,4 @@
-//! Making a data directory go on from a backup, before any region starts on it.
+//! A restore creates a data directory from a backup, before a region starts on it.
 
 use std::path::Path;
 
@@ -9,23 +9,23 @@ use tombolo_topology::Settings;
 use crate::data_directory::{mint, store_options};
 use crate::error::StartError;
 
-/// Why a directory was not restored.
+/// The reason why a restore failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotRestored {
-    /// The backup cannot be restored, or not there.
+    /// The backup or the destination is unusable.
     #[error(transparent)]
     Restore(#[from] RestoreError),
-    /// What every start needs is not to be had.
+    /// A prerequisite of startup is missing.
     #[error(transparent)]
     Start(#[from] StartError),
 }
 
-/// Makes `to`, which is empty or not there, a data directory that goes on from the backup in `from`
-/// under a new incarnation: that of the region of `settings`, or of the backup's where there are
-/// none. Durable at return. Blocks.
+/// Restores the backup in `from` to the empty or missing directory `to`, under a new incarnation. Blocks
+/// until it is durable.
 ///
-/// With `takes_foreign` the backup may be another region's, or of another cluster.
+/// The directory belongs to the region of `settings`, or else to the backup's. The flag allows a backup of
+/// another region or cluster.
 pub fn restore(
     from: &Path,
     to: &Path,

@@ -1,4 +1,5 @@
-//! The retention actor: now and then lets go of journal segments that nobody needs.
+//! The retention actor periodically releases journal segments that are no longer needed or exceed the size
+//! limit.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -15,13 +16,13 @@ use crate::watch;
 
 const EVERY: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// The actor that chooses the segments to release.
 #[derive(Debug)]
 pub(crate) struct Retention {
     pub(crate) reader: JournalReader,
     pub(crate) leader: Addr<Leader>,
     pub(crate) links: Arc<Links>,
-    /// From where a restart would replay.
+    /// The position from which a restart would replay.
     pub(crate) replay_from: watch::Receiver<Option<Position>>,
     pub(crate) journal_bytes_max: u64,
 }
@@ -63,7 +64,7 @@ impl Retention {
 }
 
 impl Retention {
-    /// A peer that lacks own changes of a segment that goes can no longer be helped from here.
+    /// Marks the peers that lack local changes from released segments: they need a state transfer.
     fn show_who_needs_more(&self, closed: &[Segment], before: u64) {
         let Some(last) = closed.iter().rfind(|segment| segment.number < before) else { return };
         let own = self.links.own();

@@ -1,8 +1,7 @@
-//! Who the members are, as far as this region has heard, and where they are dialled.
+//! The membership view gives the current members and their addresses.
 //!
-//! The list is the one of the catalog that is shown; as long as it was never changed, the one of the
-//! settings. An address in the settings goes before the one that was agreed, so that an operator can
-//! move a member.
+//! The list comes from the visible catalog, or from the settings if it was never changed. An address in the
+//! settings overrides the agreed one, so that an operator can move a member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,23 +15,23 @@ use tombolo_topology::settings::PeerAddress;
 
 use crate::watch;
 
-/// See the module.
+/// The membership as this region knows it.
 #[derive(Debug)]
 pub(crate) struct Roster {
     own: RegionId,
     founding: Arc<Membership>,
     configured: BTreeMap<RegionId, (String, u16)>,
     views: Arc<ArcSwap<View>>,
-    /// Told the epoch of every list that is shown.
+    /// Publishes the epoch of the visible list.
     shown: watch::Sender<u64>,
-    /// The catalog that is shown.
+    /// Publishes the visible catalog.
     catalog: watch::Sender<Arc<Catalog>>,
 }
 
 impl Roster {
     pub(crate) fn new(settings: &Settings, views: Arc<ArcSwap<View>>) -> Self {
         let regions = || settings.cluster.regions.iter();
-        // Whatever a setting holds is kept: it is shorter and stricter than an agreed address.
+        // This drops no member: configured addresses are shorter and stricter than agreed ones.
         let founding = regions().filter_map(|member| {
             let address = MemberAddress::new(&member.replication.to_string()).ok()?;
             Some((member.name, address))
@@ -48,8 +47,7 @@ impl Roster {
         }
     }
 
-    /// Another view is shown: whoever attends to the members is told where its list is another one.
-    /// Told at every group, most of which change nothing.
+    /// Notifies the watchers if the list or the catalog has changed. Runs after every group.
     pub(crate) fn shows(&self) {
         let epoch = self.views.load().catalog().members().map_or(0, |members| members.epoch());
         self.shown.send_if_modified(|shown| core::mem::replace(shown, epoch) != epoch);
@@ -59,33 +57,34 @@ impl Roster {
         }
     }
 
-    /// Whether any agreed change is shown.
+    /// Returns true if any agreed change is applied.
     pub(crate) fn has_agreed(&self) -> bool {
         self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
     }
 
-    /// Changes when another catalog is shown.
+    /// Watches the visible catalog.
     pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {
         self.catalog.subscribe()
     }
 
-    /// Changes when another list is shown.
+    /// Watches the epoch of the visible list.
     pub(crate) fn watch(&self) -> watch::Receiver<u64> {
         self.shown.subscribe()
     }
 
-    /// The list that the cluster began with, as the settings have it.
+    /// Returns the founding members from the settings.
     pub(crate) fn founding(&self) -> &Arc<Membership> {
         &self.founding
     }
 
-    /// Who orders by the settings here, until the list has changed: once it has, it is the same everywhere.
+    /// Returns the sequencer from the local settings. Returns `None` once the list has changed, since all
+    /// regions then share it.
     pub(crate) fn founding_orderer(&self) -> Option<RegionId> {
         let has_changed = self.views.load().catalog().members().is_some();
         self.founding.orderer().filter(|_| !has_changed)
     }
 
-    /// The members now.
+    /// Returns the current members.
     pub(crate) fn members(&self) -> Arc<Membership> {
         self.of(self.views.load().catalog())
     }
@@ -98,14 +97,14 @@ impl Roster {
         Arc::clone(agreed.unwrap_or(&self.founding))
     }
 
-    /// All members now but this region, in their order.
+    /// Returns the other members, in membership order.
     pub(crate) fn peers(&self) -> Vec<Member> {
         let members = self.members();
         let peers = members.members().iter().filter(|member| member.region != self.own);
         peers.cloned().collect()
     }
 
-    /// Where `member` is dialled; nothing where what was agreed is no address.
+    /// Returns the address of `member`, or `None` if it has only an invalid agreed one.
     pub(crate) fn address(&self, member: &Member) -> Option<(String, u16)> {
         let configured = self.configured.get(&member.region).cloned();
         configured.or_else(|| Some(dialled(&member.address.as_str().parse().ok()?)))

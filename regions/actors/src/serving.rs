@@ -1,4 +1,4 @@
-//! The listening end of a link: takes in what one peer ships, for as long as a connection lives.
+//! The inbound connection receives one peer's changes, passes them to the intake, and acknowledges them.
 
 mod calls;
 mod unanswered;
@@ -33,11 +33,11 @@ use crate::pace::Pace;
 use crate::tables::Tables;
 use crate::watch;
 
-/// What serving a peer needs.
+/// The accepting end of a replication connection.
 #[derive(Debug, Clone)]
 pub(crate) struct Serving {
     pub(crate) link: Arc<Link>,
-    /// Who the peer says that it is.
+    /// The replica named in the peer's hello.
     pub(crate) peer_replica: ReplicaId,
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
@@ -50,15 +50,15 @@ pub(crate) struct Serving {
     pub(crate) frame_bytes_max: usize,
 }
 
-/// What reading leaves for writing.
+/// The state that the reading half shares with the writing half.
 #[derive(Debug)]
 struct Echoing {
     /// The latest heartbeat that has not been echoed.
     sent_us: Cell<Option<u64>>,
     heard: Notify,
-    /// How much has been read, also of a frame that is not whole yet.
+    /// The bytes read, including partial frames.
     bytes_read: Rc<Cell<u64>>,
-    /// Whether something that was read waits to be taken in.
+    /// True while a frame waits for the intake.
     is_busy: Cell<bool>,
 }
 
@@ -79,7 +79,7 @@ impl Serving {
         };
         let reading = self.clone();
         let ended = tokio::select! {
-            // Being replaced comes first: nothing more is then taken in.
+            // Poll the sender first, so that a replaced connection accepts nothing more.
             biased;
             ended = self.send(&mut writer, &echo, outbox) => ended,
             ended = reading.receive(reader, &echo) => ended,
@@ -99,8 +99,8 @@ impl Serving {
         ended
     }
 
-    /// To a peer that is no longer a member: what is here, its removal included, so that one that
-    /// ordered that itself knows that it has arrived.
+    /// Sends a last acknowledgement to a removed peer. If it ordered its own removal, it thus learns that the
+    /// change has arrived.
     async fn say_last(&self, writer: &mut FrameWriter) {
         let view = self.views.load_full();
         let acknowledge = Frame::Acknowledge { vector: (**view.vector()).clone(), echo: None };
@@ -214,10 +214,11 @@ impl Serving {
         }
     }
 
-    /// Acknowledges what is durable, as soon as it is and with every heartbeat, after it has named
-    /// what of it is not shown, and sends what
-    /// others of this region have for the peer. While the peer's bytes are on the way or wait to be
-    /// taken in, it is told so now and then: its heartbeats wait behind them.
+    /// Sends queued frames, and acknowledges durable changes after a commit and after each heartbeat.
+    /// Quarantined changes are announced first.
+    ///
+    /// It also acknowledges periodically while the peer's data is in transit or queued, because the peer's
+    /// heartbeats are stuck behind that data.
     async fn send(
         &mut self,
         writer: &mut FrameWriter,
@@ -246,7 +247,7 @@ impl Serving {
                     if before < bytes_read {
                         self.link.facts().hears();
                     } else if echo.is_busy.get() {
-                        // It may speak, or have ended: nothing is read.
+                        // Reading is paused, so the peer may be alive or dead.
                         self.link.facts().last_heard_ms = Some(monotonic_ms());
                     } else {
                         continue;
@@ -257,7 +258,7 @@ impl Serving {
                     if changed.is_err() {
                         return ConnectionError::Stopped;
                     }
-                    // Also where there is nothing to say: under load most groups are this region's own.
+                    // Pace even if nothing is sent: under load most groups are local.
                     pace.says(Instant::now());
                     let view = self.views.load();
                     let theirs = |(replica, seq): (ReplicaId, u64)| {

@@ -1,8 +1,7 @@
-//! The dialling end of a link: ships this region's changes to one peer for as long as a
-//! connection lives.
+//! The outbound connection dials one peer and ships this region's changes to it.
 //!
-//! Two things run beside each other and end together: reading what the peer says, and sending what
-//! the shipper decides. A peer that says nothing for too long ends both.
+//! One half reads the peer's frames, and the other sends the shipper's batches. They run concurrently and end
+//! together, also if the peer stays silent for too long.
 
 mod history;
 mod questions;
@@ -30,10 +29,10 @@ use crate::pace::Pace;
 use crate::roster::Roster;
 use crate::watch;
 
-/// Frames of the peer that may wait to be looked at, acknowledgements aside.
+/// The queue capacity for the peer's frames, excluding acknowledgements.
 const INCOMING_FRAMES_MAX: usize = 128;
 
-/// What shipping to one peer needs.
+/// The dialling end of a replication connection.
 #[derive(Debug, Clone)]
 pub(crate) struct Shipping {
     pub(crate) cluster: String,
@@ -52,7 +51,8 @@ pub(crate) struct Shipping {
 }
 
 impl Shipping {
-    /// Dials the peer and ships until the connection ends; `connected` is called once it stands.
+    /// Dials the peer and ships until the connection ends. Calls `connected` after the handshake and its
+    /// checks.
     pub(crate) async fn run(
         mut self,
         mut shipper: Shipper,
@@ -118,7 +118,7 @@ impl Shipping {
         }
     }
 
-    /// Whether the peer's directory is that of the member that was added under its name.
+    /// Checks that the peer's directory belongs to the member that was added under its name.
     fn check_life(&self, welcome: &Welcome) -> Result<(), ConnectionError> {
         let members = self.roster.members();
         let checked = members.check_life(self.link.peer, &welcome.vector);
@@ -127,14 +127,13 @@ impl Shipping {
     }
 }
 
-/// What reading leaves for sending. It never waits for it: a peer is heard also while a large batch
-/// is on its way.
+/// The reading half. It never waits for the sending half, so it receives even while a large batch is sent.
 struct Receiving {
     reader: FrameReader,
     link: Arc<Link>,
     views: Arc<ArcSwap<View>>,
     observed: Observed,
-    /// Who the peer says that it is.
+    /// The replica named in the peer's welcome.
     peer_replica: ReplicaId,
     acknowledged: watch::Sender<VersionVector>,
     to_sender: mpsc::Sender<Frame>,
@@ -178,7 +177,7 @@ impl Receiving {
                 }
                 Frame::SetAside { dots } => self.link.sets_aside(self.peer_replica, &dots),
                 frame => {
-                    // What is dropped is asked again by whoever waits for it.
+                    // The requester repeats a dropped request.
                     if self.to_sender.try_send(frame).is_err() {
                         tracing::debug!(peer = %self.link.peer, "the peer asks too much at once");
                     }
@@ -217,7 +216,7 @@ impl Sending {
         self.perform(shipping, first).await?;
         loop {
             let output = tokio::select! {
-                // The rarest first: nothing that is often there holds up what is seldom.
+                // Poll rare events first, so that frequent ones cannot starve them.
                 biased;
                 _ = heartbeat.tick() => {
                     let view = shipping.views.load_full();
@@ -272,7 +271,7 @@ impl Sending {
         }
     }
 
-    /// Loads and sends until the shipper wants nothing more.
+    /// Performs the shipper's outputs until it has no more.
     async fn perform(
         &mut self,
         shipping: &Shipping,
@@ -295,7 +294,7 @@ impl Sending {
                 }
             };
             if output.is_some() {
-                // Others on this thread have their turn between two batches.
+                // Let other tasks on this thread run between two batches.
                 tokio::task::yield_now().await;
             }
         }
@@ -314,7 +313,7 @@ impl Sending {
     ) -> Result<Input, ConnectionError> {
         let run = match self.log.read(origin, after, up_to, shipping.batch_bytes)? {
             Found::Run(run) => run,
-            // What is shown and not in the log would be read again and again.
+            // Treat an applied change that the log lacks as released, or it would be read for ever.
             Found::Released | Found::Nothing => return Ok(Input::Released { origin, after }),
         };
         let changes = run.changes.iter().map(Vec::as_slice);

@@ -1,8 +1,7 @@
-//! Whether this region takes part.
+//! The membership status records whether this region is still a member.
 //!
-//! It no longer does once it shows its own removal, or a member has told it: a region that was away
-//! learns of it by being refused. That is remembered in its directory, and never taken back: who is
-//! to take part again begins with an empty one. What is in this one can still be read.
+//! A region learns of its removal by applying it, or from a member's refusal if it was away. The directory
+//! stores this for good and stays readable. To rejoin, the region needs an empty directory.
 
 use std::sync::{Arc, OnceLock};
 
@@ -12,7 +11,7 @@ use tombolo_storage::{Removal, StorageError};
 
 use crate::roster::Roster;
 
-/// See the module.
+/// This region's own membership.
 #[derive(Debug)]
 pub(crate) struct Standing {
     own: RegionId,
@@ -22,7 +21,7 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    /// As it was when the region last ran.
+    /// Restores the status of the last run.
     pub(crate) fn new(
         own: RegionId,
         disk: Arc<dyn Disk>,
@@ -33,17 +32,16 @@ impl Standing {
         Self { own, disk, roster, told_by }
     }
 
-    /// Whether a member has said that it was removed.
+    /// Returns true if a member has reported this region's removal.
     pub(crate) fn is_told(&self) -> bool {
         self.told_by.get().is_some()
     }
 
-    /// Whether it takes part.
     pub(crate) fn is_member(&self) -> bool {
         !self.is_told() && self.roster.members().contains(self.own)
     }
 
-    /// A member says that this region was removed.
+    /// Records a member's report that this region was removed.
     pub(crate) fn tell(&self, told_by: RegionId) {
         if self.is_told() {
             return;
@@ -54,7 +52,7 @@ impl Standing {
              writes; to take part again it begins in a new data directory, and this one is kept"
         );
         if let Err(error) = self.remember(told_by) {
-            // It is told so again on the next connection.
+            // The next connection reports it again.
             tracing::warn!(%error, "that it was removed could not be remembered");
         }
         self.told_by.get_or_init(|| told_by);

@@ -1,8 +1,8 @@
-//! Defining, altering and dropping tables: agreed by a majority, confirmed
-//! when all regions hold them durably.
+//! A table call defines, alters or drops a table. A majority agrees on it, and it is confirmed once all
+//! regions hold it durably.
 //!
-//! A call that its client has named is decided once. Its answer is in the change that did it, so
-//! every region that holds the change gives it again, even without a majority.
+//! An idempotent call is decided once. Its change contains the answer, so every region with that change can
+//! repeat it, even without a majority.
 
 use std::sync::Arc;
 
@@ -20,18 +20,18 @@ use crate::links::Question;
 use crate::meters::Meters;
 use crate::ordering::{Agreed, Caller, Orderer, Ordering, Reach, Unready};
 
-/// What became of a call on a table.
+/// The result of a table call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableAnswer {
-    /// The change by which the table is as it was asked for.
+    /// The change that made the table as requested.
     pub dot: Dot,
-    /// Whether there was a table of that name before.
+    /// True if a table of that name existed before.
     pub existed: bool,
-    /// The table after it; nothing where it was dropped.
+    /// The table after the call, or `None` if it was dropped.
     pub table: Option<Arc<TableDefinition>>,
 }
 
-/// See the module.
+/// The handle that executes table calls.
 #[derive(Clone, Debug)]
 pub(crate) struct Tables {
     pub(crate) ordering: Ordering,
@@ -39,7 +39,7 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Has a call decided, and waits until it has arrived as far as `reach` says.
+    /// Executes a call and waits for the required confirmations.
     pub(crate) async fn call(
         &self,
         command: TableCommand,
@@ -68,8 +68,8 @@ impl Tables {
         };
         let (TableDecision::Done(dot) | TableDecision::Existing(dot)) = decision;
         self.ordering.confirm(dot, reach).await?;
-        // Whatever did it, now or when it was sent before, has arrived with its answer. A region that
-        // is stopping by now does not find it, and must not say that nothing was done.
+        // The change has arrived with its recorded answer. Ignore a failed lookup: a stopping region must not
+        // report that nothing was done.
         if let Some(kept) = self.recall(request).await.unwrap_or_default() {
             if matches!(decision, TableDecision::Existing(_)) {
                 self.meters.repeated.inc();
@@ -84,7 +84,7 @@ impl Tables {
         Ok(TableAnswer { dot, existed, table: Some(table.ok_or(TableError::Gone)?) })
     }
 
-    /// Decides for a peer that does not order definitions.
+    /// Decides a call that a peer has forwarded.
     pub(crate) async fn decide_for_peer(&self, asked: TableRequest) -> TableReply {
         let refused = |code: &str| TableReply::Refused { code: code.to_owned() };
         let Some(command) = asked.into_command() else { return refused(calls::MALFORMED) };
@@ -96,7 +96,7 @@ impl Tables {
         }
     }
 
-    /// What the same request was answered before, as far as this region has heard.
+    /// Returns the recorded answer to `request`, if this region has one.
     async fn recall(
         &self,
         request: Option<RequestIdentity>,
@@ -160,7 +160,7 @@ impl From<Unready> for TableError {
 }
 
 impl TableAnswer {
-    /// The answer to a named call that was done, now or before.
+    /// Builds the answer from an idempotency record.
     fn of(kept: &KeptRecord) -> Self {
         let answer = &kept.record.answer;
         let table = match &answer.told {

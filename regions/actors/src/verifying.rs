@@ -1,10 +1,9 @@
-//! Comparing what this region holds with what each peer holds, and repairing what differs.
+//! A verification compares this region's data with each peer's and repairs the differences.
 //!
-//! One comparison at a time; peer after peer, span after span, on connections of their own. It
-//! looks at what is shown, so nothing waits for it, and what it joins goes through the leader like
-//! any write. The latest results are kept in memory.
+//! One runs at a time, peer by peer and span by span, on separate connections. It reads published views, so
+//! it blocks nothing. Repairs go through the leader like any write. The latest results stay in memory.
 //!
-//! Whom to compare with and for whom this region then speaks is decided by [`Survey`].
+//! [`Survey`] chooses the next peer and this region's merge authority.
 
 mod answering;
 mod asking;
@@ -25,36 +24,35 @@ pub use self::history::Verification;
 pub(crate) use self::holdings::Holdings;
 use crate::clock::wall_ms;
 
-/// What is offered at once, at most: items, and bytes of their states; one that is larger goes
-/// alone.
+/// The limits of an offer: items, and bytes of their states. A larger item travels alone.
 const HELD: (usize, usize) = (256, 256 << 10);
 
-/// Comparisons with all peers that are made at a time.
+/// The limit of concurrent verifications.
 const RUNS_MAX: usize = 1;
 
-/// What came of comparing with one peer.
+/// The result of the comparison with one peer.
 #[derive(Clone, Debug)]
 pub struct Verified {
     /// The peer.
     pub region: RegionId,
-    /// What this region showed when it began: as of this both hold the same, where they do.
+    /// This region's vector at the start. The result holds as of this vector.
     pub vector: VersionVector,
-    /// What was found.
+    /// The differences found.
     pub findings: Findings,
-    /// Changes of the vector that one of both has set aside, and the other shows.
+    /// The number of changes in the vector that one side has quarantined and the other has applied.
     pub differing_exceptions: usize,
-    /// Why not everything was compared, where it was not.
+    /// The reason why the comparison is incomplete, if it is.
     pub reason: Option<String>,
 }
 
-/// Why nothing was compared.
+/// The reason why a verification did not run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum VerifyError {
     /// A comparison is under way.
     #[error("the regions are being compared already")]
     Running,
-    /// The region catches up by state.
+    /// A state transfer is in progress.
     #[error("the region catches up with the others: until it has, its items do not fit together")]
     CatchingUp,
     /// The region is stopping.
@@ -63,13 +61,13 @@ pub enum VerifyError {
 }
 
 impl Verified {
-    /// Whether both held the same, before anything was repaired.
+    /// Returns true if both sides held the same data before any repair.
     pub fn is_identical(&self) -> bool {
         let is_complete = self.reason.is_none() && self.differing_exceptions == 0;
         is_complete && self.findings.is_identical()
     }
 
-    /// How it has ended, as far as others are concerned.
+    /// Summarizes the result for the survey.
     fn ended(&self) -> Ended {
         let Self { vector, findings, differing_exceptions, reason, .. } = self.clone();
         let is_behind = reason.is_some();
@@ -79,14 +77,14 @@ impl Verified {
 
 #[derive(Debug)]
 pub(crate) struct Job {
-    /// The only peer to compare with; all of them where there is none.
+    /// The only peer to compare with, or `None` for all.
     only: Option<RegionId>,
     reply: oneshot::Sender<Vec<Verified>>,
     turn: OwnedSemaphorePermit,
     history: History,
 }
 
-/// Has the regions compared.
+/// The handle that starts verifications.
 #[derive(Clone, Debug)]
 pub(crate) struct Verifier {
     jobs: mpsc::Sender<Job>,
@@ -95,19 +93,19 @@ pub(crate) struct Verifier {
 }
 
 impl Verifier {
-    /// One, and its other end.
+    /// Creates the handle and its queue's receiver.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Job>) {
         let (jobs, taken) = mpsc::channel(RUNS_MAX);
         let turn = Arc::new(Semaphore::new(RUNS_MAX));
         (Self { jobs, turn, history: History::default() }, taken)
     }
 
-    /// Compares with every peer. Goes on to its end also where whoever asked has gone.
+    /// Compares with every peer. The run continues if the caller leaves.
     pub(crate) async fn verify(&self) -> Result<Vec<Verified>, VerifyError> {
         self.begin(None)?.await.map_err(|_| VerifyError::Stopping)
     }
 
-    /// Whether a comparison is under way that this region has begun.
+    /// Returns true while a verification that this region began is running.
     pub(crate) fn is_busy(&self) -> bool {
         self.turn.available_permits() == 0
     }
@@ -117,7 +115,7 @@ impl Verifier {
         self.history.newest_first()
     }
 
-    /// Begins to compare with one peer; what comes of it stands in the log.
+    /// Starts a comparison with one peer. The result goes to the log and the history.
     pub(crate) fn begin_with(&self, peer: RegionId) -> Result<(), VerifyError> {
         self.begin(Some(peer)).map(drop)
     }
@@ -134,7 +132,7 @@ impl Verifier {
     }
 }
 
-/// Compares whenever it is asked to, for as long as somebody can ask.
+/// Runs verification jobs until the queue closes.
 pub(crate) async fn serve(asker: Asker, mut jobs: mpsc::Receiver<Job>) {
     let own = asker.own.region;
     while let Some(Job { only, reply, turn, history }) = jobs.recv().await {
@@ -143,9 +141,9 @@ pub(crate) async fn serve(asker: Asker, mut jobs: mpsc::Receiver<Job>) {
         let peers: Vec<_> = peers.iter().filter(is_meant).collect();
         let verified = verify(own, &peers).await;
         history.record(wall_ms(), &verified);
-        // Whoever is told may ask for the next.
+        // Release the permit first, so that the caller can start the next run.
         drop(turn);
-        // Whoever asked may have gone; the log has it.
+        // The caller may have left. The result is already logged.
         reply.send(verified).ok();
     }
 }
@@ -162,7 +160,7 @@ async fn verify(own: RegionId, peers: &[&Asking]) -> Vec<Verified> {
                 let found = &mut before.findings;
                 found.repaired_items += verified.findings.repaired_items;
                 if verified.is_identical() {
-                    // What was left over has been settled with others since.
+                    // Comparisons with other peers have since repaired the remaining items.
                     found.repaired_items = found.differing_items;
                 }
                 before.reason = verified.reason;

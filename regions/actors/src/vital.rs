@@ -1,22 +1,21 @@
-//! What a region is nothing without.
+//! A failure guard stops the region when an essential task ends.
 //!
-//! A panic ends the actor in which it happens and nobody else: the others would go on, and nobody
-//! would start the process again. So an actor that cannot be missed holds a [`Vital`] for as long as
-//! it lives.
+//! A panic ends only its own actor, so the process would keep running and never be restarted. Each essential
+//! actor therefore holds a [`Vital`].
 
 use crate::watch;
 
-/// Says that the region cannot go on, at the latest by being dropped.
+/// Marks the region as failed, at the latest when dropped.
 #[derive(Debug)]
 pub(crate) struct Vital(watch::Sender<bool>);
 
 impl Vital {
-    /// One of those whose end `failed` is told of.
+    /// Creates a guard that reports to `failed`.
     pub(crate) fn of(failed: &watch::Sender<bool>) -> Self {
         Self(failed.clone())
     }
 
-    /// The region cannot go on.
+    /// Marks the region as failed.
     pub(crate) fn fail(&self) {
         self.0.send_replace(true);
     }

@@ -1,15 +1,14 @@
-//! A value that many may read, and whose changes they may wait for.
+//! A watch channel shares a value and wakes its readers when it changes.
 //!
-//! It works like `tokio::sync::watch`, of which it has what this crate uses. Waiting tasks wake in the
-//! order in which they began to wait; tokio's wake in a random order, which no simulated world could
-//! repeat.
+//! It is a subset of `tokio::sync::watch` that wakes tasks in the order in which they began to wait. tokio's
+//! order is random, which a simulation could not reproduce.
 
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use tokio::sync::Notify;
 
-/// All senders are gone, so that the value never changes again.
+/// All senders are gone, so the value never changes again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Closed;
 
@@ -33,7 +32,7 @@ pub(crate) struct Receiver<T> {
     seen: u64,
 }
 
-/// A value with its first receiver.
+/// Creates a channel with an initial value.
 pub(crate) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
     let sender = Sender::new(value);
     let receiver = sender.subscribe();
@@ -56,7 +55,7 @@ impl<T> Sender<T> {
         }))
     }
 
-    /// A receiver that has seen the present value.
+    /// Returns a receiver that has seen the current value.
     pub(crate) fn subscribe(&self) -> Receiver<T> {
         let seen = self.0.version.load(Ordering::Acquire);
         Receiver { shared: Arc::clone(&self.0), seen }
@@ -66,7 +65,7 @@ impl<T> Sender<T> {
         self.0.read()
     }
 
-    /// Changes the value in place. Receivers are told only if `modify` answers that it is another one.
+    /// Changes the value in place. Wakes the receivers only if `modify` returns true.
     pub(crate) fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) {
         {
             let mut value = self.0.value.write().unwrap_or_else(PoisonError::into_inner);
@@ -134,10 +133,10 @@ impl<T> Receiver<T> {
         self.seen = self.shared.version.load(Ordering::Acquire);
     }
 
-    /// Waits for a value that was not seen, and counts it as seen. May be cancelled.
+    /// Waits for an unseen value and marks it as seen. Cancel safe.
     pub(crate) async fn changed(&mut self) -> Result<(), Closed> {
         loop {
-            // Made first: a change from now on wakes it, though it was never polled.
+            // Create the future first: any later change wakes it, even before it is polled.
             let changed = self.shared.changed.notified();
             // Read this before the version, so that the last sender's last value is not missed.
             let is_closed = self.shared.senders.load(Ordering::Acquire) == 0;
@@ -153,7 +152,7 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Waits until the value is `wanted`, and reads it. May be cancelled.
+    /// Waits until the value is `wanted`, and reads it. Cancel safe.
     pub(crate) async fn wait_for(
         &mut self,
         wanted: impl Fn(&T) -> bool,

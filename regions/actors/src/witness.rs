@@ -1,7 +1,7 @@
-//! A witness: a region that votes and holds no data.
+//! A witness is a region that votes and holds no data.
 //!
-//! Its directory has an identity and a voter's record. It lets in every region of its cluster, because
-//! it keeps no list of members.
+//! Its directory has an identity and a voter's record. It admits every region of its cluster, because it
+//! keeps no list of members.
 
 use core::time::Duration;
 use std::net::SocketAddr;
@@ -52,19 +52,19 @@ impl Witness {
         Ok(witness)
     }
 
-    /// Where the members connect.
+    /// The address on which the members connect.
     pub fn replication_address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The agreement, as far as it knows.
+    /// Returns the agreement's status as this witness knows it.
     pub fn agreement(&self) -> AgreementNow {
         AgreementNow::of(&self.agreement.status(), &self.settings)
     }
 
-    /// Ends when it cannot go on.
+    /// Waits until the witness fails.
     pub async fn failed(&self) {
-        // Without a sender the driver has ended.
+        // A closed channel means that the driver has ended.
         self.failed.clone().wait_for(|failed| *failed).await.ok();
     }
 

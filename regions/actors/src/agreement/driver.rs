@@ -1,6 +1,6 @@
-//! The task that drives the agreement's machine, and syncs its record.
+//! The driver runs the agreement's state machine and syncs the voter's record.
 //!
-//! On a full disk it falls silent until the record is written, and the others go on without it.
+//! On a full disk it sends nothing until the record is written. The other voters continue without it.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -16,7 +16,7 @@ use super::{Agreement, INPUTS_MAX, Input, Member};
 use crate::vital::Vital;
 use crate::{host, watch};
 
-/// See the module.
+/// The task that owns the agreement's state machine.
 #[derive(Debug)]
 pub(crate) struct Driver {
     pub(super) node: Node,
@@ -38,7 +38,7 @@ enum Failure {
 }
 
 impl Driver {
-    /// Runs for as long as the region does. A witness is no `member`.
+    /// Runs until the region stops. `member` is `None` on a witness.
     pub(crate) async fn run(mut self, member: Option<Member>, vital: Vital) {
         let Err(error) = self.drive(member).await;
         let error = &error as &dyn std::error::Error;
@@ -65,7 +65,7 @@ impl Driver {
                 Some(()) = async { catalog.as_mut()?.changed().await.ok() } => {}
             }
             let agreement = Arc::clone(&self.agreement);
-            // Held until the status is published: a sequencer that waits then sees the new group.
+            // Hold the lock until the status is published, so that a waiting sequencer sees the new group.
             let fence = agreement.sequencing.try_lock();
             let facts = member.as_mut().map(Member::facts).unwrap_or_default();
             let is_ready = facts.is_ready && fence.is_ok();
@@ -113,7 +113,7 @@ impl Driver {
                     let before = Status::clone(&self.agreement.status());
                     self.show(Status { leadership: None, stream: None, ..before });
                     sleep(ROOM_SOUGHT_EVERY).await;
-                    // They would be stale by then, and their senders repeat them.
+                    // Drop queued inputs: they are stale, and their senders repeat them.
                     while self.inputs.try_recv().is_ok() {}
                 }
                 written => return Ok(written?),

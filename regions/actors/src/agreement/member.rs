@@ -1,4 +1,5 @@
-//! The part of the agreement that only a region with data has: its catalog, and applying agreed changes.
+//! A region with data reports its catalog to the agreement and applies agreed changes. A witness does
+//! neither.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -19,10 +20,10 @@ use crate::intake::{Intake, arrives};
 use crate::roster::Roster;
 use crate::standing::Standing;
 
-/// The intake drops changes while it waits for a peer's state, so they are handed in again.
+/// The intake drops changes while it waits for a state transfer, so delivery is retried.
 const DELIVER_AGAIN: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The agreement's access to this region's catalog and readiness.
 #[derive(Debug)]
 pub(crate) struct Member {
     pub(crate) roster: Arc<Roster>,
@@ -55,7 +56,7 @@ impl Member {
 }
 
 impl Agreement {
-    /// Hands agreed changes to the intake of region `own`, for as long as it runs.
+    /// Delivers agreed changes to the intake of region `own` until the region stops.
     pub(crate) async fn deliver(self: Arc<Self>, own: RegionId, intake: Addr<Intake>) {
         let mut status = self.status.clone();
         loop {

@@ -1,8 +1,7 @@
-//! The agreement's connections. They are separate from those that ship changes, so that no backlog
-//! delays a vote.
+//! The transport carries the agreement's packets on separate connections, so that no backlog delays a vote.
 //!
-//! Either end dials while it has no connection, and both directions share one. If both have dialled, the
-//! connection of the smaller name is used and the other falls silent. A witness only listens.
+//! Either end dials if it has no connection, and both directions share one. If both have dialled, they use
+//! the connection of the smaller name and leave the other idle. A witness only listens.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,10 +21,10 @@ use crate::dialling::{dial, hello};
 use crate::links::Links;
 use crate::watch;
 
-/// Packets that wait on one connection. Further ones are dropped, and Raft repeats them.
+/// The queue capacity of one connection. Excess packets are dropped, and Raft repeats them.
 const OUTBOX_PACKETS_MAX: usize = 256;
 
-/// See the module.
+/// The agreement's connections to members and witnesses.
 #[derive(Debug)]
 pub(crate) struct Transport {
     cluster: String,
@@ -41,7 +40,7 @@ pub(crate) struct Transport {
 
 #[derive(Debug, Default)]
 struct Connections {
-    /// By peer and dialler.
+    /// Keyed by peer and dialler.
     outboxes: BTreeMap<(RegionId, RegionId), mpsc::Sender<Box<Packet>>>,
     dialled: BTreeSet<RegionId>,
 }
@@ -120,7 +119,7 @@ impl Transport {
         self.connections().dialled.remove(&peer);
     }
 
-    /// Answers a greeting, and serves its connection to the end.
+    /// Answers a hello and serves the connection until it ends.
     pub(crate) async fn accept(
         &self,
         hello: &Hello,
@@ -153,7 +152,8 @@ impl Transport {
         self.check(hello.region).map(|()| protocol)
     }
 
-    /// Whether packets may pass. A witness knows no members, and a removed member hands its vote over.
+    /// Checks that `peer` may exchange packets. A witness knows no members, and a removed member must still
+    /// hand over its vote.
     fn check(&self, peer: RegionId) -> Result<(), NotAdmitted> {
         let own = self.own.region;
         let is_voter = || self.status.borrow().voters().contains(&peer);

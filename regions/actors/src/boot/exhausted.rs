@@ -1,8 +1,7 @@
-//! Starting on a system that has run out of something: room on the disk, or file descriptors.
+//! Startup tolerates a full disk and exhausted file descriptors.
 //!
-//! A region on a full disk opens all the same where everything that it has can be read. What it could
-//! not write about itself it writes once there is room, and takes no writes before. What cannot be
-//! opened yet is tried again, and the region answers 503 `starting` meanwhile: to end would help nobody.
+//! A region on a full disk opens if it can read all its data. It refuses writes until it has stored its
+//! identity. If it cannot open yet, it retries and answers 503 `starting`, because exiting would not help.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -14,10 +13,10 @@ use tombolo_storage::{Identity, ROOM_SOUGHT_EVERY, Room, StorageError, mark_runn
 use crate::error::StartError;
 use crate::host::Thread;
 
-/// How long it is waited before a directory is opened again. An attempt reads all that the journal holds.
+/// The pause between attempts to open the directory. Each attempt reads the whole journal.
 const OPEN_AGAIN: Duration = Duration::from_secs(2);
 
-/// Does `attempt` until nothing that it needs is used up.
+/// Repeats `attempt` while it fails on an exhausted resource.
 pub(crate) async fn once_possible<T>(
     mut attempt: impl AsyncFnMut() -> Result<T, StartError>,
 ) -> Result<T, StartError> {
@@ -37,16 +36,17 @@ pub(crate) async fn once_possible<T>(
     }
 }
 
-/// A region's identity, which it puts into its directory before it writes anything new there.
+/// The identity that a region must store before it writes anything new.
 #[derive(Clone, Debug)]
 pub(super) struct Declaration {
     pub(super) identity: Identity,
-    /// Whether the directory already says that a region runs there.
+    /// True if the directory is already marked as running.
     pub(super) is_marked: bool,
 }
 
 impl Declaration {
-    /// Writes it, at once or on `thread` as soon as that is possible. Until then the region takes no writes.
+    /// Writes the identity. If a resource is exhausted, retries on `thread` and refuses writes until it
+    /// succeeds.
     pub(super) fn write(
         self,
         disk: &Arc<dyn Disk>,

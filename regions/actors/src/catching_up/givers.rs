@@ -1,4 +1,4 @@
-//! The peers whose state can be pulled, and what is said to them.
+//! The donor client connects to peers and pulls parts of their state.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::dialling::{dial, hello};
 use crate::links::{Link, Links};
 
-/// How long the peer may say nothing.
+/// The longest silence allowed from a donor.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// All of them.
+/// The recipient's access to all possible donors.
 #[derive(Debug)]
 pub(crate) struct Givers {
     pub(crate) cluster: String,
@@ -31,7 +31,7 @@ pub(crate) struct Givers {
     pub(crate) silence_ms_max: u64,
 }
 
-/// A conversation with one of them, in a task of its own; it ends with this.
+/// A connection to one donor, run by its own task. Dropping it ends the task.
 #[derive(Debug)]
 pub(super) struct Conversation {
     asks: mpsc::Sender<Pull>,
@@ -39,7 +39,7 @@ pub(super) struct Conversation {
 }
 
 impl Givers {
-    /// All of them, in the order of their names.
+    /// Returns all peers, sorted by name.
     pub(super) fn peers(&self) -> Vec<Peer> {
         let links = self.links.all().into_iter();
         let peer = |link: Arc<Link>| {
@@ -49,9 +49,9 @@ impl Givers {
         links.map(peer).collect()
     }
 
-    /// Begins to talk to one of them.
+    /// Opens a connection to a donor.
     pub(super) fn converse(self: &Arc<Self>, with: RegionId) -> Conversation {
-        // One question is answered before the next.
+        // Only one pull is in flight at a time.
         let ((asks, asked), (to_asker, told)) = (mpsc::channel(1), mpsc::channel(1));
         let givers = Arc::clone(self);
         actix_rt::spawn(async move {
@@ -60,7 +60,7 @@ impl Givers {
                 error = givers.talk(with, asked, &to_asker) => error,
                 () = to_asker.closed() => return,
             };
-            // Whoever asked may just have gone.
+            // The recipient may have just left.
             to_asker.send(Err(error)).await.ok();
         });
         Conversation { asks, told }
@@ -120,12 +120,12 @@ impl Givers {
 }
 
 impl Conversation {
-    /// Asks what follows the last answer. Where the conversation has ended, [`Self::hear`] says so.
+    /// Requests the next part. [`Self::hear`] reports if the connection has ended.
     pub(super) fn ask(&self, pull: Pull) {
         self.asks.try_send(pull).ok();
     }
 
-    /// That it has begun, the next answer, or why there is none. May be cancelled.
+    /// Returns the welcome, the next part, or the connection's error. Cancel safe.
     pub(super) async fn hear(&mut self) -> Result<Event, ConnectionError> {
         self.told.recv().await.unwrap_or(Err(ConnectionError::Closed))
     }

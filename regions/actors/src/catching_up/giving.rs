@@ -1,5 +1,4 @@
-//! The giving end: hands a peer what this region shows, part by part, each of the view of its
-//! moment.
+//! The donor sends its state to a peer in parts. Each part comes from the view that is current at that time.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -12,16 +11,16 @@ use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::links::Link;
 use crate::verifying::Holdings;
 
-/// What a part has, at most: items or records, and their bytes; one that is longer goes alone.
+/// The limits of a part: items or records, and bytes. A larger item travels alone.
 const PART: (usize, usize) = (LISTED_MAX, 1 << 20);
 
-/// How long the taking end may say nothing: it waits for its disk.
+/// The longest silence allowed from the recipient, which waits for its disk.
 const PULL_MAX: Duration = Duration::from_mins(2);
 
-/// The longest question.
+/// The size limit of a pull request.
 const QUESTION_BYTES_MAX: usize = 4 << 10;
 
-/// See the module.
+/// The donor's end of one connection.
 #[derive(Debug)]
 pub(crate) struct Giving {
     pub(crate) link: Arc<Link>,
@@ -75,8 +74,8 @@ impl Giving {
     async fn answer(&self, pull: Pull) -> Result<Pulled, ConnectionError> {
         let limits = self.holdings.limits(PART);
         let mut pulled = self.holdings.look(move |view| view.part(pull, limits)).await?;
-        // Where this region catches up itself, its items may have seen more than it shows. Asked only
-        // now: what they will have seen is told before they are here.
+        // If this region is in a state transfer itself, its items may reflect unapplied changes. Read that
+        // set after the items, because it is recorded before they arrive.
         pulled.until.join(&self.holdings.state.told());
         Ok(pulled)
     }

@@ -1,4 +1,4 @@
-//! A request travels one hop at most. A write that may have been done is never sent again.
+//! The coordinator forwards a request one hop at most. It never resends a write that may have been applied.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use super::Coordinator;
 use crate::error::RequestError;
 use crate::forwarding::{ForwardError, ForwardReply, ForwardRequest, NOT_DONE, is_safe};
 
-/// The status by which a region says that another one decides. Clients never see it.
+/// The status that means "another region decides". Clients never see it.
 const MISDIRECTED: u16 = 421;
 
-/// The result of asking a peer.
+/// The result of forwarding a request.
 pub(super) enum Forwarded {
     Answered(ForwardReply),
-    /// The peer did nothing, because another region decides by its view.
+    /// The peer did nothing, because in its view another region decides.
     Misdirected,
-    /// The peer did nothing, because it is not there or not ready.
+    /// The peer did nothing, because it is unreachable or not ready.
     Unreachable,
 }
 
@@ -26,7 +26,7 @@ pub(super) fn misdirected() -> ForwardReply {
 }
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
-    /// Asks `peer`, which may itself wait for `takes`.
+    /// Forwards the request to `peer`. The timeout allows for the peer's own wait.
     pub(super) async fn forward(
         &self,
         peer: RegionId,

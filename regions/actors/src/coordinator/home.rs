@@ -53,7 +53,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                     Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named })
                 }
             },
-            // A refusal for the item's state is a read, and must be as strong as the write would have been.
+            // A refusal based on the item's state is a read, and must be as strong as the write would have
+            // been.
             Err(RequestError::Submit(SubmitError::Refused(
                 refusal @ (Refusal::VersionMismatch | Refusal::Operation(_)),
             ))) if settings.acks.policy().survives_failover() => {
@@ -86,7 +87,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// Forwards to the home, or waits until this region serves as the home and shows what the session needs.
+    /// Forwards to the home, or waits until this region serves as the home and has the session's changes.
     async fn reach_home(
         &mut self,
         id: TableId,
@@ -133,7 +134,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// A view of `item` that is current and that the next home will inherit; nothing if the reign is over.
+    /// Returns a current view of `item` that the next home will inherit, or `None` if the reign has ended.
     async fn confirmed_view(
         &self,
         table: &TableDefinition,

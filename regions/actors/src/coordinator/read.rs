@@ -52,7 +52,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         Box::pin(self.read_at_level(key, demand)).await
     }
 
-    /// Whether neither the request, its session nor its table demands anything.
+    /// Returns true if neither the request, its session nor its table requires a guarantee.
     fn is_plain(&self, view: &View, name: Option<&str>) -> bool {
         let default = || Some(view.catalog().by_name(name?)?.shape.consistency);
         self.client.session.is_empty()
@@ -100,7 +100,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         Ok(Served::Here(self.region.view()))
     }
 
-    /// Waits until this region shows all that `r` regions hold of `item`.
+    /// Waits until this region has applied every change to `item` that `r` regions hold.
     pub(super) async fn read_quorum(
         &self,
         item: Option<ItemKey>,

@@ -1,6 +1,6 @@
 //! A region that is behind a session waits, then forwards, then refuses.
 //!
-//! The session lets go of changes that are lost or stranded. Otherwise it would be refused for ever.
+//! The session drops lost and stranded changes. Otherwise its requests would be refused for ever.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::region::Routed;
 /// The status by which earlier releases refuse a read level that they lack.
 const UNSUPPORTED: u16 = 422;
 
-/// The changes that a region must show before it answers.
+/// The changes that a region must have applied before it answers.
 #[derive(Clone, Copy)]
 pub(super) struct Demand<'a> {
     /// The table, if this region knows it.
@@ -29,9 +29,9 @@ pub(super) struct Demand<'a> {
     pub(super) staleness_ms_max: Option<u64>,
     /// The changes that a condition names.
     pub(super) version: Option<&'a VersionVector>,
-    /// Whether only this region may answer.
+    /// True if only this region may answer.
     pub(super) is_pinned: bool,
-    /// Whether the request is refused if `version` does not arrive. Otherwise that is a mismatch.
+    /// True if the request is refused when `version` does not arrive. Otherwise that counts as a mismatch.
     pub(super) needs_version: bool,
 }
 
@@ -49,7 +49,7 @@ impl<'a> Demand<'a> {
 }
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
-    /// Returns nothing once this region shows enough, or the reply of a region that does.
+    /// Returns `None` once this region satisfies `demand`, or the reply of a region that does.
     pub(super) async fn meet(
         &mut self,
         demand: Demand<'_>,
@@ -83,7 +83,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             required.join(version);
         }
         if self.client.hop == Hop::Forwarded && !demand.is_pinned {
-            // The sender waits no longer than that for the answer.
+            // Answer before the sender's timeout expires.
             wait = wait.min(self.region.settings().replication.forward_timeout / 2);
         }
         let hop = if demand.is_pinned { Hop::Forwarded } else { self.client.hop };
@@ -109,7 +109,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// Lets go of the changes that only a deposed home has, for as long as it is away.
+    /// Drops from the session the changes that only an unreachable, deposed home has.
     fn let_go_of_stranded(&mut self, table: &TableDefinition) {
         let mut ends = BTreeMap::new();
         for end in &table.reign.ends {

@@ -38,7 +38,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         self.meet(Demand { needs_version: demand.needs_version && table.is_some(), ..demand }).await
     }
 
-    /// Has `command` decided, and waits for the regions that must hold it.
+    /// Executes `command` and waits for the regions that must hold it.
     pub async fn write(&mut self, mut command: Command) -> Result<Served<Written>, RequestError> {
         loop {
             let strategy = self
@@ -72,7 +72,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// Answers a repeated request that has settled a conflict; nothing if it is new.
+    /// Returns the recorded answer to a request that settled a conflict, or `None` if the request is new.
     pub async fn recall(
         &mut self,
         request: RequestIdentity,
@@ -85,7 +85,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         self.replicate((answer, true), w, self.asked.timeout, waiting).await.map(Some)
     }
 
-    /// The regions that must hold a write. A request cannot ask for less than a home's `acks`.
+    /// Returns the number of regions that must hold a write. A request cannot go below a home's `acks`.
     pub(super) fn copies(&self, table: &TableDefinition) -> usize {
         match table.shape.strategy {
             Strategy::MultiLeader => self.asked.w.unwrap_or(1),
@@ -148,7 +148,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// Has this region's leader decide, and tells the session.
+    /// Submits `command` to this region's leader and updates the session.
     pub(super) async fn submit(&mut self, command: Command) -> Result<Answer, RequestError> {
         let item = command.item.clone();
         let must_stand = command.claim > 0;
@@ -161,7 +161,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 Ok(answer)
             }
             Err(error) => {
-                // A refusal tells the client something about the item.
+                // A refusal reveals the item's state, so it counts as a read.
                 if matches!(error, SubmitError::Refused(_))
                     && let Some(state) = self.region.view().get(&item)?
                 {
@@ -172,7 +172,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
     }
 
-    /// Whether a claim has lost to one of a later term. Its recorded answer was never confirmed.
+    /// Returns true if a claim has lost to one of a later term. Its recorded answer was never confirmed.
     fn was_outranked(&self, answer: &Answer) -> Result<bool, RequestError> {
         let resolver = self.table(answer.item.table)?.shape.resolver.resolver();
         let Some(state) = self.region.view().get(&answer.item)? else { return Ok(false) };
@@ -199,14 +199,14 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     ) -> Demand<'d> {
         let level = match self.asked.consistency {
             None | Some(Consistency::Session | Consistency::Strong) => Consistency::Session,
-            // The other levels speak of reads only.
+            // The other levels apply only to reads.
             Some(_) => Consistency::Eventual,
         };
         Demand::new(table, level, version)
     }
 }
 
-/// Marks an unmet write concern as one about which a quorum decides.
+/// Marks an unmet write concern as leaderless: a quorum read may or may not return the write.
 pub(super) fn leaderless(mut error: RequestError) -> RequestError {
     if let RequestError::ConcernUnmet { is_leaderless, .. } = &mut error {
         *is_leaderless = true;

@@ -1,4 +1,4 @@
-//! A request fails with these errors when other regions do not play their part.
+//! The coordinator returns these errors when a request cannot get its guarantees.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -36,10 +36,10 @@ impl fmt::Display for Shortfall {
 /// The reason why a read or a write did not get its guarantees.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
-    /// No region shows enough. Nothing was done.
+    /// No reachable region is fresh enough. Nothing was done.
     #[error(transparent)]
     Route(#[from] RouteError),
-    /// The leader did not do the write.
+    /// The leader refused the write, or failed.
     #[error(transparent)]
     Submit(#[from] SubmitError),
     /// The cluster could not agree, or needs an upgrade.
@@ -48,7 +48,7 @@ pub enum RequestError {
     /// The item could not be read. Nothing was done.
     #[error("the stored state cannot be read: {0}")]
     Unreadable(#[from] StorageError),
-    /// The table cannot give what was asked for. Nothing was done.
+    /// The table does not support the request. Nothing was done.
     #[error("{0}")]
     Unfit(&'static str),
     /// The home cannot be reached, or does not serve yet. Nothing was done.
@@ -70,9 +70,9 @@ pub enum RequestError {
     ConcernUnmet {
         /// The regions that hold it, and why others do not.
         shortfall: Shortfall,
-        /// Whether a read may or may not show it: a quorum decides, or a failover stranded it.
+        /// True if a read may or may not return the write: a quorum decides, or a failover stranded it.
         is_leaderless: bool,
-        /// Whether it has an idempotency key, which makes a repetition safe.
+        /// True if the write has an idempotency key, which makes a retry safe.
         is_named: bool,
     },
     /// A forwarded write got no answer. It may have been done.

@@ -1,10 +1,10 @@
-//! Taking in what a directory was left with that no peer will send.
+//! The replay applies the changes that fork recovery saved and no peer will send.
 //!
-//! One batch at a time goes to the intake, as if a peer had sent it, and again every second until it
-//! is shown: what it depends on comes from the peers. When all of it is shown the file goes.
+//! It hands the intake one batch at a time, as a peer would. It repeats the batch every second until it is
+//! applied, since its dependencies come from the peers. At the end it deletes the file.
 //!
-//! Meanwhile the members may forget more removals, and take nothing that was written without them. So what
-//! is still to be taken in then comes after all that is shown here.
+//! Meanwhile the members may advance the collection horizon and refuse changes from before it. The remaining
+//! changes are then made to depend on everything applied here.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ use crate::watch;
 
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The task that replays the saved changes.
 #[derive(Debug)]
 pub(crate) struct Feeding {
     pub(crate) own: RegionId,
@@ -34,12 +34,12 @@ pub(crate) struct Feeding {
     pub(crate) intake: Addr<Intake>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) published: watch::Receiver<u64>,
-    /// Those who are asked for what the changes depend on.
+    /// The peers that supply missing dependencies.
     pub(crate) links: Arc<Links>,
 }
 
 impl Feeding {
-    /// Feeds all that there is.
+    /// Replays the whole file.
     pub(crate) async fn run(mut self, mut file: Reauthored) {
         match self.feed(&mut file).await {
             Ok(true) => {
@@ -47,7 +47,7 @@ impl Feeding {
                     "what was written after the history forked is there under new names"
                 );
             }
-            // The region stops; the file is there at the next start.
+            // The region is stopping. The file remains for the next start.
             Ok(false) => {}
             Err(error) => {
                 tracing::error!(%error, "what was written after the history forked is not taken in");
@@ -55,7 +55,7 @@ impl Feeding {
         }
     }
 
-    /// Whether it has come to its end.
+    /// Returns true if the whole file was applied.
     async fn feed(&mut self, file: &mut Reauthored) -> Result<bool, StorageError> {
         while let Some(batch) = file.read_batch()? {
             if !self.take_in(&batch).await? {
@@ -66,7 +66,7 @@ impl Feeding {
         Ok(true)
     }
 
-    /// Whether it is shown now; not where the region stops.
+    /// Returns true once `batch` is applied, or false if the region stops.
     async fn take_in(&mut self, batch: &Batch) -> Result<bool, StorageError> {
         let last = batch.changes.last().map(|sealed| sealed.change.dot);
         let Some(last) = last else { return Ok(true) };
@@ -78,7 +78,7 @@ impl Feeding {
             } else {
                 batch.clone()
             };
-            // Any other member will do, and whoever was one may have been removed meanwhile.
+            // Any peer can act as the sender. Choose it each time, since members may be removed.
             let peer = self.links.all().first().map_or(self.own, |link| link.peer);
             let received = Input::Received { peer, batch };
             match arrives(&self.intake, received).await {
@@ -96,9 +96,10 @@ impl Feeding {
     }
 }
 
-/// The changes of a rewritten batch after position `at`, which no other region has seen yet. If they lack
-/// removals that are forgotten by now, they are made to depend on all that is `shown`. They stay as they
-/// are while the intake may still hold them back for their `deps`.
+/// Returns the changes of a rewritten batch after `at`, which no other region has seen yet.
+///
+/// If their `deps` do not cover the collection horizon, they are made to depend on everything applied. They
+/// stay unchanged while the intake may still hold them back.
 fn left_of(
     batch: &Batch,
     at: StreamPosition,

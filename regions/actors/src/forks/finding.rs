@@ -1,4 +1,4 @@
-//! Where the histories part, as the members tell it.
+//! The search finds the fork point by comparing running hashes with the members.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -17,41 +17,40 @@ use crate::connection::ConnectionError;
 use crate::dialling::hello;
 use crate::roster::Roster;
 
-/// What the members know.
+/// The combined result from all members.
 #[derive(Debug)]
 pub(super) struct Fork {
-    /// A life of this region of which they know another history.
+    /// An incarnation of this region whose history has forked.
     pub(super) from: ReplicaId,
-    /// Of each life of this region the last change that is as they know it.
+    /// The last sequence shared with the members, for each incarnation of this region.
     pub(super) common: BTreeMap<ReplicaId, u64>,
-    /// What they have of all streams.
+    /// The join of the members' vectors.
     pub(super) known: VersionVector,
 }
 
-/// What they know of one life.
+/// The members' reports on one incarnation.
 #[derive(Clone, Copy, Debug, Default)]
 struct Told {
-    /// Who knows most of the history that is here, and how much.
+    /// The peer with the longest prefix of the local history, and its last sequence.
     this: Option<(RegionId, u64)>,
-    /// After which change another history parts from it.
+    /// The last sequence before another history diverges.
     another: Option<u64>,
 }
 
-/// A member whose log does not tell whether its history of a life is the one that is here: it has caught
-/// up by state, or its log has moved on.
+/// A comparison that a log is too short to decide, after a state transfer or because segments were released.
 #[derive(Clone, Copy, Debug)]
 struct Untold {
     peer: RegionId,
     life: ReplicaId,
-    /// How far it knows that life, where it says so.
+    /// The peer's position in the stream, if it reports one.
     there: Option<StreamPosition>,
-    /// Between which changes the histories may part.
+    /// The bounds of the possible fork point.
     between: (u64, u64),
 }
 
 impl Untold {
-    /// Whether `other`, whose log tells, has the same history up to there. Then nothing is to be learned here
-    /// that it has not told.
+    /// Returns true if `other`, whose log is long enough, has the same history up to this peer's position.
+    /// The result for `other` then covers this peer too.
     async fn is_told_by(&self, other: &mut Witness, wait: Duration) -> Result<bool, NotRecovered> {
         let Some(there) = self.there else { return Ok(false) };
         let up_to = [Dot::new(self.life, there.seq)];
@@ -60,7 +59,7 @@ impl Untold {
     }
 }
 
-/// Asks all members but those `without` which it is to be done.
+/// Searches for the fork with all members except those in `without`.
 pub(super) async fn find(
     settings: &Settings,
     without: &[RegionId],
@@ -133,10 +132,10 @@ pub(super) async fn find(
     Ok(Fork { from, common, known })
 }
 
-/// Holding what one peer knows against what is here.
+/// A comparison of one peer's history with the local one.
 struct Comparing {
     witness: Witness,
-    /// How long an answer may take.
+    /// The timeout for each answer.
     wait: Duration,
     log: LogReader,
 }
@@ -184,7 +183,7 @@ impl Comparing {
         NotRecovered::LogTooShort { peer: self.witness.peer, from, to }
     }
 
-    /// The running hash of a life up to `seq`, here and there.
+    /// Returns the local and the remote running hash at `seq`.
     async fn hashes(
         &mut self,
         life: (ReplicaId, StreamPosition),
@@ -195,8 +194,7 @@ impl Comparing {
         Ok((ours, theirs.into_iter().flatten().next()))
     }
 
-    /// The peer's last position in a stream whose log does not tell `between` which changes the histories
-    /// part.
+    /// Records the peer's last position in a stream whose comparison was inconclusive.
     async fn untold(
         &mut self,
         life: ReplicaId,
@@ -210,7 +208,7 @@ impl Comparing {
     }
 }
 
-/// The running hashes that a peer knows.
+/// Requests running hashes from a peer.
 async fn hashes_of(
     witness: &mut Witness,
     up_to: &[Dot],
@@ -235,8 +233,8 @@ mod tests {
 
     const WAIT: Duration = Duration::from_secs(5);
 
-    /// Whether a member that has caught up by state up to change 7, and knows `ours` as its hash, says nothing
-    /// that another one has not told, whose log has `theirs`.
+    /// Checks whether a member with the hash `ours` at change 7, after a state transfer, is covered by a
+    /// member whose log has `theirs`.
     async fn is_told(ours: u8, theirs: Option<u8>) -> bool {
         let [life, peer] = ["a", "b"].map(|name| {
             let region = RegionId::new(name).unwrap();

@@ -1,4 +1,4 @@
-//! Exchanging a data directory whose history has forked for one that begins anew.
+//! Recovery swaps a forked data directory for a new one.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use tombolo_topology::Settings;
 use super::rewriting::{ForkedDisk, Rewritten};
 use super::{NotRecovered, Recovered};
 
-/// Does all of it for the region of `settings`, which must not be running. Peers `without` which it
-/// is to be done are not asked. Runs in a tokio runtime, and blocks it.
+/// Recovers the region of `settings`, which must not be running. Skips the peers in `without`. Needs a tokio
+/// runtime, and blocks it.
 ///
-/// Where it fails nothing has changed. The old directory is beside the new one afterwards.
+/// A failure before the swap changes nothing. After the swap, the old directory lies beside the new one.
 pub async fn recover_fork(
     settings: &Settings,
     without: &[RegionId],
@@ -33,32 +33,31 @@ pub async fn recover_fork(
     }
     let new_disk = RealDisk::open(&beside)?;
     let rewritten = forked.rewrite(&new_disk).inspect_err(|_| {
-        // It was made just now, and holds nothing that is not in the old one.
+        // The new directory holds nothing that the old one lacks.
         fs::remove_dir_all(&beside).ok();
     })?;
     let set_aside = exchange(data_dir, &beside, forked.own)?;
-    // Nobody could start on either meanwhile.
+    // The locks kept any region from starting on either directory until now.
     drop((new_disk, forked, disk));
     let Rewritten { from, common, heir, reauthored, carried, left_over, .. } = rewritten;
     Ok(Recovered { from, common, heir, reauthored, carried, left_over, set_aside })
 }
 
-/// Whether something is mounted there, so that it can be exchanged for nothing.
+/// Returns true for a mount point, which cannot be swapped.
 fn is_mount_point(data_dir: &Path) -> bool {
     let found = statx(CWD, data_dir, AtFlags::SYMLINK_NOFOLLOW, StatxFlags::empty());
     found.is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
 }
 
-/// A directory of that name and ending.
+/// Returns the path of `data_dir` with a suffix.
 fn beside(data_dir: &Path, ending: &str) -> PathBuf {
-    // A slash at the end would make it one within.
+    // Strip a trailing slash, which would put the result inside `data_dir`.
     let mut name = data_dir.components().collect::<PathBuf>().into_os_string();
     name.push(format!(".{ending}"));
     name.into()
 }
 
-/// Puts the new directory in the place of the old one, in one step, and names the old one for what it
-/// is; durable at return. Answers where that is.
+/// Swaps the two directories atomically and renames the old one. Returns its path once that is durable.
 fn exchange(data_dir: &Path, new: &Path, own: ReplicaId) -> Result<PathBuf, NotRecovered> {
     let failed = |path: &Path| {
         let path = path.to_owned();

@@ -1,4 +1,4 @@
-//! Writing anew what an old copy of a directory wrote after its history had forked: on any two disks.
+//! The rewrite copies the changes after a fork to a new disk, under new incarnations.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::NotRecovered;
 use super::finding::{Fork, find};
 use crate::data_directory::{check_owner, mint, store_options};
 
-/// A disk with a history that parts from what the peers know. It is open, and stays as it is.
+/// An open disk whose history differs from the peers'. Its data stays unchanged.
 #[derive(Debug)]
 pub struct ForkedDisk {
     disk: Arc<dyn Disk>,
@@ -31,23 +31,22 @@ pub struct ForkedDisk {
 pub struct Rewritten {
     /// The replica whose history had forked.
     pub from: ReplicaId,
-    /// The last change that is as elsewhere.
+    /// The last sequence that both histories share.
     pub common: u64,
     /// The new author of the changes after it.
     pub heir: ReplicaId,
-    /// All lives of the region whose changes have new names.
+    /// The incarnations whose changes get new dots.
     pub lives: BTreeMap<ReplicaId, Parted>,
-    /// Changes that are written anew.
+    /// The number of rewritten changes.
     pub reauthored: u64,
-    /// Changes of others that no peer has.
+    /// The number of other regions' changes that no peer has.
     pub carried: u64,
-    /// The parts of changes that cannot be written anew.
+    /// The parts of changes that cannot be rewritten.
     pub left_over: Vec<LeftOver>,
 }
 
 impl ForkedDisk {
-    /// Asks the peers where the histories part. The region of `settings` must not be running; peers
-    /// `without` which it is to be done are not asked.
+    /// Finds the fork point with all peers except those in `without`. The region must not be running.
     pub async fn find(
         disk: &Arc<dyn Disk>,
         settings: &Settings,
@@ -62,7 +61,7 @@ impl ForkedDisk {
         Ok(Self { disk: Arc::clone(disk), own, store, fork })
     }
 
-    /// Writes to `new`, which is empty, what the region is to begin anew with.
+    /// Writes the region's new starting data to the empty disk `new`.
     pub fn rewrite(&self, new: &dyn Disk) -> Result<Rewritten, NotRecovered> {
         let Self { disk, own, store, fork } = self;
         let heir = ReplicaId::new(own.region, mint()?);
@@ -74,8 +73,8 @@ impl ForkedDisk {
     }
 }
 
-/// The lives of the region of which no peer has all as it is here, with who writes the rest of them anew:
-/// `heir` that of the one whose history has forked.
+/// Returns the incarnations with changes that no peer has, each with a new author. The forked one gets the
+/// given replica.
 fn parted(
     store: &Store,
     view: &View,
@@ -87,7 +86,7 @@ fn parted(
     for (replica, at) in view.position().streams.iter() {
         let common = fork.common.get(&replica).copied();
         let has = common.unwrap_or_else(|| fork.known.get(&replica));
-        // A stream lacks everything from the first change on that nobody has.
+        // If neither a peer nor the log has a change, the rest of its stream is lost too.
         if has < at.seq && has < first.get(&replica).copied().unwrap_or(at.seq) {
             return Err(NotRecovered::OnlyHere { dot: Dot::new(replica, has + 1) });
         }
@@ -101,8 +100,7 @@ fn parted(
     Ok(lives)
 }
 
-/// Writes the new directory; answers how many changes are written anew, how many carried, and what is
-/// left over.
+/// Writes the new directory. Returns the counts of rewritten and carried changes, and the leftovers.
 fn prepare(
     disk: &dyn Disk,
     old: &dyn Disk,
@@ -117,8 +115,8 @@ fn prepare(
         let dot = sealed.change.dot;
         if fork.common.contains_key(&dot.replica) {
             if let Some(mut anew) = reauthoring.take(&sealed.change) {
-                // It arrives after all that the peers have, and they may have removed and forgotten some of
-                // that. Its stamp and its `ctx`, which decide conflicts, stay as they were.
+                // Order the change after everything the peers have, since they may have collected tombstones.
+                // Its stamp and `ctx`, which decide conflicts, stay unchanged.
                 Arc::make_mut(&mut anew.change.deps).join(&fork.known);
                 let heir = anew.change.dot.replica;
                 let sealed = seal(anew.change)?;
@@ -138,7 +136,7 @@ fn prepare(
     Ok((reauthored, carried, left_over))
 }
 
-/// Of each stream the sequence after which its changes are retained.
+/// Returns, for each stream, the sequence before its first retained change.
 fn first_retained(store: &Store) -> Result<BTreeMap<ReplicaId, u64>, StorageError> {
     let mut first = BTreeMap::new();
     store.reader.each_change(|Retained { before, sealed }| {

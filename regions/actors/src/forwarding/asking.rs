@@ -1,7 +1,7 @@
-//! The asking end: sends requests to one peer.
+//! The forwarding client sends requests to one peer.
 //!
-//! The first request makes the connection. From then on it stays open, and it is made again
-//! when it breaks, so later requests pay for no handshake. An idle connection carries no frames.
+//! The first request opens the connection. It then stays open and is reopened if it breaks, so later requests
+//! need no handshake. An idle connection carries no frames.
 
 use core::cell::{Cell, RefCell};
 use core::time::Duration;
@@ -20,13 +20,13 @@ use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::dialling::{dial, hello};
 use crate::links::{Job, Link};
 
-/// How long a connection may stay silent in the middle of a frame.
+/// The longest silence allowed within a frame.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// The time between two health checks, and between two attempts to connect.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// See the module.
+/// The task that owns the forwarding connection to one peer.
 #[derive(Debug)]
 pub(crate) struct Asking {
     pub(crate) cluster: String,
@@ -41,7 +41,7 @@ pub(crate) struct Asking {
 }
 
 impl Asking {
-    /// Sends requests until nobody can ask any more, or the peer is no longer a member.
+    /// Sends requests until the queue closes or the peer is removed.
     pub(crate) async fn run(mut self) {
         let mut was_used = false;
         loop {
@@ -111,7 +111,7 @@ impl Asking {
             () = stalls(&in_flight, &read_bytes) => ConnectionError::Silent,
         };
         tracing::debug!(peer = %link.peer, reason = %ended, "forwarding ended");
-        // One broken connection that had worked is no fault yet: the next attempt decides.
+        // A working connection that breaks once is not yet a fault: the next attempt decides.
         if matches!(ended, ConnectionError::Silent) || !in_flight.borrow().was_answered() {
             self.fail(None, &ended);
         }

@@ -1,7 +1,7 @@
-//! The unanswered requests of one connection. Their outcomes feed the circuit breakers.
+//! This module tracks a connection's unanswered requests and reports their outcomes to the circuit breakers.
 //!
-//! A request stays here until its answer arrives or its timeout passes, even if its caller has left.
-//! So the slowest peer of a quorum is judged too, and its limit of requests in flight holds.
+//! A request stays until its answer or its timeout, even if its caller has left. So the slowest peer of a
+//! quorum is judged too, and its limit of requests in flight holds.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ struct Sent {
     caller: Caller,
 }
 
-/// See the module. Dropping it ends every request as unanswered.
+/// The unanswered requests of one connection. Dropping it fails them all.
 #[derive(Debug)]
 pub(super) struct InFlight<'a> {
     breakers: &'a Breakers,
@@ -153,17 +153,18 @@ impl<'a> InFlight<'a> {
         }
     }
 
-    /// Whether the connection carries nothing any more, whatever the replication link does.
+    /// Returns true if this connection has stalled, regardless of the replication link.
     pub(super) fn is_stalled(&self, now_ms: u64) -> bool {
         self.check_waited_ms(now_ms) > STALLED_FACTOR * self.slow_ms
     }
 
-    /// Whether the peer has ever answered on this connection.
+    /// Returns true if the peer has ever answered on this connection.
     pub(super) fn was_answered(&self) -> bool {
         self.read_bytes > 0
     }
 
-    /// Whether nothing was asked since the last health check, and nothing waits for an answer or a trial.
+    /// Returns true if no request followed the last health check, none is in flight, and both breakers are
+    /// closed.
     fn is_idle(&self) -> bool {
         self.last_check == Some(self.last_request)
             && self.requests.is_empty()

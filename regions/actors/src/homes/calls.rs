@@ -19,7 +19,7 @@ const NO_HOME: RequestError = RequestError::Unfit("only a leader_follower table 
 /// The reign of a table, and its stranded writes.
 #[derive(Clone, Debug)]
 pub struct HomeReport {
-    /// The table as it stands.
+    /// The table's current definition.
     pub table: Arc<TableDefinition>,
     /// Its home.
     pub home: RegionId,
@@ -30,7 +30,7 @@ pub struct HomeReport {
 }
 
 impl Homes {
-    /// Has a client's call on a table agreed, and waits until the table keeps its new promises.
+    /// Executes a client's table call, and waits until the table's new guarantees hold.
     pub(crate) async fn call_table(
         &self,
         command: TableCommand,
@@ -137,7 +137,7 @@ impl Homes {
             self.tables.call(command, Reach::Here).await?;
         }
         let table = self.opened(&table).await.ok_or(TableError::Pending { regions: vec![to] })?;
-        // Let the regions that are there hear of it, so that the operator finds it wherever they look next.
+        // Wait for the reachable regions, so that the operator sees the new home in each of them.
         let is_known = |_: &_| {
             let missing = ordering.missing(&table.settled_by(), Reach::Everywhere);
             missing.iter().all(|region| !self.replicas.is_usable(*region)).then_some(())

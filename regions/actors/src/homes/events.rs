@@ -1,4 +1,4 @@
-//! Observers learn of each change of leadership when this region shows it.
+//! Observers learn of each change of leadership when this region applies it.
 
 use std::sync::{Arc, PoisonError};
 
@@ -19,7 +19,7 @@ pub struct LeadershipEvent {
     pub epoch: u32,
     /// The takeover under way. The home serves when there is none.
     pub takeover: Option<Takeover>,
-    /// Whether this region knew an earlier epoch until now.
+    /// True if this region knew an earlier epoch until now.
     pub is_new_epoch: bool,
 }
 
@@ -36,7 +36,7 @@ impl LeadershipObserver for Meters {
 }
 
 impl Homes {
-    /// Tells `observer` of all later events, for as long as it lives.
+    /// Reports all later events to `observer`, until it is dropped.
     pub fn observed_by(&self, observer: &Arc<dyn LeadershipObserver>) {
         self.observers
             .lock()

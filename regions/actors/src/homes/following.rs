@@ -12,7 +12,8 @@ use crate::clock::monotonic_ms;
 const VOTERS_MIN: usize = 3;
 
 impl Homes {
-    /// The failover that is due. This region has known this version of the table since `since_ms`.
+    /// Returns the failover that is due, if any. This region has known this version of the table since
+    /// `since_ms`.
     pub(super) async fn follow(
         &self,
         table: &TableDefinition,

@@ -12,7 +12,7 @@ use crate::host;
 use crate::leader::{After, Answer};
 
 impl Homes {
-    /// Whether `answer` repeats a stranded write that may never have been visible.
+    /// Returns true if `answer` repeats a stranded write that may never have been visible.
     pub(crate) async fn may_have_lost(
         &self,
         table: &TableDefinition,

@@ -29,7 +29,7 @@ impl Homes {
         is_due.then_some(Reconfiguration::Replicated(redundancy))
     }
 
-    /// Whether all that this region shows now reaches `enough` holders within a round.
+    /// Returns true if everything applied here reaches `enough` holders within a round.
     pub(super) async fn replicates(&self, enough: impl Fn(&[RegionId]) -> bool) -> bool {
         let replicas = &self.replicas;
         let shown = replicas.views.load().vector().clone();

@@ -1,4 +1,4 @@
-//! The journal tells which writes a failover has stranded, or would strand.
+//! A journal search finds the writes that a failover has stranded, or would strand.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{DeltaBody, JsonText, RegisterDelta};
@@ -25,8 +25,8 @@ pub struct StrandedWrite {
     pub value: Option<JsonText>,
 }
 
-/// Lists the writes to `table` behind each of `ends`, the latest reign first. The flag says whether the
-/// list has all that this region shows.
+/// Lists the writes to `table` after each of `ends`, latest reign first. The flag is true if the list has
+/// every such write applied here.
 pub(super) fn search(
     mut log: LogReader,
     table: TableId,

@@ -17,7 +17,7 @@ use super::{Homes, ROUND};
 use crate::replicas::{Probed, RETRY};
 
 impl Homes {
-    /// The opening of the reign; nothing while too few regions answer.
+    /// Returns the step that opens the reign, or `None` while too few regions answer.
     pub(super) async fn take_over(
         &self,
         table: &TableDefinition,
@@ -41,7 +41,8 @@ impl Homes {
         let copies = redundancy.copies;
         if takeover != Takeover::First && !self.replicates(|holders| holders.len() >= copies).await
         {
-            // The inherited writes are sure to be here only. The home records more copies once it has them.
+            // Only this region is sure to have the inherited writes. The home records more copies once they
+            // exist.
             redundancy = Redundancy { copies: 1, ..redundancy };
         }
         let opening =
@@ -49,9 +50,9 @@ impl Homes {
         Some(Reconfiguration::Open(opening))
     }
 
-    /// The replicas whose changes this region now shows, if they are enough.
+    /// Returns the replicas whose changes this region has inherited, if they are enough.
     ///
-    /// Without the former home it asks every region that is heard, so that as little as possible is stranded.
+    /// Without the former home it asks every reachable region, so that as little as possible is stranded.
     async fn gather(
         &self,
         table: &TableDefinition,
@@ -81,7 +82,7 @@ impl Homes {
         Some(answered)
     }
 
-    /// Waits until this region shows all that `peer` had when it showed `fence`.
+    /// Waits until `peer` has applied `fence`, and this region has applied all that `peer` had then.
     async fn inherit(&self, peer: RegionId, fence: Dot) -> Option<Probed> {
         let (replicas, deadline) = (&self.replicas, Instant::now() + ROUND);
         let probed = loop {

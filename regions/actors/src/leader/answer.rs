@@ -1,4 +1,4 @@
-//! What a client learns of a write that is durable.
+//! The leader answers a client once its write is durable.
 
 use std::sync::Arc;
 
@@ -10,48 +10,48 @@ use tombolo_resolvers::{ResolverKind, Shown};
 
 use crate::meters::WriteTimes;
 
-/// What was written, or was found to have been written before.
+/// The result of a write, new or repeated.
 #[derive(Clone, Debug)]
 pub struct Answer {
     /// The write.
     pub dot: Dot,
     /// The item.
     pub item: ItemKey,
-    /// Whether it showed a value before.
+    /// True if the item had a value before.
     pub existed: bool,
-    /// Whether the answer tells what the item shows.
+    /// True if the response includes the item's value.
     pub tells_value: bool,
-    /// How it stands after the write.
+    /// The item after the write.
     pub after: After,
-    /// The conflict that it settled, as it then is.
+    /// The conflict that the write settled, in its new state.
     pub settled: Option<Box<ConflictRecord>>,
-    /// When it came how far; nothing where it was done before.
+    /// The times of the write's stages, or `None` for a repeated request.
     pub times: Option<WriteTimes>,
 }
 
 /// An item after a write.
 #[derive(Clone, Debug)]
 pub enum After {
-    /// As this region has just written it.
+    /// This region has just written the item.
     Written {
         /// Its state.
         state: Arc<ItemState>,
-        /// What decides which of its writes stands.
+        /// The resolver that picks the winning write.
         resolver: ResolverKind,
     },
-    /// As it was when the same request was done before.
+    /// The request was executed before, and this is its record.
     Repeated(Arc<KeptRecord>),
 }
 
 impl Answer {
-    /// The answer to a request that settled a conflict before.
+    /// Builds the answer to a repeated request that settled a conflict. Returns `None` for other requests.
     pub(crate) fn recalled(kept: Arc<KeptRecord>) -> Option<Self> {
         let Told::Settled(given) = &kept.record.answer.told else { return None };
         let item = given.item.clone();
         Some(Self::repeated(item, kept))
     }
 
-    /// The answer to a request that was done before.
+    /// Builds the answer to a repeated request.
     pub(super) fn repeated(item: ItemKey, kept: Arc<KeptRecord>) -> Self {
         let answer = &kept.record.answer;
         let settled = match &answer.told {
@@ -69,7 +69,7 @@ impl Answer {
         }
     }
 
-    /// Whether the same request was done before.
+    /// Returns true if the same request was executed before.
     pub fn is_repeated(&self) -> bool {
         matches!(self.after, After::Repeated(_))
     }
@@ -82,7 +82,7 @@ impl Answer {
         }
     }
 
-    /// How many values have lost to what the item shows. Its version names them too.
+    /// Returns the number of values that lost to the visible one. The item's version covers them too.
     pub fn conflicts(&self) -> usize {
         match &self.after {
             After::Written { state, resolver } => resolver.resolver().conflicts(state),
@@ -95,7 +95,7 @@ impl Answer {
         }
     }
 
-    /// What the item shows; where it was written before, as far as that was told.
+    /// Returns the item's visible value. A repeated request has only the recorded part of it.
     pub fn shown(&self) -> Shown<'_> {
         match &self.after {
             After::Written { state, resolver } => resolver.resolver().shown(state),

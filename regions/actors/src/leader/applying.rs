@@ -1,4 +1,4 @@
-//! Joining changes of other regions.
+//! The leader applies changes from other regions.
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -15,7 +15,7 @@ use super::{Leader, NotTaken, Take, Waiter};
 use crate::clock::instant;
 use crate::observer::Applied;
 
-/// Changes that are joined at once: about a millisecond's work, for which clients wait.
+/// The number of changes applied at a time: about a millisecond's work, during which clients wait.
 const PART: usize = 128;
 
 impl Handler<Take> for Leader {
@@ -27,11 +27,11 @@ impl Handler<Take> for Leader {
 }
 
 impl Leader {
-    /// Joins a part, and has the rest come as another message: what clients have sent meanwhile is decided
-    /// and made durable before. Without their commands all parts share a sync.
+    /// Applies one chunk and requeues the rest, so that waiting client commands are decided and committed
+    /// first. Without such commands, the chunks share a sync.
     fn go_on(&mut self, apply: Apply, ctx: &mut Context<Self>) {
         if self.is_failed || self.stopping.is_some() {
-            // Whoever waits hears that nothing is taken in any more.
+            // Dropping the reply channel tells the intake that the leader has stopped.
             return;
         }
         let Apply { mut changes, taken } = apply;
@@ -49,8 +49,7 @@ impl Leader {
         });
     }
 
-    /// Joins changes of other regions, in the order in which the intake hands them over, up to one
-    /// that is not taken.
+    /// Applies changes in the intake's order, and stops at the first rejected one.
     fn apply(
         &mut self,
         changes: impl Iterator<Item = Handed>,
@@ -61,7 +60,7 @@ impl Leader {
                 let detail = format!("{sender} is no longer a member");
                 return self.not_taken(
                     (sealed.change.dot, sender),
-                    // Whether its directory is that of a removed life the door says.
+                    // Only the handshake decides whether the sender's incarnation was removed.
                     RefusalCode::Unavailable,
                     detail,
                     ctx,
@@ -84,7 +83,7 @@ impl Leader {
                 }
                 Err(error @ NotApplied::BeforeTheCut { dot }) => {
                     let code = RefusalCode::BeforeTheCut;
-                    // Not whoever wrote it, which may have an empty directory by now: who has it.
+                    // Name the sender, which has the change. Its author may have an empty directory by now.
                     let detail = format!(
                         "{error}: keep the data directory of {sender}, which may hold writes that no \
                          other region has, and let {sender} begin anew beside it as docs/disks.md says"
@@ -107,7 +106,7 @@ impl Leader {
         Ok(())
     }
 
-    /// Nothing is taken from the change `dot` on; what came before it is.
+    /// Rejects the change `dot` and all after it. Earlier changes stay applied.
     fn not_taken(
         &mut self,
         (dot, sender): (Dot, RegionId),
@@ -121,7 +120,7 @@ impl Leader {
         Err(Box::new(NotTaken { dot, sender, code, detail, streams }))
     }
 
-    /// Counts and stages what joining a change came to.
+    /// Stages an applied change and updates the metrics.
     fn take_in(
         &mut self,
         sealed: &SealedChange,
@@ -147,7 +146,7 @@ impl Leader {
         Ok(())
     }
 
-    /// Has the observer told, once it is durable, of a change that was just staged; if it is traced.
+    /// Reports a traced, staged change to the observer once it is durable.
     fn observe(&mut self, change: &Change) {
         let Some(written_in) = change.span else { return };
         let Some(observer) = self.observed.observer() else { return };
@@ -159,7 +158,7 @@ impl Leader {
         })));
     }
 
-    /// Counts the writes that have lost by a change which is about to be staged.
+    /// Counts the writes that lose through a change. Call it before the change is staged.
     fn count_conflicts(&self, states: &[(ItemKey, ItemState)]) -> Result<(), StorageError> {
         for (item, state) in states {
             let Some(table) = self.machine.catalog().by_id(&item.table) else { continue };

@@ -1,4 +1,4 @@
-//! Drafting catalog changes for the agreement. Nothing is staged.
+//! The leader drafts catalog changes for the agreement, without staging them.
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -10,7 +10,7 @@ use super::Leader;
 use crate::clock::wall_ms;
 use crate::error::SubmitError;
 
-/// Draft `command` as the next change of `stream`. The region shows `frontier`.
+/// Drafts `command` as the next change of `stream`. The region must have applied `frontier`.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct DraftChange {
@@ -20,7 +20,7 @@ pub(crate) struct DraftChange {
     pub(crate) reply: oneshot::Sender<Result<Drafted, SubmitError>>,
 }
 
-/// A decision that stands only if no change outside `basis` is agreed before it.
+/// A decision that is valid only if no change outside `basis` is agreed before it.
 #[derive(Debug)]
 pub(crate) struct Drafted {
     pub(crate) draft: Result<Draft, Refusal>,
@@ -28,7 +28,7 @@ pub(crate) struct Drafted {
     pub(crate) hash_before: RunningHash,
 }
 
-/// Answers why the region would refuse a write now.
+/// Fails if the leader would refuse a write now.
 #[derive(Debug, Message)]
 #[rtype(result = "Result<(), SubmitError>")]
 pub(crate) struct CheckOpen;

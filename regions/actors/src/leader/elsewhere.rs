@@ -1,8 +1,8 @@
-//! What is done elsewhere while the leader goes on.
+//! A continuation brings the result of background work back to the leader as a message.
 //!
-//! actix looks at what an actor waits for only once its mailbox is empty, and with more writers than
-//! fit a group it never is. So the leader is told by message, in turn with everybody else, and leaves
-//! its thread to whoever tells it after each full group.
+//! actix polls an actor's futures only when its mailbox is empty, which never happens if there are more
+//! writers than fit a group. A message queues with the others instead. The leader yields its thread after
+//! each full group, so that the sending task can run.
 
 use actix::prelude::*;
 use tokio::task::yield_now;
@@ -11,13 +11,13 @@ use super::Leader;
 
 type GoOn = dyn FnOnce(&mut Leader, &mut Context<Leader>) + Send;
 
-/// Go on with what has come of it.
+/// Runs a continuation on the leader.
 #[derive(Message)]
 #[rtype(result = "()")]
 struct Done(Box<GoOn>);
 
 impl Leader {
-    /// Goes on by `go_on` with what comes of `work`.
+    /// Spawns `work`, then runs the continuation on the leader with its result.
     pub(super) fn once_done<T: Send + 'static>(
         ctx: &Context<Self>,
         work: impl Future<Output = T> + 'static,
@@ -27,12 +27,12 @@ impl Leader {
         actix_rt::spawn(async move {
             let done = work.await;
             let go_on = Done(Box::new(move |leader, ctx| go_on(leader, done, ctx)));
-            // One that has ended has nothing to go on with.
+            // A stopped leader needs no result.
             leader.send(go_on).await.ok();
         });
     }
 
-    /// Leaves the thread to others before the next message.
+    /// Yields the thread before the next message.
     pub(super) fn give_way(&self, ctx: &mut Context<Self>) {
         ctx.wait(yield_now().into_actor(self));
     }

@@ -1,4 +1,4 @@
-//! Joining states of another region's, to repair what differs.
+//! The leader repairs differing items by joining a peer's states.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use tombolo_storage::States;
 use super::Leader;
 use crate::error::SubmitError;
 
-/// Join these states of another region's, each of another item. The reply comes when what came of
-/// it is durable; `taken` is told when there is room for more.
+/// Joins a peer's states of distinct items. `reply` fires once the result is durable, and the other channel
+/// once the leader has capacity for more.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Join {
@@ -24,16 +24,16 @@ pub(crate) struct Join {
     pub(crate) taken: oneshot::Sender<()>,
 }
 
-/// What came of it.
+/// The result of a repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Joined {
-    /// Items whose state is another one now.
+    /// The number of items whose state changed.
     pub(crate) changed: u64,
-    /// Items that could not be joined.
+    /// The number of items that could not be joined.
     pub(crate) left_over: u64,
 }
 
-/// Why nothing was joined.
+/// The reason why a repair failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum JoinError {
     #[error(transparent)]
@@ -63,14 +63,14 @@ impl Handler<Join> for Leader {
 }
 
 impl Leader {
-    /// Stages what comes of joining `items`; nothing of it where one of them is refused.
+    /// Joins and stages `items`. Stages none if one is refused.
     fn join(
         &mut self,
         table: TableId,
         items: Vec<(Key, Arc<ItemState>)>,
         voices: &Voices,
     ) -> Result<Joined, JoinError> {
-        // A full disk or overlay is waited for, as by what other regions ship.
+        // A full disk or overlay delays the sender instead of failing, as for shipped changes.
         let is_full = |error: &SubmitError| {
             matches!(error, SubmitError::StorageFull | SubmitError::Overloaded)
         };
@@ -92,7 +92,7 @@ impl Leader {
         Ok(Joined { changed: repaired.changed, left_over: repaired.left_over.len() as u64 })
     }
 
-    /// Where what other regions show is taken in.
+    /// Returns the interface that joins peers' states into the overlay.
     pub(super) fn states(&mut self) -> States<'_> {
         States { machine: &mut self.machine, overlay: &mut self.overlay }
     }

@@ -1,4 +1,4 @@
-//! Sealed layers on their way into the state, one after the other.
+//! The leader sends sealed layers to the materializer, one at a time.
 
 use actix::prelude::*;
 use tombolo_storage::{Installed, SealedLayer};
@@ -19,7 +19,7 @@ impl Leader {
     fn installed(&mut self, installed: Installed, ctx: &mut Context<Self>) {
         self.replay_from.send_replace(installed.replay_from);
         let retired = self.overlay.installed(installed);
-        // Freed there, before it takes the next layer; where the materializer has ended, here.
+        // The materializer frees the layer before it takes the next. If the send fails, it is freed here.
         self.materializer.try_send(Retire(retired)).ok();
         if let Some(next) = self.overlay.next_layer() {
             self.materialize(next, ctx);

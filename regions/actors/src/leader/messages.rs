@@ -1,4 +1,4 @@
-//! What the leader is told.
+//! The leader actor handles these messages.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -22,13 +22,13 @@ use crate::error::SubmitError;
 #[rtype(result = "()")]
 pub(crate) struct Submit {
     pub(crate) command: Command,
-    /// When it was offered.
+    /// The time at which the command entered the mailbox.
     pub(crate) offered: Instant,
     pub(crate) reply: oneshot::Sender<Result<Answer, SubmitError>>,
 }
 
-/// Changes of other regions, in causal order. The reply comes when they are staged and there is
-/// room for more, or at once where not all of them are taken.
+/// Applies remote changes, given in causal order. The reply comes once they are staged and the leader has
+/// capacity for more, or at once if one is rejected.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Take {
@@ -36,42 +36,42 @@ pub(crate) struct Take {
     pub(crate) taken: oneshot::Sender<Result<(), Box<NotTaken>>>,
 }
 
-/// What is left of such a run.
+/// The unapplied rest of a run.
 #[derive(Debug)]
 pub(super) struct Apply {
     pub(crate) changes: vec::IntoIter<Handed>,
     pub(crate) taken: oneshot::Sender<Result<(), Box<NotTaken>>>,
 }
 
-/// A change was not taken, and neither was what came behind it.
+/// A rejected change. The changes after it were dropped too.
 #[derive(Debug)]
 pub(crate) struct NotTaken {
     /// The change.
     pub(crate) dot: Dot,
-    /// Who has sent it.
+    /// The peer that sent it.
     pub(crate) sender: RegionId,
-    /// Why, for whom that is.
+    /// The refusal code for that peer.
     pub(crate) code: RefusalCode,
     pub(crate) detail: String,
-    /// Where the region stands.
+    /// The leader's position in each stream.
     pub(crate) streams: Streams,
 }
 
-/// Forget what has been here for long enough.
+/// Expires old conflicts and idempotency records.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Forget(pub(crate) Aged);
 
-/// What became of what was asked of a table.
+/// The result of a table call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TableDecision {
     /// This change defined, altered or dropped the table.
     Done(Dot),
-    /// By this earlier change it is as it was asked for, or was when the same request was done.
+    /// This earlier change already made the table as requested, or executed the same request.
     Existing(Dot),
 }
 
-/// A call on a table; only where definitions are ordered. The reply comes when it is durable.
+/// A table call, for the sequencer only. The reply comes once a new change is durable.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct DecideTable {
@@ -82,13 +82,13 @@ pub(crate) struct DecideTable {
 /// The result of a call on members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MembersDecision {
-    /// This change did it.
+    /// This change altered the membership.
     Done(Dot),
-    /// It was so already, by that change; from the beginning where there is none.
+    /// The membership was already as requested: by this change, or from the founding if `None`.
     AsIs(Option<Dot>),
 }
 
-/// A call on members; only where they are ordered. The reply comes when it is durable.
+/// A membership call, for the sequencer only. The reply comes once a new change is durable.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct DecideMembers {
@@ -96,15 +96,15 @@ pub(crate) struct DecideMembers {
     pub(crate) reply: oneshot::Sender<Result<MembersDecision, SubmitError>>,
 }
 
-/// Removals may be forgotten up to `cut`; only where tables are ordered.
+/// Proposes a collection horizon, for the sequencer only.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Collect {
     pub(crate) cut: VersionVector,
 }
 
-/// What a named request was answered, here or in another region. The reply comes when that is
-/// durable here.
+/// Looks up the answer that any region gave to an idempotent request. The reply comes once it is durable
+/// here.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Recall {
@@ -112,15 +112,14 @@ pub(crate) struct Recall {
     pub(crate) reply: oneshot::Sender<Result<Option<Arc<KeptRecord>>, SubmitError>>,
 }
 
-/// Answer when everything decided so far is durable.
+/// Replies once everything decided so far is durable.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Settle {
     pub(crate) reply: oneshot::Sender<Result<(), SubmitError>>,
 }
 
-/// Make everything durable, move it into the state, close that, and end. Dropping `done` says that
-/// there is nothing more to wait for.
+/// Commits and materializes everything, closes the state, and stops. Dropping `done` signals the end.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Stop {
@@ -181,7 +180,7 @@ impl Handler<DecideMembers> for Leader {
                 }));
                 self.stage(*change, None, ctx, waiter);
             }
-            // That may not be durable yet, which whoever asked finds out by waiting for the change.
+            // The earlier change may not be durable yet, so the caller waits for it.
             Ok(MemberDecision::AsIs(by)) => {
                 super::answer(reply, Ok(MembersDecision::AsIs(by)));
             }
@@ -195,7 +194,7 @@ impl Handler<Collect> for Leader {
 
     fn handle(&mut self, Collect { cut }: Collect, ctx: &mut Self::Context) {
         if self.closed().is_some() {
-            // It is proposed again.
+            // The next round proposes it again.
             return;
         }
         match self.machine.decide_cut(wall_ms(), cut) {
@@ -225,12 +224,12 @@ impl Handler<Recall> for Leader {
     type Result = ();
 
     fn handle(&mut self, Recall { request, reply }: Recall, _: &mut Self::Context) {
-        // Nothing is written for it: room is not what it needs.
+        // A lookup writes nothing, so it needs no free space.
         if self.is_failed || self.stopping.is_some() {
             return super::answer(reply, Err(SubmitError::Stopping));
         }
         match self.machine.repeated(&request) {
-            // Whether there is room for another is for whoever decides.
+            // The ledger's capacity is checked when the request is decided.
             Ok(None) | Err(Refusal::TooManyNamedRequests { .. }) => super::answer(reply, Ok(None)),
             Ok(Some(kept)) => {
                 self.when_durable(move |result| super::answer(reply, result.map(|()| Some(kept))));
@@ -261,8 +260,8 @@ impl Handler<Stop> for Leader {
 }
 
 impl Leader {
-    /// Nothing is to be done: the table is what was asked for. That may not be durable yet, which
-    /// whoever asked finds out by waiting for the change it is so by.
+    /// Replies that the table is already as requested. The caller waits for that change, which may not be
+    /// durable yet.
     fn table_exists(
         &self,
         name: &TableName,

@@ -1,10 +1,10 @@
-//! Changes of other regions that the leader is to take, to which more may be added until it begins.
+//! The intake can extend a run of remote changes until the leader starts on it.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tombolo_replication::intake::Handed;
 
-/// A run of changes, until the leader begins with it.
+/// A run shared by the intake and the leader. It is `None` once the leader has taken it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OpenRun(Arc<Mutex<Option<Vec<Handed>>>>);
 
@@ -17,7 +17,7 @@ impl OpenRun {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// All of them: nothing is added any more.
+    /// Takes the changes and closes the run.
     pub(crate) fn begin(&self) -> Vec<Handed> {
         self.lock().take().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! Taking what a peer shows, for a region that catches up by state.
+//! The leader performs the steps of a state transfer on the recipient.
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -9,8 +9,8 @@ use tombolo_storage::NotTaken;
 use super::Leader;
 use crate::error::SubmitError;
 
-/// Do this step. The reply comes when it is durable, with the streams that were adopted; `taken`
-/// is told when there is room for another.
+/// Performs one step. `reply` returns the adopted streams once the step is durable. The other channel fires
+/// once the leader has capacity for more.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct TakeState {
@@ -19,22 +19,22 @@ pub(crate) struct TakeState {
     pub(crate) taken: oneshot::Sender<()>,
 }
 
-/// What is to be done.
+/// One step of a state transfer.
 #[derive(Debug)]
 pub(crate) enum StateStep {
-    /// Decide nothing from now on.
+    /// Stops accepting writes.
     Begin,
-    /// Take a part of what the giver shows.
+    /// Joins a part of the donor's state.
     Take { content: Content, giver: Box<Giver> },
-    /// All of it is here: its streams are.
+    /// Adopts the donor's stream positions, after all parts have arrived.
     Adopt(Head),
-    /// Nobody has any more of these streams than was taken.
+    /// Gives up on missing changes that no region has any more.
     GiveUp(Seen),
-    /// Decide again.
+    /// Accepts writes again.
     End,
 }
 
-/// Why something was not taken.
+/// The reason why a step failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotTakenOver {
     #[error(transparent)]
@@ -44,7 +44,7 @@ pub(crate) enum NotTakenOver {
 }
 
 impl NotTakenOver {
-    /// Whether the log may bring what makes it possible.
+    /// Returns true if changes from the log may let the step succeed.
     pub(crate) fn wants_the_log(&self) -> bool {
         matches!(self, Self::NotTaken(error) if error.wants_the_log())
     }
@@ -78,9 +78,10 @@ impl Handler<TakeState> for Leader {
 }
 
 impl Leader {
-    /// Gives up a piece of what was removed elsewhere before a part is taken; answers whether there is more.
+    /// Drops some of the items that the donor has removed, before a part is joined. Returns true if more
+    /// remain.
     fn give_up_unlisted(&mut self, step: &mut StateStep) -> Result<bool, NotTakenOver> {
-        // A full disk or overlay is waited for, as by what other regions ship.
+        // A full disk or overlay delays the sender instead of failing, as for shipped changes.
         if self.is_failed {
             return Err(SubmitError::Unknown.into());
         }

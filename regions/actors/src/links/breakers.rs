@@ -1,7 +1,7 @@
-//! The circuit breakers of one link, with their histories.
+//! Each link has three circuit breakers: for replication, forwarding and quorums.
 //!
-//! The replication actor runs its own breaker and reports here. Its heartbeats detect silence for all
-//! three paths, so the request breakers open even while no request is sent.
+//! The replication actor runs its own breaker and reports here. Its heartbeats detect silence for all three
+//! paths, so the request breakers open even while no request is sent.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -49,7 +49,7 @@ pub struct BreakerStatus {
     pub history: History,
 }
 
-/// See the module.
+/// The circuit breakers of one link, with their histories.
 #[derive(Debug)]
 pub(crate) struct Breakers {
     peer: RegionId,
@@ -72,7 +72,7 @@ impl Breakers {
         }
     }
 
-    /// Why the breaker of `path` refuses requests, or `None` if it admits them.
+    /// Returns the reason why the breaker of `path` refuses requests, or `None` if it admits them.
     pub(crate) fn reason(&self, path: Path) -> Option<String> {
         let (breaker, _) = &*lock(&self.requests[path as usize]);
         breaker.fault().map(|fault| fault.reason.clone())

@@ -1,4 +1,4 @@
-//! Having a client's request answered by a peer: what travels, and the way to the task that sends it.
+//! The forwarder queues requests for the task that sends them to a peer.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::{Breakers, Path};
 /// Probes in flight to one peer. They have their own limit, so that waiting writes cannot starve them.
 pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
 
-/// Operators' reads that wait for one peer at a time.
+/// The limit of concurrent operator reads per peer.
 const INSPECTIONS_MAX: usize = 8;
 
 /// The reason for a request.
@@ -34,7 +34,7 @@ pub struct ForwardRequest {
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: Vec<u8>,
-    /// How long the answer is waited for.
+    /// The timeout for the answer.
     pub timeout: Duration,
 }
 
@@ -55,25 +55,25 @@ impl ForwardReply {
     }
 }
 
-/// Why a peer has not answered.
+/// The reason why a forwarded request has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ForwardError {
     /// Nothing was sent.
     #[error("the peer could not be asked")]
     NotSent,
-    /// It may have been done.
+    /// The request may have been executed.
     #[error("the peer was asked and did not answer")]
     Unanswered,
 }
 
-/// A request on its way, and where its answer goes. Dropped unanswered, it may have been sent.
+/// A queued request with its reply channel. If it is dropped, the caller must assume that it was sent.
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) request: ForwardRequest,
     pub(crate) caller: Caller,
 }
 
-/// The way back to a request's caller. It holds the request's place among those in flight.
+/// A request's reply channel and its in-flight permit.
 #[derive(Debug)]
 pub(crate) struct Caller {
     permit: OwnedSemaphorePermit,
@@ -82,7 +82,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// Whether the request's outcome counts for its circuit breaker.
+    /// Returns true if the outcome counts for the circuit breaker.
     pub(crate) fn feeds_breaker(&self) -> bool {
         self.traffic == Traffic::Service
     }
@@ -92,14 +92,14 @@ impl Caller {
     }
 
     pub(crate) fn answer(self, answer: Result<ForwardReply, ForwardError>) {
-        // The place is free before the caller can ask again.
+        // Free the permit before the caller can send again.
         drop(self.permit);
         // The caller may have stopped waiting.
         self.reply.send(answer).ok();
     }
 }
 
-/// The way to one peer.
+/// The handle that forwards requests to one peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Forwarder {
     jobs: mpsc::Sender<Job>,
@@ -110,7 +110,7 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    /// A way for at most `in_flight_max` clients' requests at a time, and its other end.
+    /// Creates a forwarder for `in_flight_max` concurrent client requests, and its queue's receiver.
     pub(crate) fn new(
         in_flight_max: usize,
         breakers: Arc<Breakers>,
@@ -122,13 +122,13 @@ impl Forwarder {
         (Self { jobs, forwards, probes, inspections, breakers }, taken)
     }
 
-    /// Has the peer answer, within the request's time. Fails at once if the path's breaker is open or its
-    /// limit is reached. The future may be dropped at any time.
+    /// Forwards a request and waits up to its timeout. Fails at once if the path's breaker is open or its
+    /// limit is reached. Cancel safe.
     pub(crate) async fn ask(&self, request: ForwardRequest) -> Result<ForwardReply, ForwardError> {
         self.send(request, Traffic::Service).await
     }
 
-    /// The same for an operator's read. It waits for its turn, and no breaker judges its outcome.
+    /// Forwards an operator's read. It waits for a permit, and its outcome affects no breaker.
     pub(crate) async fn inspect(
         &self,
         request: ForwardRequest,

@@ -1,18 +1,18 @@
-//! Whether anything may pass over a link.
+//! A link's mode decides whether it carries traffic.
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::RefusalCode;
 
 use crate::connection::ConnectionError;
 
-/// See the module.
+/// The administrative state of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Passage {
-    /// All may.
+    /// The link carries traffic.
     Open,
     /// An operator has paused it here.
     Paused,
-    /// The peer is no longer a member. It stays so: a peer that is added again has another link.
+    /// The peer is no longer a member. This is final: a re-added peer gets a new link.
     Ended,
 }
 
@@ -21,15 +21,15 @@ impl Passage {
         if paused { Self::Paused } else { Self::Open }
     }
 
-    /// Why a connection to `peer` is closed.
+    /// Returns the error that closes a connection to `peer`.
     pub(super) fn refusal(self, peer: RegionId) -> ConnectionError {
         match self {
             Self::Open | Self::Paused => {
                 let detail = "the link is paused".to_owned();
                 ConnectionError::Refusing { code: RefusalCode::Paused, detail }
             }
-            // Whether it was removed, or is the life that was added again, is for the door to say, which
-            // sees its directory when it calls again: who is told that it was removed never comes back.
+            // Do not send `Removed`, which is final: the peer may have been added again. The next handshake
+            // sees its vector and decides.
             Self::Ended => {
                 let detail = format!("the link with {peer} has ended, which may have another");
                 ConnectionError::Refusing { code: RefusalCode::Unavailable, detail }

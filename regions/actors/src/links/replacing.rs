@@ -4,23 +4,23 @@ use super::Link;
 use crate::watch;
 
 impl Link {
-    /// A connection for forwarding takes the place of the one before, which is told.
+    /// Registers a forwarding connection and ends the previous one.
     pub(crate) fn take_forwarding(&self) -> watch::Receiver<u64> {
         take(&self.forwarding)
     }
 
-    /// The same of a connection for comparing.
+    /// Registers a verification connection and ends the previous one.
     pub(crate) fn take_verifying(&self) -> watch::Receiver<u64> {
         take(&self.verifying)
     }
 
-    /// The same of a connection for catching up.
+    /// Registers a state transfer connection and ends the previous one.
     pub(crate) fn take_catching_up(&self) -> watch::Receiver<u64> {
         take(&self.catching_up)
     }
 }
 
-/// Counts one more connection; whoever has one before is told.
+/// Counts a new connection, which signals the previous one. The receiver fires at the next replacement.
 fn take(connections: &watch::Sender<u64>) -> watch::Receiver<u64> {
     connections.send_modify(|connections| *connections += 1);
     connections.subscribe()

@@ -1,4 +1,5 @@
-//! Messages to the actor that keeps the connection to a peer. The actor itself stands above the links.
+//! The handle sends messages to a peer's replication actor, so that links need not depend on the actor's
+//! type.
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -9,44 +10,43 @@ use tombolo_protocol::{MemberAction, MemberReply, TableReply, TableRequest};
 #[rtype(result = "()")]
 pub(crate) struct PauseChanged;
 
-/// Where the peer needs what the journal no longer holds: end the connection and make another one,
-/// on which it is told so again.
+/// Reconnects if the peer needs changes that the journal no longer holds, so that it is notified again.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct ConnectAnew;
 
-/// The peer dialled us: it is there, and has not paused the link.
+/// The peer has connected, so it is up and has not paused the link.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct PeerCalled;
 
-/// Ask the peer, now or when the link is up again; false where it is paused or too much
-/// waits. The asker says how long by closing its end.
+/// Sends a call to the peer once the link is up. Returns false if the link is paused or the queue is full.
+/// The caller cancels by dropping its receiver.
 #[derive(Debug, Message)]
 #[rtype(result = "bool")]
 pub(crate) struct Ask(pub(crate) Question);
 
-/// A question to the peer.
+/// A catalog call for the peer to decide.
 #[derive(Debug)]
 pub(crate) enum Question {
-    /// About a table.
+    /// A table call.
     Table {
         /// The request.
         what: TableRequest,
-        /// Where the answer goes.
+        /// The reply channel.
         reply: oneshot::Sender<TableReply>,
     },
-    /// About a member.
+    /// A membership call.
     Member {
         /// The request.
         what: MemberAction,
-        /// Where the answer goes.
+        /// The reply channel.
         reply: oneshot::Sender<MemberReply>,
     },
 }
 
 impl Question {
-    /// Whether nobody waits for the answer any more.
+    /// Returns true if the caller has left.
     pub(crate) fn is_closed(&self) -> bool {
         match self {
             Self::Table { reply, .. } => reply.is_closed(),
@@ -55,7 +55,8 @@ impl Question {
     }
 }
 
-/// A handle of that actor. Sending waits for room in its mailbox, and fails where it has ended.
+/// The address of a replication actor. Sending waits for mailbox capacity, and fails if the actor has
+/// stopped.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicationHandle {
     pause_changed: Recipient<PauseChanged>,
@@ -93,7 +94,7 @@ impl ReplicationHandle {
         self.peer_called.send(PeerCalled).await
     }
 
-    /// Asks the peer; false where the link is paused, too much waits, or the region stops.
+    /// Queues a call. Returns false if the link is paused, the queue is full, or the region is stopping.
     pub(crate) async fn ask(&self, question: Question) -> bool {
         self.ask.send(Ask(question)).await.unwrap_or(false)
     }

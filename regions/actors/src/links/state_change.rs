@@ -1,4 +1,4 @@
-//! The time at which a link entered its state.
+//! A link records when it entered its state.
 //!
 //! The state is derived on demand, so a change is dated when it is first observed.
 

@@ -1,4 +1,4 @@
-//! A link as operators see it.
+//! The link status describes a link to operators.
 
 use core::fmt;
 
@@ -9,19 +9,19 @@ use tombolo_replication::clock_skew::WrongClock;
 use super::{BreakerStatus, Link};
 use crate::clock::{monotonic_ms, wall_ms};
 
-/// In which state a link is.
+/// The health of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LinkState {
-    /// All that the peer has arrives in about the time of the way.
+    /// The peer's changes arrive with about the network's latency.
     Up,
     /// Connected, but behind.
     Lagging,
     /// An operator has paused it, here or there.
     Paused,
-    /// Nothing is heard.
+    /// The peer is silent or disconnected.
     Down,
-    /// The peer needs what the journal no longer holds.
+    /// The peer needs changes that the journal no longer holds.
     NeedsSnapshot,
 }
 
@@ -46,42 +46,42 @@ pub struct LinkStatus {
     pub state: LinkState,
     /// The time at which that state began, in ms since 1970.
     pub since_ms: u64,
-    /// Why it is not up, where it is not.
+    /// The reason why the link is not up.
     pub reason: Option<String>,
     /// The state of the replication breaker.
     pub breaker: State,
     /// The breakers of replication, forwarding and quorums.
     pub breakers: [BreakerStatus; 3],
-    /// How far this region is behind the peer, in ms.
+    /// This region's lag behind the peer, in ms.
     pub inbound_lag_ms: u64,
-    /// How long ago the peer was last heard, in ms.
+    /// The time since the peer was last active, in ms.
     pub last_heard_ms: Option<u64>,
-    /// Own changes that the peer has not acknowledged: all of them where it was not heard since the start.
+    /// The local changes that the peer has not acknowledged. All count if it has been silent since the start.
     pub outbound_pending_changes: u64,
-    /// About how long those are, in bytes.
+    /// The approximate size of those changes.
     pub outbound_pending_bytes: u64,
     /// Sent and not yet acknowledged, in bytes.
     pub in_flight_bytes: u64,
     /// The last round trip, in ms.
     pub rtt_ms: Option<f64>,
-    /// The peer's wall clock less this region's, in ms, where it is known.
+    /// The peer's wall clock minus this region's, in ms, if known.
     pub clock_skew_ms: Option<i64>,
-    /// Whose clock is wrong, where the two differ by more than is allowed.
+    /// The clock at fault, if the skew exceeds the limit.
     pub wrong_clock: Option<WrongClock>,
-    /// Bytes sent, ever.
+    /// The total of bytes sent.
     pub bytes_sent: u64,
-    /// Bytes received, ever.
+    /// The total of bytes received.
     pub bytes_received: u64,
-    /// Batches sent, ever.
+    /// The total of batches sent.
     pub batches_sent: u64,
 }
 
-/// Lag beyond the way there and a few heartbeats, past which a link is called lagging.
+/// The lag above which a link counts as lagging. It allows for the latency and a few heartbeats.
 const LAGGING_MS: u64 = 1_000;
 
 impl Link {
-    /// The link now; `visible` is what this region shows, `silence_ms_max` what a link bears, `bytes_after` how
-    /// long own changes after one are.
+    /// Returns the current status. `visible` is this region's vector, and `bytes_after` gives the size of a
+    /// local stream after a sequence.
     pub(crate) fn status(
         &self,
         visible: &VersionVector,
@@ -131,13 +131,13 @@ impl Link {
             #[expect(clippy::cast_precision_loss, reason = "a round trip has few digits")]
             rtt_ms: facts.rtt_us.map(|us| us as f64 / 1_000.0),
             clock_skew_ms: facts.clock_skew.ms(),
-            // The other links are asked for that.
+            // The caller fills this in, because it needs all links.
             wrong_clock: None,
             bytes_sent: facts.bytes_sent,
             bytes_received: facts.bytes_received,
             batches_sent: facts.batches_sent,
         };
-        // It takes a moment, in which the link goes on.
+        // Release the lock, because computing the sizes takes a moment.
         drop(facts);
         let bytes = pending.iter().map(|(own, _, acknowledged)| bytes_after(own, *acknowledged));
         status.outbound_pending_bytes = bytes.sum();

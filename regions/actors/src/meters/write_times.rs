@@ -1,16 +1,16 @@
-//! When a write came how far.
+//! The leader records when a write reaches each stage.
 
 use std::time::Instant;
 
-/// The moments of one write, in their order.
+/// The times of one write's stages, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteTimes {
-    /// It was offered to the leader.
+    /// The command entered the leader's mailbox.
     pub offered: Instant,
-    /// The leader looked at it.
+    /// The leader took it from the mailbox.
     pub taken: Instant,
     /// It was decided and staged.
     pub staged: Instant,
-    /// It was durable and shown.
+    /// It became durable and visible.
     pub durable: Instant,
 }

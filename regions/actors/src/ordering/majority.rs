@@ -1,4 +1,4 @@
-//! Questions to the agreement: whether it has begun, who leads, and whether a majority confirms that.
+//! These methods query the agreement: whether it has begun, who leads, and whether a majority confirms that.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::error::{MemberError, SubmitError, TableError};
 pub struct NoMajority;
 
 impl Ordering {
-    /// The leader, as this region believes. It may have been deposed.
+    /// Returns the last known leader, which may have been deposed.
     pub(crate) fn leadership(&self) -> Option<Leadership> {
         self.agreement.status.borrow().leadership
     }
@@ -27,8 +27,8 @@ impl Ordering {
         self.agreement.status().voters().len()
     }
 
-    /// Returns once a majority has confirmed the leader since the call began, and this region shows every
-    /// catalog change agreed before that.
+    /// Returns once a majority has confirmed the leader since the call began, and this region has applied
+    /// every catalog change agreed before that.
     pub(crate) async fn read_index(&self, wait: Duration) -> Result<Leadership, NoMajority> {
         let confirmed = timeout(wait, self.confirm_leader()).await.ok().and_then(Result::ok);
         confirmed.map(|confirmed| confirmed.leadership).ok_or(NoMajority)
@@ -42,7 +42,7 @@ impl Ordering {
         Ok(confirmed)
     }
 
-    /// Whether the cluster agrees by majority. It never goes back to the sequencer.
+    /// Returns true if the cluster agrees by majority. It never goes back to the sequencer.
     pub(crate) fn has_begun(&self) -> bool {
         self.agreement.status.borrow().term > 0 || self.roster.has_agreed()
     }
@@ -61,7 +61,7 @@ impl Ordering {
         })
     }
 
-    /// Whether a call is for the agreement. A new cluster gets a moment to found its group.
+    /// Returns true if calls go to the agreement. A new cluster gets a moment to found its group.
     pub(crate) async fn is_by_majority(&self) -> bool {
         self.begins_within(self.wait / 2).await
     }
@@ -78,8 +78,8 @@ impl Ordering {
         links.iter().filter(|link| link.lacks_agreement()).map(|link| link.peer).collect()
     }
 
-    /// Founds a group of the regions that are heard, unless a majority answers within `patience`.
-    /// Answers the regions that were left out.
+    /// Founds a group of the reachable regions, unless a majority answers in time. Returns the regions left
+    /// out.
     pub(crate) async fn promote(&self, patience: Duration) -> Result<Vec<RegionId>, MemberError> {
         self.check_open().await?;
         // A sole voter that waits for a member confirms reads, but takes no proposals.

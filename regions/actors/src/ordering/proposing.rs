@@ -1,7 +1,7 @@
-//! Deciding a call by agreement, in the region that was asked.
+//! The region that receives a call proposes it to the agreement.
 //!
-//! The region drafts the change on its own catalog and proposes it. If another change comes first, it
-//! drafts again. An answer without a change is given only after a majority has confirmed the catalog.
+//! It drafts the change on its own catalog. If another change comes first, it drafts again. It answers
+//! without a change only after a majority has confirmed the catalog.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -20,15 +20,15 @@ use crate::clock::random;
 use crate::error::SubmitError;
 use crate::leader::{CheckOpen, DraftChange, Drafted};
 
-/// How long a proposal may be under way before it is sent again.
+/// The time after which a proposal is resent.
 const PROPOSE_AGAIN: Duration = Duration::from_millis(500);
 
 /// The result of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Agreed {
-    /// This change did it.
+    /// This change executed the call.
     Done(Dot),
-    /// It was so already: by this change, or from the beginning.
+    /// The catalog was already as requested: by this change, or from the founding if `None`.
     AsIs(Option<Dot>),
 }
 
@@ -41,7 +41,7 @@ struct Call {
 }
 
 impl Ordering {
-    /// Has a majority agree on `command`.
+    /// Proposes `command` and waits for a majority.
     pub(crate) async fn agree(&self, command: CatalogCommand) -> Result<Agreed, Unready> {
         let id = random().map_err(|error| Unready::Refused(unreadable(&error)))?;
         let mut call = Call { id, command, proposed_on: None };
@@ -67,7 +67,8 @@ impl Ordering {
         self.leader.send(CheckOpen).await.unwrap_or(Err(SubmitError::Stopping))
     }
 
-    /// Nothing if the fate of a proposal can no longer be told.
+    /// Drafts and proposes until the call is decided. Returns `None` if a proposal's outcome can no longer be
+    /// determined.
     async fn attempts(&self, call: &mut Call) -> Result<Option<Agreed>, SubmitError> {
         self.check_open().await?;
         let mut turn = None;
@@ -142,7 +143,7 @@ impl Call {
         recent.find(|agreed| agreed.call == self.id).map(|agreed| Agreed::Done(agreed.dot))
     }
 
-    /// Whether the status lists every change that was agreed since the first proposal.
+    /// Returns true if the status lists every change agreed since the first proposal.
     fn is_traceable(&self, status: &Status) -> bool {
         let Some(then) = &self.proposed_on else { return true };
         status.snapshot.as_ref().is_some_and(|now| {

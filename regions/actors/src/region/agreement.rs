@@ -1,4 +1,4 @@
-//! The agreement as operators see and steer it.
+//! Operators inspect the agreement and promote surviving regions.
 
 use tombolo_agreement::{Role, Status};
 use tombolo_causality::RegionId;
@@ -22,7 +22,7 @@ pub struct AgreementNow {
     pub learners: Vec<RegionId>,
     /// The witnesses in this region's settings.
     pub witnesses: Vec<RegionId>,
-    /// Members and witnesses that are heard neither directly nor through another region.
+    /// Members and witnesses that are reachable neither directly nor through another region.
     pub silent: Vec<RegionId>,
     /// Members that run a release without agreement.
     pub upgrade_needed: Vec<RegionId>,
@@ -44,7 +44,7 @@ impl AgreementNow {
 }
 
 impl Region {
-    /// The agreement, as far as it knows.
+    /// Returns the agreement's status as this region knows it.
     pub fn agreement(&self) -> AgreementNow {
         let ordering = &self.0.members.ordering;
         AgreementNow {
@@ -54,8 +54,8 @@ impl Region {
         }
     }
 
-    /// Lets the regions that are heard agree without the others, unless a majority answers. The caller
-    /// vouches that the others are down. Answers those others; they stay members.
+    /// Lets the reachable regions agree without the others, unless a majority answers. The caller vouches
+    /// that the others are down. Returns those others, which stay members.
     pub async fn promote(&self) -> Result<Vec<RegionId>, MemberError> {
         let ordering = self.0.members.ordering.clone();
         // Long enough for an election.

@@ -1,4 +1,4 @@
-//! Who takes part, how far that is agreed, and what removed regions have left.
+//! Operators inspect and change the membership.
 
 use std::sync::Arc;
 
@@ -15,25 +15,25 @@ use crate::ordering::Reach;
 pub struct MembersNow {
     /// The list.
     pub members: Arc<Membership>,
-    /// Of each member in turn, who has not confirmed that it was added.
+    /// For each member, the regions that have not confirmed its addition.
     pub unconfirmed: Vec<Vec<RegionId>>,
-    /// Of each removed region in turn, who has not confirmed that it was removed, and how what it has
-    /// left has spread.
+    /// For each removed region, the regions that have not confirmed its removal, and how far its writes have
+    /// spread.
     pub left: Vec<(Vec<RegionId>, Levelling)>,
 }
 
 impl Region {
-    /// Whether it is a member of its cluster: one that was removed can be read and takes no writes.
+    /// Returns true if this region is a member. A removed region serves reads and refuses writes.
     pub fn is_member(&self) -> bool {
         self.0.standing.is_member()
     }
 
-    /// The members, as far as it has heard.
+    /// Returns the members as this region knows them.
     pub fn members(&self) -> Arc<Membership> {
         self.0.roster.members()
     }
 
-    /// The same with what is known of how far they are agreed.
+    /// Returns the members with their pending confirmations.
     pub fn members_now(&self) -> MembersNow {
         let members = self.members();
         let missing = |dot| self.0.members.ordering.missing(&dot, Reach::Everywhere);
@@ -57,7 +57,7 @@ impl Region {
         MembersNow { members, unconfirmed, left }
     }
 
-    /// Adds or removes a member; answers when all who are concerned have confirmed it.
+    /// Adds or removes a member, and waits until all regions concerned confirm it.
     pub async fn call_members(&self, command: MemberCommand) -> Result<MemberAnswer, MemberError> {
         self.0.members.call(command).await
     }

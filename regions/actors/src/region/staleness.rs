@@ -1,8 +1,8 @@
-//! The staleness of a region: an upper bound for the age of writes that may be missing in it.
+//! A region's staleness bounds the age of the writes that it may lack.
 //!
-//! Each link measures it. A peer answers a heartbeat with its version vector. Once this region shows all of
-//! that vector, it has every write that the peer had acknowledged before the heartbeat was sent. The wall
-//! clocks play no part.
+//! Each link measures it. A peer answers a heartbeat with its version vector. Once this region has applied
+//! that vector, it has every write that the peer had acknowledged before the heartbeat was sent. Wall clocks
+//! play no part.
 
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::read_router::ReadRouter;
@@ -10,10 +10,10 @@ use tombolo_replication::read_router::ReadRouter;
 use super::Region;
 use crate::clock::monotonic_ms;
 
-/// The staleness against the member that is worst.
+/// The highest staleness against any member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Staleness {
-    /// The worst member. A region without peers has none.
+    /// The member with that staleness, or `None` without peers.
     pub(super) behind: Option<RegionId>,
     /// The age of the oldest write that may be missing, in ms; `u64::MAX` before the member's first answer.
     pub(super) ms: u64,
@@ -24,7 +24,7 @@ impl Staleness {
 }
 
 impl Region {
-    /// The staleness of a view with the vector `shown`, if the request has a bound for it.
+    /// Returns the staleness of a view with the given vector, if the request bounds it.
     pub(super) fn staleness(&self, router: &ReadRouter, shown: &VersionVector) -> Staleness {
         if !router.is_bounded() {
             return Staleness::NONE;
@@ -36,7 +36,7 @@ impl Region {
             let ms = self.0.links.get(&region).map_or(u64::MAX, |link| {
                 let mut facts = link.facts();
                 facts.answered.visible(shown);
-                // Times are cut to whole ms.
+                // Add one, because times are truncated to whole ms.
                 facts.answered.at(now_ms).saturating_add(1)
             });
             Staleness { behind: Some(region), ms }

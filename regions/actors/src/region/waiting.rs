@@ -1,7 +1,7 @@
-//! What a request waits for beyond this region's disk: that enough is shown here, or held elsewhere.
+//! Requests wait here until this region is fresh enough, or enough regions hold their write.
 //!
-//! Waiting is by event: a view that is published, an acknowledgement that arrives. As many requests
-//! wait as the settings allow; more are refused before anything is done.
+//! Published views and acknowledgements wake them. Requests over the configured limit are refused before
+//! anything is done.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -17,27 +17,26 @@ use crate::clock::{instant, monotonic_ms, ms};
 use crate::error::{RouteError, Shortfall};
 use crate::forwarding::{Answerer, ForwardError, ForwardReply, ForwardRequest};
 
-/// Where a request is to be answered.
+/// The region that should answer a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Routed {
-    /// Here, from a view that is loaded from now on.
+    /// This region, from any view loaded from now on.
     Here,
-    /// By this peer.
+    /// This peer.
     There(RegionId),
 }
 
-/// The right to wait, for one request.
+/// A permit for one request to wait.
 #[derive(Debug)]
 pub struct MayWait(#[expect(dead_code, reason = "it is held, and let go of")] OwnedSemaphorePermit);
 
 impl Region {
-    /// A router for a request that requires `required` and waits for it `wait` here.
+    /// Creates a router for a request that waits up to `wait` for the changes in `required`.
     pub fn router(&self, required: VersionVector, wait: Duration, hop: Hop) -> ReadRouter {
         ReadRouter::new(required, monotonic_ms().saturating_add(ms(wait)), hop)
     }
 
-    /// Finds out where a request is answered; waits, where that is what it takes. What is lost of
-    /// what it requires it then requires no longer.
+    /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost.
     pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         {
             let view = self.view();
@@ -86,14 +85,14 @@ impl Region {
         }
     }
 
-    /// Whether some of what is required is lost, and is required no longer.
+    /// Drops lost changes from the router's requirement. Returns true if there were any.
     fn lets_go(&self, router: &mut ReadRouter, shown: &VersionVector) -> bool {
         let members = self.members();
         let peers = self.peers().collect();
         router.let_go(&Here { own: self.replica(), shown, members: &members, peers })
     }
 
-    /// Has `peer` answer a request that this region cannot.
+    /// Forwards a request to `peer`.
     pub async fn forward(
         &self,
         peer: RegionId,
@@ -113,8 +112,8 @@ impl Region {
         answered
     }
 
-    /// Has `peer` answer an operator's read. It does not count as a forwarded request, and its
-    /// outcome opens no circuit breaker.
+    /// Sends an operator's read to `peer`. It does not count as a forwarded request and opens no circuit
+    /// breaker.
     pub async fn inspect(
         &self,
         peer: RegionId,
@@ -124,12 +123,12 @@ impl Region {
         link.forwarder().ok_or(ForwardError::NotSent)?.inspect(request).await
     }
 
-    /// Has `answerer` answer the requests that peers pass on, for as long as somebody holds it.
+    /// Sets the handler for requests that peers forward. The region holds it weakly.
     pub fn answer_forwarded_by(&self, answerer: &Arc<dyn Answerer>) {
         self.0.answers.by(answerer);
     }
 
-    /// The right to wait, unless as many requests wait as may.
+    /// Returns a permit to wait, or `None` at the limit.
     pub fn may_wait(&self) -> Option<MayWait> {
         let permit = Arc::clone(&self.0.waiting).try_acquire_owned().ok();
         if permit.is_none() {
@@ -138,8 +137,7 @@ impl Region {
         permit.map(MayWait)
     }
 
-    /// Waits until `regions_min` regions are known to hold `dot` durably and to show it, and names
-    /// all that are.
+    /// Waits until `regions_min` regions are known to have applied `dot` durably. Returns all known holders.
     pub async fn held_by(
         &self,
         dot: Dot,
@@ -164,7 +162,7 @@ impl Region {
         let concern = WriteConcern { regions_min, until_ms };
         let mut published = self.0.published.clone();
         let mut acknowledged = self.0.links.watch_acknowledged();
-        // Its sender ends with the region, and nobody waits beyond that.
+        // This channel closes with the region, which ends the wait.
         let mut failed = self.0.failed.clone();
         loop {
             published.mark_seen();
@@ -174,7 +172,7 @@ impl Region {
                 Progress::Met => return Ok(holders),
                 Progress::Unmet => return Err(self.0.replicas.shortfall(regions_min, holders)),
                 Progress::Wait { until_ms } => {
-                    // Once this region shows it, only peers have something to add.
+                    // Once the change is visible here, only acknowledgements matter.
                     let is_here = holders.contains(&self.name());
                     let told = tokio::select! {
                         biased;
@@ -191,7 +189,7 @@ impl Region {
         }
     }
 
-    /// Who is known to hold `dot` durably and to show it, in the order of the members.
+    /// Returns the regions known to have applied `dot` durably, in membership order.
     pub fn holders(&self, dot: &Dot) -> Vec<RegionId> {
         let own = self.name();
         let holds = |region: &RegionId| {
@@ -206,7 +204,7 @@ impl Region {
         regions.filter(holds).collect()
     }
 
-    /// What every region is known to show.
+    /// Returns the changes that every region is known to have applied.
     pub fn everywhere(&self) -> VersionVector {
         let mut everywhere = (**self.view().vector()).clone();
         for link in self.0.links.all() {
@@ -220,8 +218,8 @@ impl Region {
         self.0.links.all().into_iter().map(move |link| {
             let is_usable = link.is_usable(silence_ms_max);
             let facts = link.facts();
-            // Twice as long as a peer may say nothing: whatever an earlier life had sent has arrived by
-            // then, and whoever has it has said so.
+            // After twice the silence timeout, all changes from an earlier incarnation have arrived and been
+            // reported.
             let is_settled = monotonic_ms() > facts.lives_since_ms + 2 * silence_ms_max;
             Peer {
                 region: link.peer,
@@ -234,7 +232,7 @@ impl Region {
     }
 }
 
-/// Ends at `until_ms`, in monotonic ms.
+/// Sleeps until `until_ms`, in monotonic ms.
 async fn time_is_up(until_ms: u64) {
     sleep(Duration::from_millis(until_ms.saturating_sub(monotonic_ms()))).await;
 }

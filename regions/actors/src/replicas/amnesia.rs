@@ -1,7 +1,7 @@
 //! A region on an empty or restored directory may lack writes that it acknowledged before.
 //!
-//! It would break the overlap of quorums. So reads and takeovers do not count it until it has heard from
-//! every member, and shows all that each had then.
+//! That would break the overlap of quorums. So reads and takeovers do not count it until it has received
+//! every member's vector and applied those changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(super) const AMNESIA: &str =
     "its data directory is new, and it has not caught up with every member yet";
 
 impl Replicas {
-    /// Whether this region may lack writes that it has acknowledged.
+    /// Returns true if this region may lack writes that it has acknowledged.
     pub(crate) fn has_amnesia(&self) -> bool {
         self.amnesia.load(Ordering::Acquire)
     }

@@ -25,7 +25,7 @@ const NOT_AUTHORITATIVE: u16 = 203;
 /// The answer of a peer.
 pub(crate) struct Probed {
     pub(crate) reply: ProbeReply,
-    /// Whether the peer has all that it ever acknowledged, and so counts towards a quorum.
+    /// True if the peer has every write that it acknowledged, and so counts towards a quorum.
     pub(crate) counts: bool,
 }
 
@@ -58,9 +58,10 @@ impl Replicas {
         }
     }
 
-    /// Returns once this region shows all that `needed` regions hold of `item`, or of everything.
+    /// Returns once this region has applied all changes that `needed` regions hold of `item`, or of all
+    /// items.
     ///
-    /// Peers that cannot be asked are tried again until `retry_until`.
+    /// Unreachable peers are retried until `retry_until`.
     pub(crate) async fn read_quorum(
         &self,
         item: Option<ItemKey>,
@@ -103,7 +104,7 @@ impl Replicas {
         Ok(())
     }
 
-    /// The changes that `view` shows of `item`, or of everything.
+    /// Returns the changes to `item` in `view`, or the whole vector without an item.
     pub(crate) fn changes(
         view: &View,
         item: Option<&ItemKey>,
@@ -117,7 +118,7 @@ impl Replicas {
     fn reply_to(&self, body: &[u8]) -> Result<Vec<u8>, Box<dyn std::error::Error>> {
         let Probe { item, suspect } = Probe::decode(body)?;
         let vector = Self::changes(&self.views.load(), item.as_ref())?;
-        // Check this last: a catch-up may have begun while the view was read.
+        // Check this last: a state transfer may have begun while the view was read.
         if self.state.is_on() {
             return Err("the region catches up".into());
         }

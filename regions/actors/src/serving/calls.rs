@@ -1,7 +1,7 @@
-//! Answering what a peer asks about tables and members.
+//! Separate tasks answer a peer's table and membership calls.
 //!
-//! An answer comes when it is durable, which must not hold up what else arrives. So many are waited
-//! for at a time, over all connections of the peer; more are refused, and nothing of them is done.
+//! A call waits for durability, which must not delay other frames. One limit covers all of the peer's
+//! connections. Calls over it are refused without effect.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tombolo_protocol::Frame;
 
 use crate::links::Link;
 
-/// Sends what is `decided`, or at once that it is `refused`.
+/// Sends the result of `decided`, or `refused` at once if the peer is at its limit.
 pub(super) fn answer(
     link: &Arc<Link>,
     refused: Frame,

@@ -1,7 +1,7 @@
-//! What one connection has brought to the intake and has no answer for.
+//! The intake window bounds the inputs that one connection has queued at the intake.
 //!
-//! The intake looks at nothing while the leader has yet to take what came before, which lasts as long as a sync of
-//! its disk. Until then the connection goes on reading, so that all of it can share the next one.
+//! The intake may wait a whole disk sync for the leader. The connection keeps reading meanwhile, so that
+//! everything it reads shares the next sync.
 
 use std::collections::VecDeque;
 
@@ -14,22 +14,22 @@ use tombolo_replication::intake::{Input, Refusal};
 use crate::connection::ConnectionError;
 use crate::intake::{Arrived, Intake};
 
-/// After so much the connection is not read until there are answers.
+/// Reading pauses at this size until the intake replies.
 const UNANSWERED_BYTES_MAX: usize = 256 << 10;
-/// What every input counts for, beside what is in it.
+/// The overhead counted for each input.
 const INPUT_BYTES: usize = 256;
 
-/// See the module.
+/// One connection's inputs that await the intake's reply.
 #[derive(Debug, Default)]
 pub(super) struct Unanswered {
-    /// In the order in which they are answered.
+    /// Reply channels and sizes, oldest first.
     inputs: VecDeque<(oneshot::Receiver<Result<(), Refusal>>, usize)>,
     bytes: usize,
 }
 
 impl Unanswered {
-    /// Brings one thing more. Fails where something was refused, this or what came before: what is refused later
-    /// is heard of with the next that the peer sends, a heartbeat at the latest.
+    /// Sends an input to the intake. Fails if it or an earlier one was refused. A later refusal surfaces with
+    /// the peer's next input, at the latest a heartbeat.
     pub(super) async fn bring(
         &mut self,
         intake: &Addr<Intake>,
@@ -44,7 +44,7 @@ impl Unanswered {
         self.hear().await
     }
 
-    /// Takes the answers that are there, and waits for some where too many are missing.
+    /// Collects the available replies, and waits for more while the window is full.
     async fn hear(&mut self) -> Result<(), ConnectionError> {
         while let Some((answer, bytes)) = self.inputs.front_mut() {
             let answered = match answer.try_recv() {

@@ -1,5 +1,5 @@
-//! Whether a peer that was dialled knows this region's streams as they are here. Nothing is shipped to one
-//! that knows another history: what is written here rests on changes that mean something else there.
+//! The outbound connection checks for a fork before it ships. Local changes must not reach a peer for which
+//! their dependencies name other changes.
 
 use tokio::time::timeout;
 use tombolo_causality::Dot;
@@ -12,7 +12,7 @@ use crate::dialling::hello;
 use crate::forks::{Known, Witness, first_forked, lives};
 
 impl Shipping {
-    /// Refuses a peer that knows another history, and says what to do; otherwise answers the log.
+    /// Refuses a peer that knows a different history, with advice for the operator. Otherwise returns `log`.
     pub(super) async fn check_history(
         &self,
         log: LogReader,
@@ -31,7 +31,7 @@ impl Shipping {
              written to; stop this region and run `tombolo recover-fork --config FILE`"
         );
         if !was_forked {
-            // It may have called before it was known.
+            // The peer may have connected before the fork was known.
             self.link.hang_up();
             let peer = self.link.peer;
             tracing::error!(%peer, reason = detail, "the history of this region has forked");
@@ -39,9 +39,11 @@ impl Shipping {
         Err(ConnectionError::Refusing { code: RefusalCode::Forked, detail })
     }
 
-    /// Up to where it knows another history of one of the lives that the region had before. It began another
-    /// where nobody could say who it is, and only who was away then may know better. A life of the peer is
-    /// asked once, on a connection of its own: the lives that are over do not change.
+    /// Finds a dot at which the peer's history of an earlier local incarnation differs. A peer that missed
+    /// the identity check may know such a fork.
+    ///
+    /// Past incarnations do not change, so each incarnation of the peer is checked once, on a separate
+    /// connection.
     async fn other_earlier_life(
         &self,
         log: LogReader,

@@ -1,5 +1,4 @@
-//! What this region asks the one that orders definitions and members, over the connection on which it
-//! ships to it.
+//! A region forwards catalog calls to the sequencer over its outbound connection.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +7,14 @@ use tombolo_protocol::{Frame, MemberReply, TableReply};
 
 use crate::links::Question;
 
-/// Whoever waits for an answer.
+/// The reply channel of a call.
 #[derive(Debug)]
 enum Asker {
     Table(oneshot::Sender<TableReply>),
     Member(oneshot::Sender<MemberReply>),
 }
 
-/// What has been asked on one connection and not been answered.
+/// The unanswered calls of one connection.
 #[derive(Debug, Default)]
 pub(super) struct Asked {
     askers: BTreeMap<u64, Asker>,
@@ -32,7 +31,7 @@ impl Asker {
 }
 
 impl Asked {
-    /// The frame that asks, its answer being waited for from now on.
+    /// Registers a call and returns its frame.
     pub(super) fn ask(&mut self, question: Question) -> Frame {
         self.askers.retain(|_, asker| !asker.is_closed());
         self.last += 1;
@@ -49,15 +48,14 @@ impl Asked {
         frame
     }
 
-    /// Hands an answer over. An asker that no longer waits needs none, and one that does not fit the
-    /// question is none.
+    /// Delivers the reply to a table call. Drops it if the caller has left or made another kind of call.
     pub(super) fn table_answered(&mut self, request: u64, reply: TableReply) {
         if let Some(Asker::Table(asker)) = self.askers.remove(&request) {
             asker.send(reply).ok();
         }
     }
 
-    /// The same of a member.
+    /// Delivers the reply to a membership call in the same way.
     pub(super) fn member_answered(&mut self, request: u64, reply: MemberReply) {
         if let Some(Asker::Member(asker)) = self.askers.remove(&request) {
             asker.send(reply).ok();

@@ -1,4 +1,4 @@
-//! The answering end: says what this region has, and joins what a peer has that it lacks.
+//! The responder answers a peer's comparisons and joins the states that this region lacks.
 
 use core::cell::Cell;
 use core::time::Duration;
@@ -16,13 +16,13 @@ use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::links::Link;
 use crate::naming;
 
-/// What is listed of a span, at most: items, and bytes of their states.
+/// The limits of a span's listing: items, and bytes of their states.
 const LIST: (usize, usize) = (LISTED_MAX, 1 << 20);
 
-/// How long the asker may say nothing: it waits for its own leader, and for what it looks at.
+/// The longest silence allowed from the initiator, which waits for its leader and its reads.
 const QUESTION_MAX: Duration = Duration::from_mins(1);
 
-/// See the module.
+/// The accepting end of a verification connection.
 #[derive(Debug)]
 pub(crate) struct Answering {
     pub(crate) link: Arc<Link>,
@@ -75,7 +75,7 @@ impl Answering {
         }
     }
 
-    /// Answers `frame`; `set_aside` is what the asker has said that it has set aside.
+    /// Answers `frame`, and keeps track of the changes that the initiator has quarantined.
     async fn answer(
         &self,
         frame: Frame,

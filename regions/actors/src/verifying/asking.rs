@@ -1,4 +1,4 @@
-//! The asking end: drives the reconciler over a connection to one peer, made for that.
+//! The initiator drives the reconciler over a dedicated connection to one peer.
 
 use core::cell::{Cell, RefCell};
 use core::time::Duration;
@@ -23,19 +23,19 @@ use crate::leader::JoinError;
 use crate::links::{Link, Links};
 use crate::naming;
 
-/// Spans that are compared or settled at a time: what the way is long for.
+/// The number of spans in flight, which hides the network's latency.
 const SPANS_MAX: usize = 4;
 
-/// How often an item that is being written is looked at.
+/// The limit of attempts on an item that keeps changing.
 const ROUNDS_MAX: u32 = 4;
 
-/// What one span has, at most: items, and bytes of their states.
+/// The limits of a span: items, and bytes of their states.
 const SPAN: (usize, usize) = (500, 256 << 10);
 
-/// How long the peer may say nothing.
+/// The longest silence allowed from the peer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// The dependencies for comparing with any peer.
 #[derive(Debug, Clone)]
 pub(crate) struct Asker {
     pub(crate) cluster: String,
@@ -47,14 +47,14 @@ pub(crate) struct Asker {
     pub(crate) frame_bytes_max: usize,
 }
 
-/// The same with one of the peers.
+/// A comparison with one peer.
 #[derive(Debug)]
 pub(super) struct Asking {
     asker: Asker,
     pub(super) link: Arc<Link>,
 }
 
-/// What holds of a run as a whole.
+/// The state shared by a whole run.
 #[derive(Debug)]
 struct Run<'a> {
     speaks_for: &'a [RegionId],
@@ -62,7 +62,7 @@ struct Run<'a> {
 }
 
 impl Asker {
-    /// The peers that there are now, in the order of their names.
+    /// Returns a comparison for each current peer, sorted by name.
     pub(super) fn peers(&self) -> Vec<Asking> {
         let links = self.links.all().into_iter();
         links.map(|link| Asking { asker: self.clone(), link }).collect()
@@ -70,8 +70,8 @@ impl Asker {
 }
 
 impl Asking {
-    /// Compares everything with the peer and repairs what differs. This region speaks for the
-    /// writes of `speaks_for`.
+    /// Compares all data with the peer and repairs differences. This region has authority over the given
+    /// regions' writes.
     pub(super) async fn run(&self, speaks_for: &[RegionId]) -> Result<Conclusion, ConnectionError> {
         let verified = async {
             let checked = timeout(self.asker.dial_timeout, self.check_history()).await;
@@ -94,7 +94,7 @@ impl Asking {
             drop(view);
             let run = Run { speaks_for, whole: RefCell::new(whole) };
             let findings = self.converse((&mut reader, &mut writer), machine, &run).await?;
-            // Asked after everything else, the peer tells of all that it has shown in the meantime.
+            // Exchange the lists again, to cover the changes that the peer has received meanwhile.
             let set_aside = self.exchange(&mut reader, &mut writer).await?;
             Ok(run.whole.into_inner().conclude(findings, &set_aside))
         };
@@ -105,15 +105,15 @@ impl Asking {
         }
     }
 
-    /// Refuses a peer that knows another history of any stream. What rests on changes of one name and two
-    /// meanings cannot be joined, and not be taken apart again.
+    /// Refuses a peer that knows a different history of any stream. Joining states in which one dot names two
+    /// changes would corrupt them for good.
     async fn check_history(&self) -> Result<(), ConnectionError> {
         let (Asker { cluster, own, holdings, journal, .. }, link) = (&self.asker, &self.link);
         let vector = VersionVector::clone(holdings.view().vector());
         let hello = hello(cluster, *own, vector, Purpose::History);
         let (host, port) = &link.address;
         let mut witness = Witness::call(hello, link.peer, (host, *port)).await?;
-        // Looked at after it has answered: what it knows of this replica is then shown here.
+        // Load the view after the welcome, so that it has every local change that the peer knows.
         let streams = holdings.view().position().streams.clone();
         let known = witness.welcome.yours.seq;
         let forked = if known > streams.get(own).seq {
@@ -127,7 +127,7 @@ impl Asking {
         Err(ConnectionError::Refusing { code: RefusalCode::Forked, detail })
     }
 
-    /// Tells the peer what is set aside here, and answers what is there.
+    /// Sends the local quarantined changes and returns the peer's.
     async fn exchange(
         &self,
         reader: &mut FrameReader,
@@ -141,14 +141,14 @@ impl Asking {
         }
     }
 
-    /// Sends and receives beside each other: neither end then waits for the other to read.
+    /// Sends and receives concurrently, so that neither end waits for the other to read.
     async fn converse(
         &self,
         (reader, writer): (&mut FrameReader, &mut FrameWriter),
         machine: Reconciler,
         run: &Run<'_>,
     ) -> Result<Findings, ConnectionError> {
-        // Each span asks one thing at a time, and so do those whose items have their turn.
+        // Each span has one request in flight, and so does the repair of items.
         let (to_peer, mut frames) = mpsc::channel(SPANS_MAX + 1);
         let sending = async {
             while let Some(frame) = frames.recv().await {
@@ -263,7 +263,7 @@ impl Asking {
     }
 }
 
-/// Why the connection ends on which this was the answer.
+/// Converts an unexpected answer into the error that ends the connection.
 fn unexpected(frame: Frame) -> ConnectionError {
     match frame {
         Frame::Refused { code, detail } => ConnectionError::Refused { code, detail },
@@ -271,7 +271,7 @@ fn unexpected(frame: Frame) -> ConnectionError {
     }
 }
 
-/// Why the connection ends where states were not joined.
+/// Converts a failed repair into the error that ends the connection.
 pub(super) fn not_joined(error: &JoinError) -> ConnectionError {
     let code = match error {
         JoinError::Refused { .. } => RefusalCode::Malformed,

@@ -1,4 +1,4 @@
-//! The results of the latest comparisons. They are kept in memory only.
+//! The history keeps the latest verification results, in memory only.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,7 +17,7 @@ pub struct Verification {
     pub verified: Verified,
 }
 
-/// See the module. Cloning shares it.
+/// A bounded list of results, newest first. Cloning shares it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History(Arc<Mutex<VecDeque<Verification>>>);
 

@@ -1,4 +1,4 @@
-//! What other regions ship while the disk is waited for.
+//! Batches that arrive during a disk sync share the next one.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
@@ -15,7 +15,7 @@ use crate::disk::Call;
 use crate::{FIRST_SEGMENT, Running, start};
 
 const BATCHES: u64 = 20;
-/// Far more than it takes: what arrives is on this machine.
+/// A generous timeout, since all traffic is local.
 const TIME_MAX: Duration = Duration::from_secs(20);
 
 fn knows(settings: &mut Settings, members: [(&str, &str); 2]) {
@@ -36,8 +36,7 @@ async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     assert!(waited.await.is_ok(), "{what}: not within {TIME_MAX:?}");
 }
 
-/// Regression: each batch waited for a sync of its own. With 1,000 writes/s in three regions, and a disk that took 4 ms
-/// for a sync, they were seconds behind each other, and more with every second.
+/// With one sync per batch, three regions at 1,000 writes/s and 4 ms per sync would fall ever further behind.
 #[actix_rt::test]
 async fn what_arrives_while_the_disk_is_waited_for_shares_the_next_sync() {
     let closed = TcpSocket::new_v4().unwrap();
@@ -60,7 +59,7 @@ async fn what_arrives_while_the_disk_is_waited_for_shares_the_next_sync() {
     disk.asks(move |name, call| {
         if (name, call) == (FIRST_SEGMENT, Call::Sync) {
             counted.fetch_add(1, Ordering::SeqCst);
-            // Until the other end is dropped.
+            // Block until the test drops the sender.
             turns.lock().unwrap().recv().ok();
         }
         Ok(())
@@ -79,6 +78,6 @@ async fn what_arrives_while_the_disk_is_waited_for_shares_the_next_sync() {
     drop(go_on);
     until("all of it is shown", || is_there(&BATCHES.to_string())).await;
     let syncs = syncs.load(Ordering::SeqCst);
-    // What was read last may not have been looked at when the disk went on.
+    // The last batches may not have reached the leader when the disk resumed.
     assert!(syncs <= 4, "{syncs} syncs for {BATCHES} batches");
 }

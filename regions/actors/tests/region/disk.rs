@@ -1,4 +1,4 @@
-//! A disk on which the test has a say before each read and each sync of a file.
+//! This disk calls a test's hook before each read and each sync of a file.
 
 use std::fmt;
 use std::io;
@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use tombolo_storage::disk::{Disk, DiskFile};
 
-/// What is about to be done to a file.
+/// The file operation about to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
     Read,
@@ -15,7 +15,7 @@ pub(crate) enum Call {
 
 type Say = Arc<dyn Fn(&str, Call) -> io::Result<()> + Send + Sync>;
 
-/// See the module. Clones are the same disk.
+/// A disk with a hook. Clones share both.
 #[derive(Clone)]
 pub(crate) struct WatchedDisk {
     disk: Arc<dyn Disk>,
@@ -29,12 +29,12 @@ struct WatchedFile {
 }
 
 impl WatchedDisk {
-    /// One on which everything is done.
+    /// Wraps `disk` with a hook that allows everything.
     pub(crate) fn new(disk: impl Disk + 'static) -> Self {
         Self { disk: Arc::new(disk), say: Arc::new(Mutex::new(Arc::new(|_, _| Ok(())))) }
     }
 
-    /// From now on `say` is asked first, with the file's name. What it refuses is not done.
+    /// Sets the hook, which gets the file's name. An error from it fails the operation.
     pub(crate) fn asks(&self, say: impl Fn(&str, Call) -> io::Result<()> + Send + Sync + 'static) {
         *self.say.lock().unwrap() = Arc::new(say);
     }
@@ -46,7 +46,7 @@ impl WatchedDisk {
 
 impl WatchedFile {
     fn ask(&self, call: Call) -> io::Result<()> {
-        // Not held while it is asked: it may take its time, or panic.
+        // Release the lock first: the hook may block or panic.
         let say = Arc::clone(&self.say.lock().unwrap());
         say(&self.name, call)
     }

@@ -1,4 +1,4 @@
-//! A whole region on a disk that does what the test wants: how it ends, and how it keeps up.
+//! These tests run a whole region on a controlled disk, and check how it fails, stops and keeps up.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
 mod arriving;
@@ -21,10 +21,10 @@ use tombolo_topology::Settings;
 use crate::disk::{Call, WatchedDisk};
 
 const STATE: &str = "state.redb";
-/// What the leader writes to as long as little is written.
+/// The only journal segment that small tests write to.
 const FIRST_SEGMENT: &str = "journal/00000000000000000001.log";
 
-/// A region, its disk, and the directory of that.
+/// Starts a region and returns it with its disk and directory.
 async fn start(name: &str, set: impl FnOnce(&mut Settings)) -> (Region, WatchedDisk, TempDir) {
     let directory = tempfile::tempdir().unwrap();
     let disk = WatchedDisk::new(RealDisk::open(directory.path()).unwrap());
@@ -60,7 +60,7 @@ impl Running {
         Self { region, table, disk, _directory: directory }
     }
 
-    /// One that has everything in its state file, and remembers nothing of it.
+    /// Starts a region with all items in its state file and none in memory.
     async fn start_cold() -> Self {
         let running = Self::start(|settings| {
             settings.overlay.seal_bytes = 1;
@@ -69,7 +69,7 @@ impl Running {
             settings.state.cache_bytes = 0;
         })
         .await;
-        // More than fits into one page, which whoever reads the table has at hand.
+        // Write more than one page, because a reader of the table holds the first in memory.
         let value = format!("{:?}", "v".repeat(2 << 10));
         for key in ["k", "l", "m", "n"] {
             running.put(key, &value).await.unwrap();
@@ -128,7 +128,7 @@ async fn damage_that_a_write_meets_is_told_as_such_and_the_region_cannot_go_on()
     let running = Running::start_cold().await;
     let file = running.disk.open(STATE).unwrap();
     let length = usize::try_from(file.len_bytes().unwrap()).unwrap();
-    // All but the first page.
+    // Corrupt all but the first page.
     file.write_all_at(&vec![0xAB; length - 4096], 4096).unwrap();
     let refused = running.put("k", "2").await;
     assert!(matches!(refused, Err(SubmitError::Unreadable { .. })), "{refused:?}");
@@ -144,8 +144,7 @@ async fn a_region_that_has_stopped_has_closed_its_state() {
     assert!(!running.disk.exists("running").unwrap());
 }
 
-/// Regression: the leader heard of it only once nobody waited, and until then refused what no longer
-/// fitted into the overlay.
+/// Otherwise a busy leader would miss installed layers, and refuse writes because its overlay is full.
 #[actix_rt::test]
 async fn the_leader_hears_what_others_have_done_also_while_its_mailbox_is_never_empty() {
     let running = Running::start(|settings| {
@@ -154,12 +153,12 @@ async fn the_leader_hears_what_others_have_done_also_while_its_mailbox_is_never_
         settings.overlay.sealed_layers_max = 1;
     })
     .await;
-    // Each write is synced when the test says so, and by then the next one waits.
+    // The test releases each sync once the next write is queued.
     let (go_on, turns) = mpsc::channel();
     let turns = Mutex::new(turns);
     running.disk.asks(move |name, call| {
         if (name, call) == (FIRST_SEGMENT, Call::Sync) {
-            // At the end all may go on.
+            // Dropping the sender releases all syncs.
             turns.lock().unwrap().recv().ok();
         }
         Ok(())

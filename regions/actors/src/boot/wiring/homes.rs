@@ -13,7 +13,7 @@ use crate::listener::Open;
 use crate::replicas::Replicas;
 
 impl Wiring<'_> {
-    /// Answers probes from now on, and watches the homes in a task on `thread`.
+    /// Starts answering probes, and starts the task that watches the homes.
     pub(crate) fn homes(
         &self,
         open: &Open,

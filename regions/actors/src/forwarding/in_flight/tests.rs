@@ -1,4 +1,4 @@
-//! The outcomes that count against a peer, and those that do not.
+//! These tests check which outcomes count against a peer.
 
 use core::pin::pin;
 use core::task::{Context, Waker};
