@@ -1,5 +1,5 @@
-//! The API of a region without HTTP: what clients ask is routed, answered and passed on as
-//! `tombolo-api` does it, by the same functions of the region.
+//! The simulated API serves clients without HTTP. It routes, answers and forwards requests through the same
+//! region functions as `tombolo-api`.
 
 mod passed_on;
 
@@ -25,7 +25,7 @@ use crate::network::RegionIndex;
 use crate::request::{Order, Reply, Request, What};
 use crate::truth::Decision;
 
-/// The shown value of an item as JSON text, or all of its siblings.
+/// Returns an item's visible value, or all its siblings, as JSON text.
 pub(crate) fn texts(shown: &Shown<'_>) -> Vec<String> {
     match shown {
         Shown::Nothing => Vec::new(),
@@ -36,8 +36,7 @@ pub(crate) fn texts(shown: &Shown<'_>) -> Vec<String> {
     }
 }
 
-/// The span of a request: it goes with the change that the request makes, so that the world knows whose
-/// that is.
+/// Encodes a request's identity as a span. Its change carries the span, so the oracle can attribute it.
 fn span(client: usize, number: u64) -> SpanContext {
     let mut trace = [0; 16];
     trace[..8].copy_from_slice(&(client as u64).to_le_bytes());
@@ -45,7 +44,7 @@ fn span(client: usize, number: u64) -> SpanContext {
     SpanContext { trace, span: [1; 8] }
 }
 
-/// See the module.
+/// The client API of one simulated region.
 #[derive(Debug)]
 pub(crate) struct Api {
     region: Region,
@@ -55,7 +54,7 @@ pub(crate) struct Api {
     mutant: Option<Mutant>,
 }
 
-/// Tells a client, at the latest by being dropped: then nobody knows what came of its request.
+/// Sends the reply when dropped. If no reply was set, the outcome is unknown.
 struct Asked {
     events: Events,
     client: usize,
@@ -204,11 +203,11 @@ impl Api {
     fn read(&self, view: &View, table: &str, key: Key) -> Reply {
         let Some(definition) = view.catalog().by_name(table) else { return Reply::NoSuchTable };
         let item = ItemKey { table: definition.id, key };
-        // A state that cannot be read ends the region.
+        // An unreadable state stops the region.
         let Ok(state) = view.get(&item) else { return Reply::Unreachable };
         let resolver = definition.shape.resolver.resolver();
         let shown = texts(&state.as_ref().map_or(Shown::Nothing, |state| resolver.shown(state)));
-        // It may have begun since the request came, and the view may have the first items already.
+        // A state transfer may have begun since the request arrived, and the view may hold its first items.
         if self.region.is_catching_up() {
             return Reply::CatchingUp;
         }
@@ -219,7 +218,7 @@ impl Api {
         Reply::Read { context, shown, by: self.region.name(), vector }
     }
 
-    /// A settlement of the item's first open conflict, or the undoing of its first settled one.
+    /// Builds a settlement of the item's first open conflict, or an undo of its first settled one.
     fn settlement(&self, item: &ItemKey, verdict: Verdict) -> Option<Settlement> {
         let view = self.region.view();
         let resolver = view.catalog().by_id(&item.table)?.shape.resolver.resolver();

@@ -1,4 +1,4 @@
-//! The state that all parts of the world share: time, random numbers, truth and coverage.
+//! All parts of a world share one environment: time, random numbers, the oracle and coverage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,17 +16,17 @@ use crate::trace::Trace;
 use crate::truth::Truth;
 use crate::world::Event;
 
-/// See the module.
+/// The shared environment of a world.
 #[derive(Debug)]
 pub(crate) struct Around {
     pub(crate) now_us: u64,
     pub(crate) plan: Plan,
     pub(crate) names: Vec<RegionId>,
-    /// The members that the cluster began with.
+    /// The founding members.
     pub(crate) founding: Arc<Membership>,
-    /// The members that the settings of a region name, where those are others.
+    /// The members in each region's settings, if they differ from the founding ones.
     pub(crate) settings: BTreeMap<RegionId, Arc<Membership>>,
-    /// The regions that have come since, or have come back.
+    /// The regions that joined or rejoined later.
     pub(crate) newcomers: BTreeSet<RegionId>,
     pub(crate) queue: Queue<Event>,
     pub(crate) random: Random,
@@ -34,7 +34,7 @@ pub(crate) struct Around {
     pub(crate) trace: Trace,
     pub(crate) truth: Truth,
     pub(crate) violations: Vec<Violation>,
-    /// What has happened, where it is written down.
+    /// The event log, if the plan enables it.
     pub(crate) history: Vec<String>,
 }
 
@@ -43,22 +43,21 @@ impl Around {
         self.now_us / 1_000
     }
 
-    /// The region of that name.
     pub(crate) fn index_of(&self, name: RegionId) -> Option<RegionIndex> {
         self.names.iter().position(|other| *other == name)
     }
 
-    /// Any region, whether it is a member or not.
+    /// Picks a random region, member or not.
     pub(crate) fn any_region(&mut self) -> RegionIndex {
         usize::try_from(self.random.below(self.names.len() as u64)).unwrap_or(0)
     }
 
-    /// The members that the settings of `region` name.
+    /// Returns the members listed in the settings of `region`.
     pub(crate) fn founding_of(&self, region: RegionId) -> &Arc<Membership> {
         self.settings.get(&region).unwrap_or(&self.founding)
     }
 
-    /// Writes down what happens, where that is wanted.
+    /// Appends a line to the event log, if that is enabled.
     pub(crate) fn tell(&mut self, what: impl FnOnce() -> String) {
         if self.plan.tells {
             let (s, ms) = (self.now_us / 1_000_000, self.now_us / 1_000 % 1_000);
@@ -70,7 +69,7 @@ impl Around {
         self.coverage.path(path);
     }
 
-    /// Holds something against the promises.
+    /// Records the violation, if there is one.
     pub(crate) fn check(&mut self, result: Result<(), Violation>) {
         self.violations.extend(result.err());
     }

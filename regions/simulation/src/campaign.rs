@@ -1,5 +1,4 @@
-//! Many worlds, beside each other, and what came of them; and the smallest world in which the same
-//! still goes wrong.
+//! A campaign runs many worlds in parallel and sums their results. Shrinking minimizes a failing world.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -11,29 +10,29 @@ use crate::mutant::Mutant;
 use crate::plan::Plan;
 use crate::world::{Outcome, run};
 
-/// A world in which a promise was broken.
+/// A world that violated an invariant.
 #[derive(Clone, Debug)]
 pub struct Failed {
     /// Its seed.
     pub seed: u64,
-    /// How.
+    /// The violation.
     pub violation: Violation,
 }
 
-/// What many worlds came to.
+/// The summed results of many worlds.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// How many have ended.
+    /// The number of finished worlds.
     pub worlds: u64,
-    /// Those in which something went wrong, by seed.
+    /// The failed worlds, ordered by seed.
     pub failed: Vec<Failed>,
-    /// What happened in all of them.
+    /// The combined coverage.
     pub coverage: Coverage,
-    /// How much time passed in them, in ms.
+    /// The total simulated time, in ms.
     pub simulated_ms: u64,
-    /// Events.
+    /// The number of events.
     pub events: u64,
-    /// Changes.
+    /// The number of changes.
     pub changes: u64,
 }
 
@@ -50,7 +49,7 @@ impl Tally {
         }
     }
 
-    /// Adds what other worlds came to.
+    /// Adds the results of other worlds.
     pub fn merge(&mut self, other: Self) {
         self.worlds += other.worlds;
         self.failed.extend(other.failed);
@@ -60,14 +59,14 @@ impl Tally {
         self.changes += other.changes;
     }
 
-    /// How much time passed in all of them.
+    /// Returns the total simulated time.
     pub fn simulated(&self) -> Duration {
         Duration::from_millis(self.simulated_ms)
     }
 }
 
-/// Runs the worlds of `seeds` on `threads` threads; `progress` is told after each. Where `stop` is
-/// set no further ones begin.
+/// Runs the worlds of `seeds` on `threads` threads and calls `progress` after each. No new world starts once
+/// `stop` is set.
 pub fn campaign(
     seeds: impl Iterator<Item = u64> + Send,
     threads: usize,
@@ -97,20 +96,20 @@ pub fn campaign(
 /// The result of a hunt for a planted bug.
 #[derive(Clone, Debug)]
 pub struct Caught {
-    /// The world that found it, where one did.
+    /// The world that found the bug, if any.
     pub by: Option<Failed>,
-    /// How many worlds it took.
+    /// The number of worlds run.
     pub worlds: u64,
 }
 
-/// Hunts a bug around the region in the worlds of a swarm.
+/// Searches swarm worlds for a bug planted outside the region.
 pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> Caught {
     let planted = |plan: &Plan| run(&Plan { mutant: Some(mutant), ..plan.clone() });
     hunt(seeds, |seed| world_for(mutant, seed), planted)
 }
 
-/// Runs one world after the other with a bug, until one of the promises I1 to I12 breaks that holds in the
-/// same world without it. `planted` runs a world with the bug.
+/// Runs worlds with a bug until one violates an invariant (other than `Alive`) and passes without the bug.
+/// `planted` runs a world with the bug.
 pub fn hunt(
     seeds: impl Iterator<Item = u64>,
     world: impl Fn(u64) -> Plan,
@@ -130,21 +129,21 @@ pub fn hunt(
     Caught { by: None, worlds }
 }
 
-/// The world of a swarm in which `mutant` is planted.
+/// Returns the swarm plan in which to plant `mutant`.
 fn world_for(mutant: Mutant, seed: u64) -> Plan {
     let mut plan = Plan::swarm(seed);
     if mutant == Mutant::UnknownPassedOver {
-        // A region asks for what it has missed as soon as more arrives. Many frames are damaged here, so
-        // that some are the last on their link.
+        // A region requests missed data as soon as more arrives. Damage many frames, so that some are the
+        // last on their link.
         plan.weather.truncate_one_in = 20;
     }
     plan
 }
 
-/// How many worlds are tried to make a failing one smaller.
+/// The most candidate plans tried while shrinking.
 const ATTEMPTS_MAX: usize = 60;
 
-/// The smallest plan found in which the same promise breaks as in `plan`, and what then happens.
+/// Returns the smallest plan found that violates the same invariant as `plan`, and its outcome.
 pub fn shrink(plan: &Plan, violation: &Violation) -> (Plan, Outcome) {
     let mut smallest = plan.clone();
     let mut attempts = 0;

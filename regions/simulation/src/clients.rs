@@ -1,6 +1,5 @@
-//! Those who use the store: each goes from region to region with its session, writes items of every
-//! type under every resolver, reads, and asks again where it was not answered and the request has a
-//! name.
+//! Simulated clients move between regions with their sessions. They read and write items of every type and
+//! resolver, and retry unanswered requests that are idempotent.
 
 use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::{DataType, Element, JsonText, Operation, Verdict};
@@ -30,10 +29,10 @@ pub(crate) const TABLES: [(&str, DataType, ResolverKind); 10] = [
     ("disabled", DataType::Flag, ResolverKind::DisableWins),
 ];
 
-/// The elements that sets are made of, two of them the same number.
+/// The set elements. Two of them are the same number.
 const ELEMENTS: [&str; 4] = ["1", "\"x\"", "\"y\"", "1.0"];
 
-/// The call that defines one of them.
+/// Returns the command that defines the `nth` table.
 pub(crate) fn definition(nth: usize) -> Option<Order> {
     let (name, data_type, resolver) = *TABLES.get(nth)?;
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
@@ -43,7 +42,7 @@ pub(crate) fn definition(nth: usize) -> Option<Order> {
     Some(Order::Table(TableCommand { name, operation, condition: None, request: None }))
 }
 
-/// A request that was made and not answered for good.
+/// A request without a final answer.
 #[derive(Clone, Debug)]
 pub(crate) struct Pending {
     pub(crate) number: u64,
@@ -52,19 +51,19 @@ pub(crate) struct Pending {
     pub(crate) retries: u32,
 }
 
-/// See the module.
+/// A client of the multi-leader workload.
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) index: usize,
     pub(crate) region: RegionIndex,
     pub(crate) session: Session,
-    /// What its reads must not fall behind, counted by itself.
+    /// The client's own record of the writes that its reads must include.
     pub(crate) written: VersionVector,
     pub(crate) read: VersionVector,
     pub(crate) pending: Option<Pending>,
     numbers: u64,
     values: u64,
-    /// A version that it has seen, of an item.
+    /// The item version that it read last.
     seen: Option<(&'static str, Key, VersionVector)>,
 }
 
@@ -83,7 +82,7 @@ impl Client {
         }
     }
 
-    /// What the client may count on a read to show.
+    /// Returns the changes that a read at this level must include.
     pub(crate) fn must_see(&self, consistency: Consistency) -> VersionVector {
         let mut vector = VersionVector::new();
         if matches!(consistency, Consistency::ReadYourWrites | Consistency::Session) {
@@ -99,13 +98,13 @@ impl Client {
         self.seen = Some((table, key, context));
     }
 
-    /// Goes elsewhere, and begins anew: where it is nothing more will be shown or taken.
+    /// Moves to a random region with a new session, because the current region no longer serves.
     pub(crate) fn leaves(&mut self, around: &mut Around) {
         self.region = around.any_region();
         (self.session, self.written, self.read) = Default::default();
     }
 
-    /// Makes up its next request.
+    /// Generates the next request.
     pub(crate) fn next(&mut self, around: &mut Around) -> Request {
         if around.random.one_in(around.plan.moves_one_in) {
             self.region = around.any_region();
@@ -121,7 +120,7 @@ impl Client {
         self.request(Pending { number: 0, what, consistency, retries: 0 })
     }
 
-    /// Asks again what was not answered; nothing where that might do it twice.
+    /// Retries the unanswered request. Returns `None` if that could apply it twice, or after three retries.
     pub(crate) fn again(&mut self, around: &mut Around) -> Option<Request> {
         let pending = self.pending.take()?;
         let may = match &pending.what {
@@ -157,7 +156,7 @@ impl Client {
     fn what(&mut self, plan: &Plan, random: &mut Random) -> What {
         let nth = usize::try_from(random.below(TABLES.len() as u64)).unwrap_or(0);
         let (table, data_type, resolver) = TABLES[nth];
-        // Of an immutable item there is one write; the more items, the more of them.
+        // An immutable item takes only one write, so use more keys.
         let spread = if resolver == ResolverKind::FirstWriteWins { 20 } else { 1 };
         let key = format!("k{}", random.below(plan.keys * spread));
         let Ok(key) = Key::new(&key) else { unreachable!("a short key") };

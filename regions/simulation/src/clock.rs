@@ -1,19 +1,19 @@
-//! A region's wall clock: off by something, drifting, and set now and then.
+//! A simulated wall clock has an offset, drifts, and sometimes jumps.
 
 /// The wall clock when every world begins: 2026-01-01, in ms since 1970.
 pub(crate) const EPOCH_MS: u64 = 1_767_225_600_000;
 
-/// See the module.
+/// A region's wall clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct WallClock {
-    /// How far off it is, in ms.
+    /// The offset from true time, in ms.
     pub(crate) off_ms: i64,
-    /// How much it gains, in millionths.
+    /// The drift, in parts per million.
     pub(crate) drift_ppm: i64,
 }
 
 impl WallClock {
-    /// What it shows, in ms since 1970.
+    /// Returns the clock's reading, in ms since 1970.
     pub(crate) fn now_ms(&self, now_us: u64) -> u64 {
         let passed_ms = i64::try_from(now_us / 1_000).unwrap_or(i64::MAX);
         let gained_ms = passed_ms.saturating_mul(self.drift_ppm) / 1_000_000;

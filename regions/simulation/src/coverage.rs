@@ -1,5 +1,5 @@
-//! How often what happened: every fault that the world knows, and every way back that the regions
-//! have. One that a whole swarm never takes is not proved by it.
+//! Coverage counts injected faults and recovery paths. A swarm proves nothing about a path that it never
+//! takes.
 
 use core::fmt;
 
@@ -12,10 +12,10 @@ macro_rules! counted {
         }
 
         impl $name {
-            /// All of them.
+            /// All variants.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// What it is called.
+            /// Returns the display name.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
             }
@@ -30,7 +30,7 @@ macro_rules! counted {
 }
 
 counted! {
-    /// Something that went wrong in the world.
+    /// A fault that the world injects.
     FaultKind {
         ProcessKilled => "process killed",
         PowerCut => "power cut",
@@ -78,7 +78,7 @@ counted! {
 }
 
 counted! {
-    /// A way on which a region goes on all the same.
+    /// A code path on which a region handles or recovers from a fault.
     PathKind {
         Reopened => "region opened on its directory",
         Materialized => "layer moved into the state",
@@ -148,13 +148,13 @@ counted! {
 }
 
 impl PathKind {
-    /// Whether only the worlds of [`Plan::strategies`](crate::Plan::strategies) take it.
+    /// Returns true if only the worlds of [`Plan::strategies`](crate::Plan::strategies) take this path.
     pub fn is_of_strategies(self) -> bool {
         (Self::HomeMoved..=Self::ClaimGranted).contains(&self)
     }
 }
 
-/// Counts of both.
+/// The counts of faults and paths.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Coverage {
     faults: Vec<u64>,
@@ -176,7 +176,7 @@ impl Coverage {
         self.paths[path as usize] += 1;
     }
 
-    /// Adds what another world counted.
+    /// Adds another world's counts.
     pub fn add(&mut self, other: &Self) {
         let counts = self.faults.iter_mut().zip(&other.faults);
         for (count, other) in counts.chain(self.paths.iter_mut().zip(&other.paths)) {
@@ -184,17 +184,17 @@ impl Coverage {
         }
     }
 
-    /// The counts of faults without those of paths.
+    /// Returns a copy with the path counts cleared.
     pub(crate) fn faults_alone(&self) -> Self {
         Self { faults: self.faults.clone(), ..Self::default() }
     }
 
-    /// How often each fault fired.
+    /// Returns the count of each fault.
     pub fn faults(&self) -> impl Iterator<Item = (FaultKind, u64)> + '_ {
         FaultKind::ALL.iter().copied().zip(self.faults.iter().copied())
     }
 
-    /// How often each way was taken.
+    /// Returns the count of each path.
     pub fn paths(&self) -> impl Iterator<Item = (PathKind, u64)> + '_ {
         PathKind::ALL.iter().copied().zip(self.paths.iter().copied())
     }

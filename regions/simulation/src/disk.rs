@@ -1,12 +1,13 @@
-//! A disk in memory that keeps two images: what programs see and what a power cut would leave.
+//! The simulated disk keeps two images in memory: the live one, and the durable one that survives a power
+//! cut.
 //!
 //! It is as hostile as POSIX allows. A write is durable after `sync_data` of its file, a name after
-//! `sync_dir` of its folder; at a power cut a random subset of everything else happened too, torn
-//! at bytes, sectors or pages, with file extensions and names lost independently. Faults are
-//! switched on with [`SimulatedDisk::inject`]: a crash at a given call, a failing sync, a full
-//! disk, one that copies what is overwritten, a process without file descriptors, syncs that lie, syncs that stall until they are released.
+//! `sync_dir` of its folder. A power cut keeps a random subset of everything else, torn at bytes, sectors or
+//! pages, and loses file extensions and names independently. [`SimulatedDisk::inject`] enables faults: a
+//! crash at a given call, failing or lying syncs, a full disk, copy-on-write, and exhausted file descriptors.
+//! Syncs can also stall until released.
 //!
-//! Deliberately absent: bit rot (write the damage yourself), reads that fail, and time.
+//! Deliberately absent: bit rot (write the damage yourself), failing reads, and time.
 
 mod calls;
 mod content;
@@ -33,86 +34,86 @@ pub use self::{
 #[derive(Clone, Debug)]
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
-    /// Of the run of the process whose disk it is; nothing where it is nobody's.
+    /// The process generation that this handle is bound to, if any.
     generation: Option<u64>,
 }
 
 impl SimulatedDisk {
-    /// An empty disk whose accidents follow `seed`.
+    /// Creates an empty disk whose faults follow `seed`.
     pub fn new(seed: u64) -> Self {
         Self { state: Arc::new(Mutex::new(State::new(seed))), generation: None }
     }
 
-    /// The same, for the process that runs now. It does nothing any more once that has ended.
+    /// Returns a handle for the current process. Its calls fail once that process has ended.
     #[must_use]
     pub fn for_this_process(&self) -> Self {
         Self { state: Arc::clone(&self.state), generation: Some(self.lock().generation) }
     }
 
-    /// Switches a fault on, in place of an earlier one of its kind.
+    /// Enables a fault, replacing an earlier one of its kind.
     pub fn inject(&self, fault: Fault) {
         self.lock().faults.inject(fault);
     }
 
-    /// Switches all faults off, and lets a crashed disk stay crashed.
+    /// Disables all faults. A crashed disk stays crashed.
     pub fn heal(&self) {
         self.lock().faults.heal();
     }
 
-    /// Makes the next `sync_data` stop at the gate returned.
+    /// Blocks the next `sync_data` at the returned gate.
     pub fn stall_next_sync(&self) -> Gate {
         let gate = Gate::new();
         self.lock().faults.next_gate = Some(gate.clone());
         gate
     }
 
-    /// Makes every `sync_data` from now on stop at the gate returned, until that is opened.
+    /// Blocks every later `sync_data` until the returned gate opens.
     pub fn stall_syncs(&self) -> Gate {
         let gate = Gate::new();
         self.lock().faults.gate = Some(gate.clone());
         gate
     }
 
-    /// Whether the injected crash has come.
+    /// Returns true if the injected crash has happened.
     pub fn has_crashed(&self) -> bool {
         self.lock().crashed
     }
 
-    /// How often what was called, refused calls included.
+    /// Returns the call counts, including refused calls.
     pub fn calls(&self) -> CallCounts {
         self.lock().calls
     }
 
-    /// What all files with a name take, in bytes.
+    /// Returns the total size of all linked files, in bytes.
     pub fn used_bytes(&self) -> u64 {
         self.lock().used_bytes()
     }
 
-    /// The power goes and comes back: of what was not synced a random part remains. Files opened
-    /// before are dead, faults are off.
+    /// Simulates a power cut: a random part of the unsynced data survives. Invalidates open files and
+    /// disables faults.
     pub fn power_cut(&self) {
         self.lock().power_cut();
     }
 
-    /// The process ends and starts again, the machine goes on: everything written is there, still
-    /// unsynced. Files opened before are dead, faults are off.
+    /// Simulates a process restart: all writes remain, still unsynced. Invalidates open files and disables
+    /// faults.
     pub fn process_end(&self) {
         self.lock().restart();
     }
 
-    /// A copy of all that programs see, as of a snapshot of the filesystem.
+    /// Copies the live image, like a file system snapshot.
     #[must_use]
     pub fn image(&self) -> Self {
         Self { state: Arc::new(Mutex::new(self.lock().image())), generation: None }
     }
 
-    /// Puts an image back in place of all that is there. Files opened before are dead.
+    /// Replaces all content with `image`. Invalidates open files.
     pub fn restore(&self, image: &Self) {
         let image = image.lock().image();
         self.lock().restore(image);
     }
 
-    /// Takes everything away. Files opened before are dead.
+    /// Erases all content. Invalidates open files.
     pub fn erase(&self) {
         let empty = State::new(0);
         self.lock().restore(empty);
@@ -190,9 +191,9 @@ impl Disk for SimulatedDisk {
 struct SimulatedFile {
     disk: SimulatedDisk,
     inode: u64,
-    /// Of the run of the process that opened it.
+    /// The generation of the process that opened the file.
     generation: u64,
-    /// Whether it is written in whole blocks, in which what was synced before is torn as well.
+    /// True if writes cover whole blocks, so a torn write also touches synced bytes in them.
     is_log: bool,
 }
 
@@ -230,7 +231,7 @@ impl DiskFile for SimulatedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // Taken out of the state first: everyone else's calls go on while this one stalls.
+        // Release the lock first, so that other calls proceed while this one stalls.
         let gate = self.disk.lock().faults.gate();
         if let Some(gate) = gate {
             gate.pass();

@@ -1,4 +1,4 @@
-//! A queue of events on the regions' machines, in their order, for the world to check.
+//! The event queue carries observations from the regions to the world, which checks them in order.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,46 +20,46 @@ use crate::truth::Decision;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
     pub(crate) region: RegionIndex,
-    /// Counts the processes of the region.
+    /// The number of this process among those of its region.
     pub(crate) life: u64,
 }
 
-/// One of the things that happen.
+/// An event that the world observes.
 #[derive(Debug)]
 pub(crate) enum Happened {
-    /// A region has opened, or did not start.
+    /// A region opened or failed to start.
     Started(Process, Result<Opened, StartError>),
-    /// A region cannot go on.
+    /// A region failed.
     Failed(Process),
-    /// A region has stopped in good order.
+    /// A region stopped cleanly.
     Stopped(Process),
-    /// A group of the journal is durable and shown.
+    /// A journal group is durable and visible.
     Committed(RegionIndex, Vec<u8>),
     /// A command is on its way to the leader.
     Submitted(Decision),
     /// A region has answered a read of an item from a view with this vector.
     Read { item: ItemKey, shown: Vec<String>, vector: VersionVector },
-    /// A session no longer requires what lies beyond these ends of streams.
+    /// A session no longer requires changes beyond these stream ends.
     LetGo { client: usize, ends: BTreeMap<ReplicaId, u64> },
-    /// The workload of the strategies asks a region.
+    /// The strategies workload sends a request to a region.
     Asked(RegionIndex, Box<Request>, oneshot::Sender<Reply>),
-    /// That workload has ended with this verdict.
+    /// The strategies workload ended with this verdict.
     Judged(Result<(), Violation>),
-    /// A client is told.
+    /// A client receives a reply.
     Replied { client: usize, number: u64, reply: Reply },
-    /// The same of a second process on a copied directory, the `number`th of the world.
+    /// The world's `number`th duplicate process opened its copied directory or failed to start.
     SecondStarted { number: u64, result: Result<tombolo_actors::Region, StartError> },
-    /// An operator has tried to write a forked history anew, on an empty disk.
+    /// An operator tried to rewrite a forked history onto an empty disk.
     Rewritten(Process, Result<Rewritten, NotRecovered>, SimulatedDisk),
     /// A region has compared itself with its peers.
     Compared(Process, Result<Vec<Verified>, VerifyError>),
-    /// A region has said in its log which way it went.
+    /// A region took a coverage path.
     Went(RegionIndex, PathKind),
-    /// Another line of a region's log, where those are written down.
+    /// A region logged an error, or any line if the event log is enabled.
     Said(RegionIndex, String),
 }
 
-/// See the module. Cloning shares it.
+/// The queue of observed events. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Events(Arc<Shared>);
 
@@ -75,7 +75,7 @@ impl Events {
     }
 
     pub(crate) fn push(&self, happened: Happened) {
-        // Lines are written down or not: the world must not wake for them.
+        // Logging is optional, so a log line must not wake the world.
         let wakes = !matches!(happened, Happened::Said(..));
         self.lock().push_back(happened);
         if wakes {
@@ -87,7 +87,7 @@ impl Events {
         self.lock().pop_front()
     }
 
-    /// Ends when something has happened since it was last called.
+    /// Waits until an event has arrived since the last call.
     pub(crate) async fn arrived(&self) {
         self.0.arrived.notified().await;
     }

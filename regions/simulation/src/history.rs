@@ -1,5 +1,4 @@
-//! What clients asked and were told, and what can be held against it by somebody who knows no more
-//! than that.
+//! A history records the requests and answers of clients. Its checks use no other knowledge.
 //!
 //! ```text
 //!    simulated world ─┐                              ┌─ sessions    I7, I12
@@ -7,13 +6,13 @@
 //!    real processes ──┘      │                       ├─ requests    I3
 //!                       JSON lines                   └─ rest        I1, I2
 //! ```
-//! An answer tells the item's version, which names the writes that have touched it. So it is known of
-//! every answer which acknowledged writes it rests on, and of every write which others its author had
-//! seen; what may then be shown follows from the promises, a rule for each kind of item. Only a write
-//! that was not answered may have been done or not, and only that leaves room.
 //!
-//! Deliberately absent: time. No rule asks whose clock was right, so none says which of two writes
-//! that had not seen each other stands, only that it is one of them, and the same everywhere.
+//! Each answer carries the item's version, which identifies the writes that touched it. So the checker knows
+//! the acknowledged writes behind each answer, and the writes that each author had seen. One rule per kind of
+//! item then determines the allowed values. Only unanswered writes leave uncertainty.
+//!
+//! Deliberately absent: time. No rule trusts a clock, so none says which of two concurrent writes wins. It
+//! must only be one of them, and the same everywhere.
 
 mod conditions;
 mod counters;
@@ -43,45 +42,45 @@ pub use self::promise::{Broken, Promise};
 
 use self::item::items;
 
-/// What happened, of what a checker has to know.
+/// An event that the checks need.
 #[expect(clippy::large_enum_variant, reason = "nearly all of them are operations")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Event {
-    /// There is a table; what is asked of others is not looked at.
+    /// Declares a table. Operations on undeclared tables are ignored.
     Table {
         /// Its name.
         name: String,
-        /// What decides in it.
+        /// Its resolver.
         #[serde(with = "lines::by_name")]
         resolver: ResolverKind,
     },
-    /// Somebody asked for something. The operations of one client are in their order.
+    /// A client operation. Each client's operations appear in order.
     Operation(Operation),
-    /// A region went on with a directory that may have forgotten something. What it showed before is
-    /// not held against what it shows from then on, but against what sessions are shown.
+    /// A region resumed on a directory that may have lost data. Its answers may regress from here on, but
+    /// session guarantees still apply.
     Forgot {
-        /// Which.
+        /// The region.
         region: RegionId,
-        /// When, in the order of all moments.
+        /// The position in the global order of moments.
         at: u64,
     },
-    /// From now on nobody writes, and all regions have applied the same.
+    /// Writes have stopped and all regions have converged.
     Level {
-        /// When, in the order of all moments.
+        /// The position in the global order of moments.
         at: u64,
     },
 }
 
-/// See the module.
+/// The recorded events of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// In any order but that of one client's operations.
+    /// The events. Only the order of each client's own operations matters.
     pub events: Vec<Event>,
 }
 
 impl History {
-    /// All operations.
+    /// Returns all operations.
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {
         self.events.iter().filter_map(|event| match event {
             Event::Operation(operation) => Some(operation),
@@ -89,8 +88,7 @@ impl History {
         })
     }
 
-    /// Counts these writes among those that may have been done or not: every trace of them was lost
-    /// with a disk that had lied, or an image that was put back.
+    /// Marks the outcome of matching writes as unknown, because a lying disk or a restored image erased them.
     pub fn lose(&mut self, is_lost: impl Fn(&Operation, Dot) -> bool) {
         for event in &mut self.events {
             if let Event::Operation(operation) = event
@@ -102,7 +100,7 @@ impl History {
         }
     }
 
-    /// Leaves out a table.
+    /// Drops a table's operations.
     pub fn without_table(&mut self, name: &str) {
         self.events.retain(|event| match event {
             Event::Operation(operation) => operation.table != name,
@@ -110,8 +108,7 @@ impl History {
         });
     }
 
-    /// Leaves out what regions have shown that were removed, and counts what they have written among what
-    /// may have been done or not: they may have kept it for themselves.
+    /// Drops the reads served by removed regions. Marks their writes as unknown, since those may be stranded.
     pub fn without_regions(&mut self, is_member: impl Fn(RegionId) -> bool) {
         self.events.retain_mut(|event| {
             let Event::Operation(operation) = event else { return true };
@@ -123,8 +120,8 @@ impl History {
         });
     }
 
-    /// Leaves out every item that somebody may have deleted: where regions forget removals, its version
-    /// no longer names all that has touched it.
+    /// Drops every item that may have been deleted. After tombstone collection, its version no longer covers
+    /// all its writes.
     pub fn without_deleted(&mut self) {
         let is_deletion = |operation: &&Operation| {
             let is_refused = matches!(operation.outcome, Outcome::Refused(_));
@@ -138,7 +135,7 @@ impl History {
         });
     }
 
-    /// Every promise that was broken, as far as this history shows it.
+    /// Returns every violation that this history proves.
     pub fn broken(&self) -> Vec<Broken> {
         let items = items(self);
         let mut broken = sessions::broken(self, &items);
@@ -151,7 +148,7 @@ impl History {
         broken
     }
 
-    /// When the regions were level, where that was taken down.
+    /// Returns the moment of convergence, if it was recorded.
     fn level_at(&self) -> Option<u64> {
         self.events.iter().find_map(|event| match event {
             Event::Level { at } => Some(*at),

@@ -1,48 +1,48 @@
-//! What must hold, whatever happens. The numbers are those of the documentation.
+//! Invariants must hold under all faults. Their numbers match the documentation.
 
 use core::fmt;
 
-/// A promise of the store.
+/// A guarantee of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Invariant {
-    /// What was acknowledged is there, superseded, or a conflict.
+    /// An acknowledged write is visible, superseded, or a conflict.
     I1,
-    /// After healing all regions are equal, in time.
+    /// After healing, all regions converge in time.
     I2,
-    /// No invented values; every request once.
+    /// No value is invented, and every request applies once.
     I3,
     /// Nothing deleted comes back.
     I4,
-    /// One name, one payload.
+    /// Each dot has one payload.
     I5,
-    /// What is applied is contiguous, and durable.
+    /// Applied changes are contiguous and durable.
     I6,
     /// Session guarantees hold, or the read is refused.
     I7,
-    /// One leader's writes in an epoch.
+    /// Only one leader's writes are accepted in an epoch.
     I8,
     /// Everything stays within its limits.
     I9,
-    /// A refusal is never visible later.
+    /// A refused write never becomes visible.
     I10,
-    /// After healing lag goes, and nothing runs hot.
+    /// After healing, lag disappears and links go idle.
     I11,
-    /// A change is shown whole, and after what its author had seen.
+    /// A change becomes visible atomically and after its dependencies.
     I12,
     /// Writes and `strong` reads at a home are linearizable.
     Linearizable,
     /// A read whose quorum overlaps that of the writes misses none that was acknowledged.
     Overlap,
-    /// At most one global claim is granted, and it stands.
+    /// At most one global claim is granted, and it wins.
     ClaimedOnce,
     /// After healing every table serves in every region.
     Available,
-    /// A region goes on, as long as its disk does.
+    /// A region keeps running as long as its disk works.
     Alive,
 }
 
 impl Invariant {
-    /// In a few words.
+    /// Returns a short description.
     pub fn text(self) -> &'static str {
         match self {
             Self::I1 => "I1: an acknowledged write is there, superseded, or a conflict",
@@ -76,12 +76,12 @@ impl fmt::Display for Invariant {
     }
 }
 
-/// A promise that was broken.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
+    /// The violated invariant.
     pub invariant: Invariant,
-    /// How.
+    /// A description of the violation.
     pub detail: String,
 }
 

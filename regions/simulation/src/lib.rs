@@ -1,5 +1,5 @@
-//! A seeded world to run regions in: many of them in one thread and one time, on the machines and
-//! the storage that run in production, over a network, clocks and disks that fail.
+//! The simulator runs many regions on one thread in virtual time. They use the production state machines and
+//! storage, over a faulty network, clocks and disks.
 //!
 //! ```text
 //!            seed ─▶ Plan ─▶ World ─▶ Outcome { violation, trace, coverage }
@@ -10,8 +10,9 @@
 //!                                                     (power cuts, lies, errors)
 //!    Truth: every change that became durable anywhere, and what the promises make of it
 //! ```
-//! The same seed gives the same world, call by call. Nothing here is fit for production, and
-//! nothing of a region as it runs depends on it.
+//!
+//! The same seed gives the same world, call by call. This crate is unfit for production, and no running
+//! region depends on it.
 
 mod answering;
 mod around;

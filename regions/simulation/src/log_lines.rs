@@ -1,5 +1,5 @@
-//! The log lines of regions: they are counted as paths, and added to the history of a world if that is
-//! wanted.
+//! A tracing subscriber counts the regions' log lines as coverage paths, and optionally adds them to the
+//! event log.
 
 use core::cell::Cell;
 use core::fmt::{Debug, Write as _};
@@ -13,7 +13,7 @@ use crate::coverage::PathKind;
 use crate::events::{Events, Happened};
 use crate::network::RegionIndex;
 
-/// A line begins with this, and its reason or code contains that.
+/// The message prefix and the substring of the fields that identify each path.
 const WAYS: [(&str, &str, PathKind); 33] = [
     ("a home takes over", "Unplanned", PathKind::FailoverSeen),
     ("the incarnation lives on", "", PathKind::IncarnationConfirmed),
@@ -55,13 +55,13 @@ thread_local! {
     static REGION: Cell<RegionIndex> = const { Cell::new(0) };
 }
 
-/// Runs code of a region.
+/// Runs `work` and attributes its log lines to `region`.
 pub(crate) fn of<T>(region: RegionIndex, work: impl FnOnce() -> T) -> T {
     REGION.set(region);
     work()
 }
 
-/// See the module.
+/// The subscriber that captures the regions' logs.
 #[derive(Debug)]
 pub(crate) struct LogLines {
     pub(crate) events: Events,

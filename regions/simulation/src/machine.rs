@@ -1,4 +1,4 @@
-//! The machine on which a region's process runs: what [`Host`] promises, in the world's time.
+//! A simulated machine implements [`Host`] in virtual time for one process of a region.
 
 mod thread;
 
@@ -25,19 +25,19 @@ use crate::wire::Wire;
 /// The thread that moves layers into the state: in production it blocks while the disk is full.
 const MATERIALIZER: &str = "materializer";
 
-/// How often a thread is held up for a moment, once in so many times that it has something to do.
+/// A thread pauses briefly once in this many wake-ups.
 const HICCUP_ONE_IN: u64 = 16;
 
 /// The parts of a machine that outlive its processes.
 #[derive(Debug)]
 pub(crate) struct Hardware {
     pub(crate) clock: Cell<WallClock>,
-    /// How coarse the wall clock is, in ms.
+    /// The wall clock's resolution, in ms.
     pub(crate) tick_ms: u64,
-    /// The process is stopped until then, as by SIGSTOP.
+    /// The end of the process's current pause, as by SIGSTOP.
     pub(crate) stopped_until: Cell<Option<Instant>>,
     pub(crate) disk_is_full: Cell<bool>,
-    /// How many times longer the disk takes.
+    /// The multiplier of disk latency.
     pub(crate) disk_slowness: Cell<u64>,
 }
 
@@ -52,29 +52,29 @@ impl Hardware {
         }
     }
 
-    /// Until when the process does nothing, where it is stopped.
+    /// Returns the end of the pause, if the process is paused.
     pub(crate) fn stopped_until(&self) -> Option<Instant> {
         self.stopped_until.get().filter(|until| *until > Instant::now())
     }
 
-    /// The wall clock, in µs since 1970.
+    /// Returns the wall clock, in µs since 1970.
     pub(crate) fn wall_us(&self, now_us: u64) -> u64 {
         let shown_ms = self.clock.get().now_ms(now_us);
-        // Nobody sees the time that passes within a tick.
+        // Round down to the clock's resolution.
         (shown_ms / self.tick_ms * self.tick_ms).saturating_mul(1_000)
     }
 }
 
-/// See the module. One for each process.
+/// The host of one process.
 pub(crate) struct Machine {
     pub(crate) process: Process,
     hardware: Rc<Hardware>,
     wire: Rc<Wire>,
     random: RefCell<Random>,
-    /// Where the threads of all machines run.
+    /// The task set that runs the threads of all machines.
     tasks: Weak<LocalSet>,
     threads: RefCell<Vec<Rc<thread::Tasks>>>,
-    /// Whether it ends in good order, and so waits for no room on the disk.
+    /// True during a clean shutdown, which does not wait for disk space.
     is_stopping: Cell<bool>,
     commit_us: u64,
     materialize_us: u64,
@@ -101,24 +101,24 @@ impl Machine {
             materialize_us: plan.tuning.materialize_us,
             has_hiccups: plan.seed.is_multiple_of(2),
         });
-        // The first thread lives as long as the process: the world gives it its work.
+        // The main thread lives as long as the process. The world spawns its tasks.
         Rc::clone(&machine).start_thread("main", Box::pin(core::future::pending()));
         machine
     }
 
-    /// Runs a task on the first thread.
+    /// Runs a task on the main thread.
     pub(crate) fn run(&self, task: impl Future<Output = ()> + 'static) {
         if let Some(main) = self.threads.borrow().first() {
             main.spawn(task);
         }
     }
 
-    /// From now on the process ends in good order.
+    /// Marks the start of a clean shutdown.
     pub(crate) fn stops(&self) {
         self.is_stopping.set(true);
     }
 
-    /// The process is no more: everything in it is dropped.
+    /// Kills the process and drops all its tasks.
     pub(crate) fn end(self: &Rc<Self>) {
         for thread in self.threads.take() {
             let _entered = enter(Rc::<Self>::clone(self));
@@ -126,7 +126,7 @@ impl Machine {
         }
     }
 
-    /// Until when a thread of that name cannot run, where something holds it up.
+    /// Returns the time until which the thread is blocked, if it is.
     fn held_until(&self, thread: &str, is_rested: bool) -> Option<Instant> {
         if let Some(until) = self.hardware.stopped_until() {
             return Some(until);
@@ -173,7 +173,7 @@ impl Host for Machine {
 
     fn listen(&self, _: SocketAddr) -> io::Result<UnboundedReceiver<(Connection, SocketAddr)>> {
         let region = self.process.region;
-        // A machine beside that of a region is dialled by nobody.
+        // No peer dials a secondary machine.
         let is_dialled = region == place(region);
         Ok(if is_dialled { self.wire.listen(region) } else { unbounded_channel().1 })
     }

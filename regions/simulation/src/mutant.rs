@@ -1,30 +1,30 @@
-//! Known bugs around the region, planted one at a time, to see that the promises alone find them.
+//! Mutants are known bugs, planted one at a time to prove that the invariants find them.
 //!
-//! They sit on its disk, on the wire, and in the API of the world. Bugs inside the region are in
-//! `tombolo_actors::planted`, and only tests are built with them. No check knows of any bug.
+//! They live outside the region: in its disk, the wire and the simulated API. Bugs inside the region are in
+//! `tombolo_actors::planted`, which only tests build. No check knows about any bug.
 
 use core::fmt;
 
-/// A bug that somebody had.
+/// A known bug that can be planted outside the region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Mutant {
-    /// The journal's sync does nothing, and says that it did.
+    /// The journal's sync does nothing and reports success.
     DroppedSync,
-    /// The name of a request is lost on its way: a repetition is done again.
+    /// The idempotency key is dropped, so a retry applies again.
     RetryDoneTwice,
-    /// A frame that is not understood is passed over, and the connection goes on.
+    /// An unreadable frame is skipped and the connection stays open.
     UnknownPassedOver,
-    /// A read is answered at once, whatever its session has seen.
+    /// A read is answered at once, regardless of its session.
     SessionIgnored,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All mutants.
     pub const ALL: &'static [Self] =
         &[Self::DroppedSync, Self::RetryDoneTwice, Self::UnknownPassedOver, Self::SessionIgnored];
 
-    /// Its name on the page of findings.
+    /// Returns the name used in `FINDINGS.md`.
     pub fn name(self) -> &'static str {
         match self {
             Self::DroppedSync => "dropped sync",

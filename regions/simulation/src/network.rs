@@ -1,44 +1,41 @@
-//! Connections between regions, and all that can happen to what is said on them.
+//! The simulated network delays, cuts and corrupts the connections between regions.
 //!
-//! A connection delivers in order and loses nothing while it lives, like TCP; what is said into a
-//! cut waits, and comes when the cut is healed or never, when the connection is given up before.
-//! Beyond what TCP allows, frames are damaged, doubled, replayed and swapped now and then, as by a
-//! bad middlebox or someone with bad intent.
+//! Like TCP, an open connection delivers in order and without loss. Frames sent into a cut wait until it
+//! heals, or are lost if the connection closes first. Unlike TCP, it sometimes corrupts, duplicates, replays
+//! and reorders frames, as a bad middlebox or an attacker would.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Random;
 use crate::coverage::{Coverage, FaultKind};
 
-/// One connection.
 pub(crate) type ConnectionId = u64;
 
-/// A region, by its place in the cluster.
+/// A region's index in the cluster.
 pub(crate) type RegionIndex = usize;
 
 /// More regions than any world has.
 const REGIONS_MAX: RegionIndex = 64;
 
-/// A machine beside that of `region`: as far from all others, and cut off with it.
+/// Returns a secondary machine at the site of `region`. It shares the region's delays and cuts.
 pub(crate) fn beside(region: RegionIndex) -> RegionIndex {
     region + REGIONS_MAX
 }
 
-/// The region at whose place a machine is.
+/// Returns the region at whose site a machine is.
 pub(crate) fn place(machine: RegionIndex) -> RegionIndex {
     machine % REGIONS_MAX
 }
 
-/// What comes out at an end of a connection.
+/// An event at the receiving end of a connection.
 #[derive(Clone, Debug)]
 pub(crate) enum Arrival {
-    /// A frame.
     Frame(Vec<u8>),
     /// The end of the connection.
     Closed,
 }
 
-/// Something under way.
+/// A frame or a close in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Delivery {
     pub(crate) connection: ConnectionId,
@@ -48,15 +45,15 @@ pub(crate) struct Delivery {
 
 #[derive(Clone, Copy, Debug)]
 struct Connection {
-    /// Who dialled, and whom.
+    /// The dialling region and the accepting one.
     ends: [RegionIndex; 2],
-    /// Towards each of them: when the last frame arrives, so that the next comes after it.
+    /// The latest arrival time at each end, which keeps frames in order.
     last_us: [u64; 2],
-    /// What is spoken on it.
+    /// The negotiated protocol version.
     protocol: u8,
 }
 
-/// How bad the network is. Each is once in so many frames, 0 never.
+/// The network's fault rates. Each fault hits once in that many frames; 0 means never.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Weather {
     pub(crate) duplicate_one_in: u64,
@@ -69,7 +66,7 @@ pub(crate) struct Weather {
 }
 
 impl Weather {
-    /// How often a fault of the network strikes.
+    /// Returns the rate of `fault`, if it is a frame fault.
     pub(crate) fn one_in(&mut self, fault: FaultKind) -> Option<&mut u64> {
         match fault {
             FaultKind::FrameDuplicated => Some(&mut self.duplicate_one_in),
@@ -83,28 +80,28 @@ impl Weather {
     }
 }
 
-/// See the module.
+/// The links and connections of a world.
 #[derive(Debug)]
 pub(crate) struct Network {
-    /// One way, from and to, in µs.
+    /// One-way delays by sender and receiver, in µs.
     delays_us: Vec<Vec<u64>>,
     pub(crate) weather: Weather,
     connections: BTreeMap<ConnectionId, Connection>,
     next: ConnectionId,
-    /// From and to: what is said there waits.
+    /// The cut directions, as sender and receiver.
     cut: BTreeSet<(RegionIndex, RegionIndex)>,
-    /// From and to: how many times slower.
+    /// The delay multipliers by sender and receiver.
     slow: BTreeMap<(RegionIndex, RegionIndex), u64>,
     waiting: Vec<(RegionIndex, Delivery)>,
     /// Old frames, to be replayed.
     overheard: Vec<(RegionIndex, RegionIndex, Vec<u8>)>,
-    /// From and to: how many frames of replication and of the agreement were sent.
+    /// The counts of replication and agreement frames, by sender and receiver.
     frames: Vec<Vec<[u64; 2]>>,
 }
 
 const OVERHEARD_MAX: usize = 32;
 
-/// A whole frame of a kind that nobody knows, with the right checksum.
+/// Builds a frame of an unknown kind with a valid checksum.
 fn unknown_frame() -> Vec<u8> {
     let payload = [1u8, 250, 0];
     let mut frame = Vec::new();
@@ -130,13 +127,13 @@ impl Network {
         }
     }
 
-    /// One way, without any mishap.
+    /// Returns the one-way delay without jitter.
     pub(crate) fn delay_us(&self, from: RegionIndex, to: RegionIndex) -> u64 {
         let (from, to) = (place(from), place(to));
         self.delays_us[from][to] * self.slow.get(&(from, to)).copied().unwrap_or(1)
     }
 
-    /// How many frames one has sent to another so far: of replication, and of the agreement.
+    /// Returns the counts of replication and agreement frames sent so far.
     pub(crate) fn frames(&self, from: RegionIndex, to: RegionIndex) -> [u64; 2] {
         self.frames[from][to]
     }
@@ -153,7 +150,7 @@ impl Network {
         self.slow.insert((from, to), times);
     }
 
-    /// Ends a cut, or a slowness; answers what waited there.
+    /// Ends a cut or slowdown and returns the waiting deliveries.
     pub(crate) fn mend(
         &mut self,
         now_us: u64,
@@ -177,36 +174,35 @@ impl Network {
         id
     }
 
-    /// What is spoken on a connection: at first the oldest protocol.
+    /// Returns a connection's protocol version, initially the oldest.
     pub(crate) fn protocol(&self, id: ConnectionId) -> u8 {
         self.connections.get(&id).map_or(1, |connection| connection.protocol)
     }
 
-    /// Both ends have agreed on a protocol.
+    /// Records the negotiated protocol version.
     pub(crate) fn speak(&mut self, id: ConnectionId, protocol: u8) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.protocol = protocol;
         }
     }
 
-    /// When the last of what is under way now arrives.
+    /// Returns the arrival time of the last frame in flight.
     pub(crate) fn last_arrival_us(&self) -> u64 {
         self.connections.values().flat_map(|connection| connection.last_us).max().unwrap_or(0)
     }
 
-    /// Who is at the other end.
     pub(crate) fn other_end(&self, id: ConnectionId, of: RegionIndex) -> Option<RegionIndex> {
         let [from, to] = self.connections.get(&id)?.ends;
         Some(if of == from { to } else { from })
     }
 
-    /// Any connection, where there is one.
+    /// Picks a random connection, if any exists.
     pub(crate) fn any(&self, random: &mut Random) -> Option<(ConnectionId, [RegionIndex; 2])> {
         let nth = usize::try_from(random.below(self.connections.len() as u64)).unwrap_or(0);
         self.connections.iter().nth(nth).map(|(id, connection)| (*id, connection.ends))
     }
 
-    /// Says `frame`; answers when what comes out.
+    /// Sends `frame` and returns the resulting deliveries with their times.
     pub(crate) fn send(
         &mut self,
         now_us: u64,
@@ -264,7 +260,7 @@ impl Network {
             .collect()
     }
 
-    /// When what is said arrives; nothing where it waits at a cut.
+    /// Returns a delivery with its time, or `None` if it waits at a cut.
     fn under_way(
         &mut self,
         now_us: u64,
@@ -293,8 +289,8 @@ impl Network {
         Some((at_us, delivery))
     }
 
-    /// Ends a connection; answers when the other end hears of it, if it can. The end comes after all
-    /// that was said.
+    /// Closes a connection. Returns the notice to the other end, which follows all frames, unless a cut holds
+    /// it.
     pub(crate) fn close(
         &mut self,
         now_us: u64,
@@ -303,12 +299,12 @@ impl Network {
         random: &mut Random,
     ) -> Option<(u64, Delivery)> {
         let told = self.under_way(now_us, id, by, Arrival::Closed, false, random);
-        // What waits at a cut goes with the connection, as far as it is for the one who closes.
+        // Drop the frames that wait at a cut for the closing end.
         self.waiting.retain(|(_, delivery)| delivery.connection != id || delivery.to != by);
         told
     }
 
-    /// Nothing more is said on it.
+    /// Removes a connection and its waiting frames.
     pub(crate) fn forget(&mut self, id: ConnectionId) {
         self.connections.remove(&id);
         self.waiting.retain(|(_, delivery)| delivery.connection != id);

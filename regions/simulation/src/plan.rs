@@ -1,4 +1,4 @@
-//! What a seed decides: how large a world is, what goes wrong in it, and how its regions are set.
+//! A plan derives a world's size, faults and region settings from a seed.
 
 mod strategies;
 
@@ -8,7 +8,7 @@ use crate::mutant::Mutant;
 use crate::network::Weather;
 use crate::strategies::Weakening;
 
-/// How the regions of a world are set.
+/// The settings of a world's regions.
 #[derive(Clone, Copy, Debug)]
 pub struct Tuning {
     pub(crate) heartbeat_ms: u64,
@@ -28,35 +28,35 @@ pub struct Tuning {
     pub(crate) sealed_layers_max: usize,
     pub(crate) sync_us: u64,
     pub(crate) materialize_us: u64,
-    /// How long a call on tables or members may take, and a request that is passed on.
+    /// The timeout of table calls, member calls and forwarded requests.
     pub(crate) call_ms_max: u64,
 }
 
-/// See the module.
+/// The parameters of one world.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// What everything follows from.
+    /// The seed of all randomness.
     pub seed: u64,
-    /// How many regions there are, 1 to 9.
+    /// The number of regions, 1 to 9.
     pub regions: usize,
-    /// How long things go wrong, in simulated ms; after that everything heals.
+    /// The length of the fault phase, in simulated ms. Then everything heals.
     pub run_ms: u64,
-    /// How long after healing all regions must be equal, in simulated ms.
+    /// The time allowed for convergence after healing, in simulated ms.
     pub settle_ms_max: u64,
-    /// What may go wrong.
+    /// The enabled faults.
     pub faults: Vec<FaultKind>,
-    /// How long it is from one fault to the next on average, in simulated ms.
+    /// The mean time between faults, in simulated ms.
     pub fault_every_ms: u64,
-    /// Whether the history of the world is written down; it changes nothing in it.
+    /// True if the world keeps an event log. This does not affect the run.
     pub tells: bool,
-    /// A bug that is planted.
+    /// The planted bug, if any.
     pub mutant: Option<Mutant>,
-    /// A guarantee that the workload of the strategies does not ask for.
+    /// A guarantee that the strategies workload does not request.
     pub weakening: Option<Weakening>,
-    /// Whether that workload takes the place of the multi-leader clients.
+    /// True if the strategies workload replaces the multi-leader clients.
     pub(crate) has_strategies: bool,
     pub(crate) weather: Weather,
-    /// How coarse the regions' wall clocks are, in ms.
+    /// The resolution of the wall clocks, in ms.
     pub(crate) clock_tick_ms: u64,
     pub(crate) clients_per_region: usize,
     pub(crate) think_ms: u64,
@@ -65,7 +65,7 @@ pub struct Plan {
     pub(crate) tuning: Tuning,
 }
 
-/// What can be switched on, beside the weather.
+/// The faults that a plan can enable, apart from network conditions.
 const SWITCHES: &[FaultKind] = &[
     FaultKind::ProcessKilled,
     FaultKind::PowerCut,
@@ -97,8 +97,7 @@ const SWITCHES: &[FaultKind] = &[
     FaultKind::ProcessUpgraded,
 ];
 
-/// The same for what has come since: drawn by itself, so that a seed that has none of it means the world
-/// that it always meant.
+/// Further faults. A separate generator draws them, so that a seed without them keeps its world.
 const LATER_SWITCHES: &[FaultKind] = &[
     FaultKind::RegionAdded,
     FaultKind::RegionReturned,
@@ -109,25 +108,23 @@ const LATER_SWITCHES: &[FaultKind] = &[
     FaultKind::HistoryForked,
 ];
 
-/// How large the worlds of a swarm are, against the smallest. Most are small: what many small worlds
-/// find, one large one does not.
+/// The relative sizes of swarm worlds. Most are small, because many small worlds find more than a large one.
 const SIZES: &[u64] = &[1, 1, 1, 2, 4, 16];
 
-/// How many heartbeats about the regions of a world of size 1 say to each other.
+/// The approximate number of heartbeats in a world of size 1.
 const HEARTBEATS_MAX: u64 = 400;
 
-/// How many requests about its clients make.
+/// The approximate number of requests in a world of size 1.
 const REQUESTS_MAX: u64 = 100;
 
-/// How long things go wrong in it at least, in ms.
+/// The shortest fault phase, in ms.
 const RUN_MS_MIN: u64 = 10_000;
 
-/// How many things about go wrong in it.
+/// The approximate number of faults in a world of size 1.
 const FAULTS_MAX: u64 = 5;
 
 impl Plan {
-    /// Three regions as they are set by default, with everything that can go wrong, for so many
-    /// simulated minutes.
+    /// Plans three regions with default tuning and all faults, for `minutes` of simulated time.
     pub fn single(seed: u64, minutes: u64) -> Self {
         Self {
             seed,
@@ -177,7 +174,7 @@ impl Plan {
         }
     }
 
-    /// A small world of random size, settings and faults.
+    /// Plans a small world with random size, settings and faults.
     pub fn swarm(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_0f7a);
         let mut plan = Self::single(seed, 1);
@@ -226,7 +223,7 @@ impl Plan {
         tuning.held_back_bytes_max =
             usize::try_from(pick(&mut random, &[32_768, 131_072, 524_288])).unwrap_or(131_072);
         tuning.segment_bytes = pick(&mut random, &[4_096, 16_384, 65_536]);
-        // Of a short log a peer that is away for long finds the end gone.
+        // With a short log, a peer that is away for long needs a state transfer.
         tuning.journal_bytes_max = tuning.segment_bytes * pick(&mut random, &[2, 8, 10_000]);
         tuning.seal_bytes =
             usize::try_from(pick(&mut random, &[2_048, 8_192, 65_536])).unwrap_or(8_192);
@@ -236,7 +233,7 @@ impl Plan {
         plan
     }
 
-    /// The same world without one of the things that can go wrong in it.
+    /// Disables one fault.
     #[must_use]
     pub fn without(mut self, fault: FaultKind) -> Self {
         self.faults.retain(|other| *other != fault);
@@ -246,7 +243,7 @@ impl Plan {
         self
     }
 
-    /// Whether `fault` can strike in this world.
+    /// Returns true if `fault` can occur in this world.
     pub fn has(&self, fault: FaultKind) -> bool {
         let mut weather = self.weather;
         let is_weather = weather.one_in(fault).is_some_and(|one_in| *one_in > 0);

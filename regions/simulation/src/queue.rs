@@ -1,4 +1,4 @@
-//! What is going to happen, in the order of time; what was planned first comes first at one time.
+//! The queue orders future events by time. Ties keep their scheduling order.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -29,7 +29,7 @@ impl<E> Ord for Planned<E> {
     }
 }
 
-/// See the module. Time is in µs since the world began.
+/// A queue of timed events. Times are µs since the world began.
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
     planned: BinaryHeap<Reverse<Planned<E>>>,
@@ -41,18 +41,17 @@ impl<E> Queue<E> {
         Self { planned: BinaryHeap::new(), count: 0 }
     }
 
-    /// Plans `event` for `at_us`.
     pub(crate) fn plan(&mut self, at_us: u64, event: E) {
         self.count += 1;
         self.planned.push(Reverse(Planned { at: (at_us, self.count), event }));
     }
 
-    /// When the next event is planned.
+    /// Returns the time of the next event.
     pub(crate) fn next_at(&self) -> Option<u64> {
         self.planned.peek().map(|Reverse(planned)| planned.at.0)
     }
 
-    /// The next event with its time, if it is due at `now_us`.
+    /// Pops the next event with its time, if it is due at `now_us`.
     pub(crate) fn due(&mut self, now_us: u64) -> Option<(u64, E)> {
         self.next_at().filter(|at_us| *at_us <= now_us)?;
         self.planned.pop().map(|Reverse(planned)| (planned.at.0, planned.event))

@@ -1,22 +1,21 @@
-//! Random numbers that a seed repeats for ever.
+//! The generator yields the same numbers for a seed for ever.
 //!
-//! `SplitMix64` (Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators", 2014),
-//! written out here because a seed found failing must fail again with any version of any crate.
-//! Unfit for secrets.
+//! It implements `SplitMix64` (Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators", 2014)
+//! here, because a failing seed must fail again with any version of any crate. It is unfit for secrets.
 
-/// A generator.
+/// A seeded pseudorandom generator.
 #[derive(Clone, Debug)]
 pub struct Random {
     state: u64,
 }
 
 impl Random {
-    /// The generator of this seed.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self { state: seed }
     }
 
-    /// The next number.
+    /// Returns the next number.
     pub fn next_u64(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.state;
@@ -25,30 +24,29 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// A number below `bound`, or 0 if that is 0. Uniform but for a bias of less than
-    /// `bound` / 2⁶⁴.
+    /// Returns a number below `bound`, or 0 if that is 0. The bias is less than `bound` / 2⁶⁴.
     pub fn below(&mut self, bound: u64) -> u64 {
         let product = u128::from(self.next_u64()) * u128::from(bound);
         u64::try_from(product >> 64).unwrap_or(0)
     }
 
-    /// An index into `len` elements.
+    /// Picks an index below `len`.
     pub(crate) fn index(&mut self, len: usize) -> usize {
         usize::try_from(self.below(len as u64)).unwrap_or(0)
     }
 
-    /// One of `choices`, which must not be empty.
+    /// Picks one of `choices`, which must not be empty.
     pub(crate) fn pick<T: Copy>(&mut self, choices: impl AsRef<[T]>) -> T {
         let choices = choices.as_ref();
         choices[self.index(choices.len())]
     }
 
-    /// True once in `n` times on average.
+    /// Returns true once in `n` times on average.
     pub fn one_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    /// That many random bytes.
+    /// Returns `len` random bytes.
     pub fn bytes(&mut self, len: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(len + 8);
         while bytes.len() < len {

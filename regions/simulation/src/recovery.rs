@@ -1,4 +1,4 @@
-//! What a region has after a start, held against what it has promised.
+//! These checks compare a restarted region's data with the changes that it had made durable.
 
 use tombolo_protocol::{JournalFrame, Record, change_dot, decode_position};
 use tombolo_storage::View;
@@ -9,8 +9,8 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
 impl Around {
-    /// Where its disk is `excused`, what is missing may be gone; one that `may_fail` does so also while
-    /// it is looked at here, and the region finds out by itself.
+    /// Checks a recovery. An `excused` disk may have lost data. Read errors are also ignored if it
+    /// `may_fail`, because the region will detect them itself.
     pub(crate) fn check_recovered(
         &mut self,
         region: RegionIndex,
@@ -20,7 +20,7 @@ impl Around {
         let result = self.truth.recovered(region, view.vector(), excused);
         self.check(result);
         if excused && let Some(first) = journal.segments().first() {
-            // What lies before the log is in the state, also where this disk was given up for lost.
+            // The state holds everything before the log, even changes that were counted as lost.
             let result = decode_position(&first.head)
                 .map_err(|error| Invariant::I6.broken(format!("the log's beginning: {error}")))
                 .and_then(|at| self.truth.adopted(region, &at.streams, view));
@@ -28,7 +28,7 @@ impl Around {
         }
         let mut result = self.learn_log(region, journal, view, journal.first());
         if result.is_err() && (may_fail || excused) {
-            // A disk that has lied may have damaged what is older. The rest can be read.
+            // A lying disk may have damaged older segments. Read the rest.
             let segments = journal.segments();
             result = segments.iter().skip(1).fold(result, |read, segment| {
                 read.or_else(|_| self.learn_log(region, journal, view, segment.start))
@@ -49,7 +49,7 @@ impl Around {
         }
     }
 
-    /// Learns what is in the log, from there to its end.
+    /// Feeds the log to the oracle, starting at `from`.
     fn learn_log(
         &mut self,
         region: RegionIndex,
@@ -64,7 +64,7 @@ impl Around {
         Ok(())
     }
 
-    /// What became durable without the region having been able to say so.
+    /// Records the changes that became durable before the region could report them.
     fn learn(&mut self, region: RegionIndex, payload: &[u8], view: &View) -> Result<(), Violation> {
         let unreadable = |error| Invariant::I5.broken(format!("a journal frame: {error}"));
         let frame = JournalFrame::decode(payload).map_err(unreadable)?;

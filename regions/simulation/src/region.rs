@@ -1,5 +1,5 @@
-//! A region of the world: its disk, its clock, and the process that runs there now. The process is the
-//! region that ships (`tombolo_actors::Region`).
+//! A simulated region has a disk, a clock and a current process, which runs the production
+//! `tombolo_actors::Region`.
 
 mod settings;
 
@@ -26,11 +26,11 @@ use crate::wire::Wire;
 
 pub(crate) use self::settings::{CLUSTER, settings, store_options};
 
-/// Why a process ends.
+/// The reason why a process ended.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) reason: String,
-    /// What was to be read is not what was written.
+    /// True if stored data was corrupt.
     pub(crate) is_damage: bool,
 }
 
@@ -61,17 +61,17 @@ impl From<&StartError> for Failure {
 pub(crate) struct Opened {
     pub(crate) region: tombolo_actors::Region,
     pub(crate) api: Arc<Api>,
-    /// Held for the region, which tells it of every group.
+    /// Keeps the observer alive. The region reports every group to it.
     _witness: Arc<Witness>,
 }
 
-/// The process on a region's machine.
+/// The state of a region's process.
 pub(crate) enum Running {
     Nothing,
-    /// A process that makes sure who it is.
+    /// The process is verifying its identity.
     Starting(Rc<Machine>),
     Open(Rc<Machine>, Opened),
-    /// A process that ends in good order.
+    /// The process is shutting down cleanly.
     Stopping(Rc<Machine>, Opened),
 }
 
@@ -84,29 +84,29 @@ pub(crate) struct Surroundings {
     pub(crate) passed_on: PassedOn,
 }
 
-/// See the module.
+/// One region of a world.
 #[expect(clippy::struct_excessive_bools, reason = "what befell a disk is several things at once")]
 pub(crate) struct Region {
     pub(crate) index: RegionIndex,
     pub(crate) name: RegionId,
     pub(crate) disk: SimulatedDisk,
     pub(crate) hardware: Rc<Hardware>,
-    /// Counts the processes: what was planned for an earlier one has no say any more.
+    /// The number of the current process. Events scheduled for earlier ones are ignored.
     pub(crate) life: u64,
     pub(crate) running: Running,
-    /// Something was done to the disk for which a process may end.
+    /// True if an injected disk fault may end the process.
     pub(crate) disk_is_bad: bool,
-    /// The disk has lied: what it has said to be durable may go with the power.
+    /// True if syncs have lied, so a power cut may lose synced data.
     pub(crate) disk_has_lied: bool,
-    /// The disk may have lost what was durable.
+    /// True if the disk may have lost durable data.
     pub(crate) disk_is_excused: bool,
-    /// It has lied, and its power was cut: the damage may be met later than at the next start.
+    /// True after a lying disk lost power. The damage may surface later than the next start.
     pub(crate) disk_may_be_damaged: bool,
-    /// What its processes speak.
+    /// The protocol versions that its processes support.
     pub(crate) protocols: Protocols,
     /// Its latest error message.
     pub(crate) last_error: String,
-    /// Whether a member has said that the region was removed, which its directory remembers.
+    /// True if a member has reported the region's removal. The directory persists this.
     pub(crate) is_told_of_its_removal: bool,
 }
 
@@ -151,7 +151,7 @@ impl Region {
         Process { region: self.index, life: self.life }
     }
 
-    /// A process begins on the directory.
+    /// Starts a process on the directory.
     pub(crate) fn start(&mut self, around: &mut Around, with: &Surroundings) {
         let mutant = around.plan.mutant;
         if mutant == Some(Mutant::DroppedSync) {
@@ -168,7 +168,7 @@ impl Region {
                 Ok(region) => region,
                 Err(error) => return events.push(Happened::Started(process, Err(error))),
             };
-            // Before its threads have done anything: nothing is missed.
+            // Register before the region's threads run, so that no commit is missed.
             let witness = Arc::new(Witness { region: process.region, events: events.clone() });
             let observer: Arc<dyn Observer> = Arc::<Witness>::clone(&witness);
             region.observed_by(&observer);
@@ -181,7 +181,7 @@ impl Region {
         self.running = Running::Starting(machine);
     }
 
-    /// Has the process end in good order; answers whether there is one that can.
+    /// Begins a clean shutdown. Returns false if the region is not open.
     pub(crate) fn stop(&mut self, events: &Events) -> bool {
         let running = core::mem::replace(&mut self.running, Running::Nothing);
         let Running::Open(machine, opened) = running else {
@@ -198,7 +198,7 @@ impl Region {
         true
     }
 
-    /// The region, where it is open or stops.
+    /// Returns the region if it is open or stopping.
     pub(crate) fn handle(&self) -> Option<&tombolo_actors::Region> {
         match &self.running {
             Running::Open(_, opened) | Running::Stopping(_, opened) => Some(&opened.region),
@@ -206,7 +206,7 @@ impl Region {
         }
     }
 
-    /// The region, where it is open.
+    /// Returns the region if it is open.
     pub(crate) fn open(&self) -> Option<&tombolo_actors::Region> {
         match &self.running {
             Running::Open(_, opened) => Some(&opened.region),
@@ -214,45 +214,45 @@ impl Region {
         }
     }
 
-    /// The view of an open region.
+    /// Returns the view of an open region.
     pub(crate) fn view(&self) -> Option<Arc<View>> {
         self.open().map(tombolo_actors::Region::view)
     }
 
-    /// The members as an open region knows them.
+    /// Returns the membership that an open region knows.
     pub(crate) fn members(&self) -> Option<Arc<Membership>> {
         self.open().map(tombolo_actors::Region::members)
     }
 
-    /// Whether it is open, and shows others what it has: it does not catch up by state.
+    /// Returns true if the region is open and not in a state transfer.
     pub(crate) fn answers(&self) -> bool {
         self.open().is_some_and(|region| !region.is_catching_up())
     }
 
-    /// Whether it compares itself with its peers.
+    /// Returns true while the region compares itself with its peers.
     pub(crate) fn is_verifying(&self) -> bool {
         self.open().is_some_and(tombolo_actors::Region::is_verifying)
     }
 
-    /// Its links, as they are at this moment of its machine; none where it is not open.
+    /// Returns the status of the links by this machine's clock. Empty unless the region is open.
     fn links(&self) -> Vec<LinkStatus> {
         let Running::Open(machine, opened) = &self.running else { return Vec::new() };
         let _entered = enter(Rc::<Machine>::clone(machine));
         opened.region.links()
     }
 
-    /// Whether it is connected with all other `members`, both ways.
+    /// Returns true if the region is connected with all other `members` both ways.
     pub(crate) fn links_are_up(&self, members: &Membership) -> bool {
         let links = self.links();
         let others = members.members().iter().filter(|member| member.region != self.name);
-        // Between two heartbeats of a quiet peer a lag is told that may call the link lagging.
+        // An idle link may be reported as lagging between two heartbeats.
         let is_up = |link: &LinkStatus| {
             members.contains(link.peer) && matches!(link.state, LinkState::Up | LinkState::Lagging)
         };
         others.count() == links.len() && links.iter().all(is_up)
     }
 
-    /// Whether it has heard `peer` a moment ago.
+    /// Returns true if the link with `peer` is up or lagging.
     pub(crate) fn hears(&self, peer: RegionId) -> bool {
         let is_up = |link: &LinkStatus| {
             link.peer == peer && matches!(link.state, LinkState::Up | LinkState::Lagging)
@@ -260,12 +260,12 @@ impl Region {
         self.links().iter().any(is_up)
     }
 
-    /// The largest lag that it shows, in ms.
+    /// Returns the largest inbound lag, in ms.
     pub(crate) fn lag_ms(&self) -> u64 {
         self.links().iter().map(|link| link.inbound_lag_ms).max().unwrap_or_default()
     }
 
-    /// Where it stands, for people.
+    /// Describes the region's status for a failure report.
     pub(crate) fn tell(&self) -> String {
         let Some(open) = self.open() else { return format!("{} does not run", self.name) };
         let links = self.links();

@@ -1,4 +1,4 @@
-//! What clients ask of a region, and what they are told.
+//! Simulated clients and regions exchange these requests and replies.
 
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
 use tombolo_datatypes::{Operation, Verdict};
@@ -7,14 +7,14 @@ use tombolo_replication::leader::{Condition, Refusal, TableCommand};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Consistency, Key, MemberCommand, Takeover};
 
-/// Something that one region orders for all.
+/// A command that is sequenced for the whole cluster.
 #[derive(Clone, Debug)]
 pub(crate) enum Order {
-    /// To define a table, or to drop one.
+    /// Defines, changes or drops a table.
     Table(TableCommand),
-    /// To move the home of a table.
+    /// Moves the home of a table.
     Home { table: &'static str, to: RegionId, takeover: Takeover },
-    /// To add a member, or to remove one.
+    /// Adds or removes a member.
     Member(MemberCommand),
 }
 
@@ -31,59 +31,58 @@ pub(crate) struct Request {
     pub(crate) what: What,
 }
 
-/// What is asked.
+/// The operation that a request carries.
 #[derive(Clone, Debug)]
 pub(crate) enum What {
-    /// An item's value.
+    /// Reads an item.
     Read { table: &'static str, key: Key },
-    /// To write an item.
+    /// Writes an item.
     Write {
         table: &'static str,
         key: Key,
         operation: Operation,
         condition: Option<Condition>,
         named: Option<NamedRequest>,
-        /// Whether the condition must hold for the whole cluster.
+        /// True if the condition must hold for the whole cluster.
         is_global: bool,
     },
-    /// To settle the first open conflict of an item, or to undo that of the first settled one, where
-    /// there is one.
+    /// Settles an item's first open conflict, or undoes its first settled one, if any.
     Settle { table: &'static str, key: Key, verdict: Verdict },
-    /// Something that one region orders for all.
+    /// Runs a cluster command.
     Order(Order),
 }
 
-/// What is told.
+/// A region's reply.
 #[derive(Clone, Debug)]
 pub(crate) enum Reply {
     /// The item's value, or none.
     Read {
         /// The item's version.
         context: VersionVector,
-        /// Its value, of siblings all.
+        /// The value, or all siblings.
         shown: Vec<String>,
         /// The region that answers.
         by: RegionId,
-        /// What the region showed; for whoever checks, and not for the client.
+        /// The region's applied vector. Only the checks use it.
         vector: VersionVector,
     },
-    /// It is done.
+    /// The write was applied.
     Wrote { dot: Dot, context: VersionVector, shown: Option<Vec<String>>, repeated: bool },
-    /// It is ordered, and all have it.
+    /// The command was sequenced and all regions have it.
     Ordered,
-    /// It is ordered, and not yet known to have arrived everywhere.
+    /// The command was sequenced, but not all regions have confirmed it.
     Pending,
-    /// It is not done, and will not be.
+    /// The request was refused and never takes effect.
     Refused(Refusal),
     /// There is nothing to settle.
     NothingToSettle,
-    /// This region is behind, and so is everybody who can be asked.
+    /// This region and all reachable peers are behind the session.
     Stale,
-    /// This region catches up by state.
+    /// This region is in a state transfer.
     CatchingUp,
-    /// No room on the disk.
+    /// The disk is full.
     StorageFull,
-    /// Too much at once.
+    /// The region is overloaded.
     Overloaded,
     /// There is no such table here yet.
     NoSuchTable,
@@ -91,8 +90,8 @@ pub(crate) enum Reply {
     NotAMember,
     /// The home or a quorum cannot be reached, for this reason. Nothing was done.
     Unavailable(#[expect(dead_code, reason = "the history prints it")] String),
-    /// Nobody listens.
+    /// The region cannot be reached.
     Unreachable,
-    /// It may be done, now or later, or not at all.
+    /// The request may take effect at any time, or never.
     Unknown,
 }

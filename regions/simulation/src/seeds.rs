@@ -1,6 +1,6 @@
-//! The seeds that have found something.
+//! Regression seeds repeat the worlds that once found a bug.
 
-/// Seeds of swarms in which a promise was once broken, in ascending order.
+/// Returns the swarm seeds that once violated an invariant, in ascending order.
 pub fn known_seeds() -> Vec<u64> {
     let lines = include_str!("../seeds.txt").lines();
     lines.filter_map(|line| line.trim().parse().ok()).collect()

@@ -1,10 +1,10 @@
-//! The workload of worlds with homes, quorums and global claims.
+//! This workload exercises homes, quorums and global claims.
 //!
 //! ```text
 //! define ─▶ clients and an operator, through faults ─▶ every table serves everywhere ─▶ check timelines
 //! ```
 //!
-//! The world around it is the usual one, with its faults and its checks of every change.
+//! It runs in an ordinary world, with its faults and its checks of every change.
 
 mod client;
 mod operator;
@@ -35,7 +35,7 @@ use crate::request::{Reply, Request, What};
 use crate::timeline::Timeline;
 use crate::wire::Wire;
 
-/// The client that all requests of this workload name.
+/// The client id of all requests in this workload.
 pub(crate) const CLIENT: usize = usize::MAX - 1;
 /// A client waits longer than any timeout of a region.
 const ANSWER_WAIT: Duration = Duration::from_secs(12);
@@ -59,7 +59,7 @@ pub enum Weakening {
     LocalClaims,
 }
 
-/// See the module.
+/// The state that the workload's clients and operator share.
 pub(crate) struct Workload {
     plan: Plan,
     names: Vec<RegionId>,
@@ -75,7 +75,7 @@ impl Workload {
         Self { plan, names, wire, events, numbers: Cell::new(0), timelines: RefCell::default() }
     }
 
-    /// Runs to the end, and tells the world its verdict.
+    /// Runs to the end and reports the verdict to the world.
     pub(crate) async fn run(self) {
         self.events.push(Happened::Judged(self.judge().await));
     }

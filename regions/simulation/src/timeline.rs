@@ -11,7 +11,7 @@ pub type Value = Option<u64>;
 /// The meaning of a call. Requests that were refused without a look at the key are left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// A read showed this value.
+    /// A read returned this value.
     Read(Value),
     /// A put or a delete.
     Write(Value),
@@ -60,7 +60,7 @@ pub enum Anomaly {
     Undecided,
 }
 
-/// See the module. The key is absent at first.
+/// The calls on one key, which is absent at first.
 #[derive(Clone, Debug, Default)]
 pub struct Timeline(pub Vec<Call>);
 
@@ -70,7 +70,7 @@ impl Timeline {
         linearizability::check(&self.0, linearizability::STATES_MAX)
     }
 
-    /// Checks that no read shows a value which an acknowledged later write had replaced.
+    /// Checks that no read returns a value that an acknowledged later write had replaced.
     pub fn check_regular(&self) -> Result<(), Anomaly> {
         let writes = || self.0.iter().filter(|call| call.action.written().is_some());
         self.check_each(|read| {
@@ -96,7 +96,7 @@ impl Timeline {
         })
     }
 
-    /// Checks that at most one claim is granted, that it stands, and that only a claim refuses another.
+    /// Checks that at most one claim is granted, that it wins, and that only a claim refuses another.
     pub fn check_claimed_once(&self) -> Result<(), Anomaly> {
         let claims = || self.0.iter().filter(|call| call.action.written().is_some());
         let granted = || claims().filter(|claim| claim.ended_us.is_some());

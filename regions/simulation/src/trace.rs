@@ -1,9 +1,9 @@
-//! A hash over everything that happened: two runs of one seed have the same, or one of them has
-//! looked at something that no seed decides.
+//! The trace hashes everything that happens. Two runs of one seed differ only if something is
+//! nondeterministic.
 
 use core::fmt;
 
-/// FNV-1a over words; to tell runs apart, not to resist anybody.
+/// An FNV-1a hash over words. It distinguishes runs and is not cryptographic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trace(u64);
 

@@ -1,5 +1,5 @@
-//! What truly happened: every change that became durable anywhere, and what follows from it by the
-//! promises alone. No region sees this; all are held against it, all the time.
+//! The oracle records every change that became durable anywhere, and derives the expected state from the
+//! guarantees alone. No region sees it, and all are checked against it continuously.
 
 mod adopting;
 mod cell;
@@ -33,7 +33,7 @@ use crate::network::RegionIndex;
 pub(crate) struct Decision {
     pub(crate) item: ItemKey,
     pub(crate) operation: Operation,
-    /// The versions that a conditional write names.
+    /// The versions in a write's condition.
     pub(crate) named: Option<Vec<VersionVector>>,
     pub(crate) request: Option<RequestName>,
     /// The client, and the number of its request.
@@ -44,54 +44,54 @@ pub(crate) struct Decision {
 struct Known {
     bytes: Vec<u8>,
     change: Arc<Change>,
-    /// Which regions have it durably.
+    /// The regions that hold the change durably.
     holders: BTreeSet<RegionIndex>,
-    /// Whether another region than its author's has had it.
+    /// True if the change has ever reached a region other than its origin.
     has_spread: bool,
 }
 
-/// What one region has promised.
+/// The state that one region must retain.
 #[derive(Clone, Debug, Default)]
 struct Promised {
-    /// What it has durably, and shows.
+    /// Its durable, visible changes.
     vector: VersionVector,
-    /// What clients were told to be durable there.
+    /// The changes that it acknowledged to clients.
     acknowledged: VersionVector,
-    /// The names of requests that changes there have answered, each with the first such change.
+    /// Its idempotency keys, each with the first change that used it.
     requests: BTreeMap<RequestName, Dot>,
-    /// The epoch of the list of members that it shows.
+    /// Its membership epoch.
     epoch: u64,
 }
 
-/// See the module.
+/// The global record of durable changes and expected item states.
 #[derive(Debug)]
 pub(crate) struct Truth {
     streams: BTreeMap<ReplicaId, Vec<Known>>,
-    /// The names of all that ever became durable, in that order.
+    /// The dots of all changes, in the order in which they first became durable.
     given: Vec<Dot>,
     /// All requests, by client and number.
     asked: BTreeMap<(usize, u64), Decision>,
     /// The request behind each change.
     decisions: BTreeMap<Dot, Decision>,
-    /// Up to where removals are forgotten, by the change that has agreed on it.
+    /// The collection horizons, by the change that agreed on each.
     cuts: BTreeMap<Dot, VersionVector>,
     tables: BTreeMap<TableId, (DataType, ResolverKind)>,
     items: BTreeMap<ItemKey, Item>,
     promised: Vec<Promised>,
     names: Vec<RegionId>,
     lists: Lists,
-    /// Whether some region went on with parts of streams that nobody had any more. Which parts each
-    /// region has of them is then not told here, so that what is shown is not held against this.
+    /// True if a region kept parts of streams that no region has in full. The oracle does not track those
+    /// parts, so it stops checking values.
     pub(crate) is_in_parts: bool,
     /// Changes that cannot be applied.
     forged: BTreeSet<Dot>,
-    /// Changes that were written anew when a history had forked, by their new names.
+    /// The changes rewritten after a fork, by their new dots.
     renamed: BTreeMap<Dot, Renamed>,
-    /// Changes that were lost with the only disk that had them, which had lied or was put back.
+    /// The changes lost with their only disk, which lied or was restored.
     pub(crate) lost: BTreeSet<Dot>,
-    /// Those of them whose names were given to other changes, since nobody else had ever heard of them.
+    /// The lost dots that were reused, because no other region had seen them.
     pub(crate) named_again: BTreeSet<Dot>,
-    /// The same, should some region turn out to have what they did.
+    /// The content of lost changes, in case a region turns out to hold their effects.
     gone: BTreeMap<Dot, Known>,
 }
 
@@ -117,19 +117,17 @@ impl Truth {
         }
     }
 
-    /// A region comes that was not there before.
     pub(crate) fn comes(&mut self, name: RegionId) {
         self.names.push(name);
         self.promised.push(Promised::default());
     }
 
-    /// A leader is asked to write something.
+    /// Records a request sent to a leader.
     pub(crate) fn submitted(&mut self, decision: Decision) {
         self.asked.insert(decision.by, decision);
     }
 
-    /// A name is given to a change: what it stands for from now on is not what was lost under it. The change
-    /// says in its span whose request made it.
+    /// Binds a dot to a new change, replacing any lost one. The change's span identifies its request.
     fn gives(&mut self, change: &Change) {
         let dot = change.dot;
         if self.lost.remove(&dot) {
@@ -158,12 +156,12 @@ impl Truth {
         }
     }
 
-    /// The names that were given, in that order; one that nobody had heard of may be given again.
+    /// Returns the assigned dots in order. A lost dot may appear again.
     pub(crate) fn given(&self) -> &[Dot] {
         &self.given
     }
 
-    /// A group is durable in `region`, and is shown from now on, in `view`.
+    /// Records a group that is durable in `region` and visible in `view`.
     pub(crate) fn durable(
         &mut self,
         region: RegionIndex,
@@ -209,7 +207,7 @@ impl Truth {
         promised.vector.learn(dot);
         let place = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
         let is_known = self.streams.get(&dot.replica).is_some_and(|stream| place < stream.len());
-        // A copy of the disk that was the last to have it was put back.
+        // A copy of the last disk that held the change was restored.
         let is_back = self.lost.contains(&dot)
             && (is_known || self.gone.get(&dot).is_some_and(|known| known.bytes == bytes));
         if is_back {
@@ -246,7 +244,7 @@ impl Truth {
         if is_back { self.comes_back(&change) } else { self.learn(&change) }
     }
 
-    /// A named request is done once wherever its record has arrived.
+    /// Checks that no region reapplies an idempotent request whose record it has.
     fn count_request(&mut self, region: RegionIndex, change: &Change) -> Result<(), Violation> {
         let dot = change.dot;
         let name = self.decisions.get(&dot).and_then(|decision| decision.request);
@@ -292,34 +290,33 @@ impl Truth {
         Ok(())
     }
 
-    /// Up to where who had `seen` that had forgotten removals.
+    /// Returns the collection horizon of a region that has applied `seen`.
     fn forgotten_by(&self, seen: &VersionVector, resolver: ResolverKind) -> VersionVector {
         let mut forgotten = VersionVector::new();
-        // Where the largest or smallest value stands they are remembered.
+        // The `max` and `min` resolvers keep their tombstones.
         let cuts = self.cuts.iter().filter(|(dot, _)| !resolver.ranks() && seen.contains(dot));
         cuts.for_each(|(_, cut)| forgotten.join(cut));
         forgotten
     }
 
-    /// The members now: what was ordered last and somebody has.
+    /// Returns the latest membership that any region holds.
     pub(crate) fn members(&self) -> &Arc<Membership> {
         self.lists.latest()
     }
 
-    /// The members, as far as any region but this one knows.
+    /// Returns the latest membership known to any other region.
     pub(crate) fn members_without(&self, region: RegionIndex) -> &Arc<Membership> {
         let others = self.promised.iter().enumerate().filter(|(other, _)| *other != region);
         let lists = others.map(|(_, promised)| self.lists.known_to(&promised.vector));
         lists.max_by_key(|list| list.epoch()).unwrap_or_else(|| self.lists.latest())
     }
 
-    /// Whether `region` has the change that ordered the members as they are; nothing where nobody has
-    /// ordered any.
+    /// Returns whether `region` has the latest membership change, or `None` if there was none.
     pub(crate) fn knows_the_members(&self, region: RegionIndex) -> Option<bool> {
         Some(self.promised[region].vector.contains(&self.lists.latest_order()?))
     }
 
-    /// `region` shows a list of members of that epoch, which never goes back.
+    /// Records a region's membership epoch, which must never decrease.
     pub(crate) fn shows_epoch(&mut self, region: RegionIndex, epoch: u64) -> Result<(), Violation> {
         let before = core::mem::replace(&mut self.promised[region].epoch, epoch);
         if epoch < before {
@@ -330,23 +327,23 @@ impl Truth {
         Ok(())
     }
 
-    /// What `region` has promised to have and to show.
+    /// Returns the changes that `region` must retain.
     pub(crate) fn promised(&self, region: RegionIndex) -> &VersionVector {
         &self.promised[region].vector
     }
 
-    /// A client was told that `dot` is durable in `region`, which must not forget it from then on.
-    /// A repetition may be told where only the record has arrived.
+    /// Records that `region` acknowledged `dot` and must keep it. A region with only the idempotency record
+    /// may answer a retry.
     pub(crate) fn acknowledged(&mut self, region: RegionIndex, dot: Dot) {
         self.promised[region].acknowledged.learn(dot);
     }
 
-    /// What a region that shows `seen` shows of an item.
+    /// Returns an item's expected values in a region that has applied `seen`.
     pub(crate) fn shown_at(&self, item: &ItemKey, seen: &VersionVector) -> Vec<String> {
         self.items.get(item).map(|item| item.shown(seen)).unwrap_or_default()
     }
 
-    /// Whether the answer to the write `dot` tells what its author then showed.
+    /// Checks that the answer to the write `dot` matches its author's state after it.
     pub(crate) fn check_answer(&self, dot: Dot, told: Option<&[String]>) -> Result<(), Violation> {
         let place = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
         let known = self.streams.get(&dot.replica).and_then(|stream| stream.get(place));
@@ -366,44 +363,42 @@ impl Truth {
         }
     }
 
-    /// All items.
     pub(crate) fn items(&self) -> impl Iterator<Item = (&ItemKey, &Item, ResolverKind)> {
         self.items
             .iter()
             .filter_map(|(key, item)| Some((key, item, self.tables.get(&key.table)?.1)))
     }
 
-    /// Whether a table was defined anew because its definition was lost: what was written in it before
-    /// is out of sight.
+    /// Returns true if a table was redefined after its definition was lost, which hides its earlier writes.
     pub(crate) fn is_defined_anew(&self, shape: (DataType, ResolverKind)) -> bool {
         self.tables.values().filter(|other| **other == shape).count() > 1
     }
 
-    /// Whether a change is durable somewhere.
+    /// Returns true if the change is durable somewhere.
     pub(crate) fn has(&self, dot: &Dot) -> bool {
         let stream = self.streams.get(&dot.replica);
         stream.is_some_and(|stream| stream.len() as u64 >= dot.seq)
     }
 
-    /// Whether a change is durable somewhere, and was not lost.
+    /// Returns true if the change is durable somewhere and its dot was neither lost nor reused.
     pub(crate) fn stands(&self, dot: &Dot) -> bool {
         self.has(dot) && !self.lost.contains(dot) && !self.named_again.contains(dot)
     }
 
-    /// Whether anything durable was done for a request.
+    /// Returns true if the request produced a surviving change.
     pub(crate) fn was_done(&self, client: usize, number: u64) -> bool {
         let mut done =
             self.decisions.iter().filter(|(_, decision)| decision.by == (client, number));
         done.any(|(dot, _)| self.stands(dot))
     }
 
-    /// How many changes there are.
+    /// Counts the changes.
     pub(crate) fn changes(&self) -> u64 {
         self.streams.values().map(|stream| stream.len() as u64).sum()
     }
 }
 
-/// What the author of a change had seen.
+/// Returns the vector that the author of `change` had applied.
 pub(crate) fn seen_by(change: &Change) -> VersionVector {
     let mut seen = (*change.deps).clone();
     if change.dot.seq > 1 {

@@ -1,10 +1,8 @@
-//! Older and newer versions of the program beside each other, as while regions are upgraded one after the
-//! other.
+//! This module simulates a rolling upgrade, with older and newer versions side by side.
 //!
-//! The newer one is made up, and sits on the wire: all regions run the same code. Between processes that are
-//! taken for newer, greetings agree on another protocol, and some changes travel in a batch of a kind that
-//! the older version does not know. Newer processes have both translated back before they read them. Older
-//! ones read them as they are, and refuse them.
+//! All regions run the same code, so the newer version exists only on the wire. Hellos between newer
+//! processes negotiate another protocol, and some batches get a kind that the older version does not know.
+//! The wire translates both back for newer processes. Older ones receive them unchanged and refuse them.
 
 use std::collections::BTreeSet;
 
@@ -13,37 +11,37 @@ use tombolo_protocol::{
     FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Welcome, decode_frame, encode_frame,
 };
 
-/// What the older version speaks.
+/// The protocols of the older version.
 pub(crate) const OLDER: Protocols = Protocols::SPOKEN;
-/// What a newer one speaks while there are older ones, and when there are none.
+/// The protocols of the newer version during the upgrade and, below, after it.
 pub(crate) const BOTH: Protocols = Protocols { min: 1, max: NEWER };
 pub(crate) const NEWER_ONLY: Protocols = Protocols { min: NEWER, max: NEWER };
 
 const NEWER: u8 = Protocols::SPOKEN.max + 1;
 
-/// What a kind is raised by that only the newer version knows.
+/// The offset added to frame kinds that only the newer version knows.
 const KIND_RAISED_BY: u8 = 100;
 
-/// The version of a frame, and its kind, as bytes of it.
+/// The byte offsets of a frame's version and kind.
 const VERSION: usize = FRAME_HEADER_BYTES;
 const KIND: usize = VERSION + 1;
 
 /// The longest frame that a region of the simulation sends, in bytes.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 10;
 
-/// Whether a frame carries a packet of the agreement.
+/// Returns true if the frame carries an agreement packet.
 pub(crate) fn is_of_agreement(frame: &[u8]) -> bool {
     frame.get(KIND) == Some(&50)
 }
 
-/// A frame out of the bytes of one, where they are whole.
+/// Decodes a frame if it is intact.
 fn decode(bytes: &[u8]) -> Option<Frame> {
     let (head, payload) = bytes.split_at_checked(FRAME_HEADER_BYTES)?;
     let header = FrameHeader::decode(head.try_into().ok()?, FRAME_BYTES_MAX).ok()?;
     (header.payload_bytes == payload.len()).then(|| decode_frame(header, payload).ok()).flatten()
 }
 
-/// A frame as a process that speaks `protocols` sends it where `agreed` is spoken.
+/// Translates an outgoing frame for a process that supports `protocols`, on a connection that uses `agreed`.
 pub(crate) fn sent(
     frame: &[u8],
     (protocols, agreed): (Protocols, u8),
@@ -85,8 +83,8 @@ fn marked(mut frame: Vec<u8>, agreed: u8, has_newer: bool) -> Vec<u8> {
     frame
 }
 
-/// Translates a frame for a region whose process speaks `protocols`. If the frame is a greeting that settles
-/// the protocol of its connection, answers that as well.
+/// Translates an incoming frame for a process that supports `protocols`. For a hello, also returns the
+/// negotiated version.
 pub(crate) fn received(mut frame: Vec<u8>, protocols: Protocols) -> (Vec<u8>, Option<u8>) {
     if protocols == OLDER || frame.len() <= KIND || !is_whole(&frame) {
         return (frame, None);
@@ -101,7 +99,7 @@ pub(crate) fn received(mut frame: Vec<u8>, protocols: Protocols) -> (Vec<u8>, Op
         Some(Frame::Hello(hello)) => {
             let theirs = Protocols { min: hello.protocol_min, max: hello.protocol_max };
             let agreed = protocols.common(theirs);
-            // Stands for what the region would say if it spoke these protocols.
+            // Make the region respond as if it supported these protocols.
             let read = match agreed {
                 Some(NEWER) => OLDER,
                 Some(_) => theirs,
@@ -118,12 +116,12 @@ pub(crate) fn received(mut frame: Vec<u8>, protocols: Protocols) -> (Vec<u8>, Op
     (encode_frame(&greeting).unwrap_or(frame), agreed)
 }
 
-/// Whether a region can read a frame, as it has received it.
+/// Returns true if a region can decode the frame.
 pub(crate) fn is_known(frame: &[u8]) -> bool {
     decode(frame).is_some()
 }
 
-/// Whether a frame is of a kind that only the newer version knows.
+/// Returns true if only the newer version knows the frame's kind.
 fn has_newer_content(frame: &[u8]) -> bool {
     (KIND_RAISED_BY..2 * KIND_RAISED_BY).contains(&frame[KIND])
 }

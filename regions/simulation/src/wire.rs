@@ -1,10 +1,11 @@
-//! The connections between regions: byte streams, whose frames the simulated network carries.
+//! The wire gives regions byte streams and carries their frames over the simulated network.
 //!
 //! ```text
 //!  region ─ poll_write, a frame ─▶ Wire ─▶ Network (delay, cuts, damage) ─▶ inbox ─ poll_read ─▶ region
 //! ```
-//! A connection whose process has ended is closed for it, as the kernel does; one whose machine has lost
-//! its power just falls silent.
+//!
+//! When a process ends, the wire closes its connections, as a kernel does. After a power cut they just fall
+//! silent.
 
 mod halves;
 
@@ -30,15 +31,15 @@ use crate::queue::Queue;
 use crate::trace::Trace;
 use crate::versions;
 
-/// How often whoever connects looks whether a cut has ended.
+/// The interval at which a dial checks whether a cut has ended.
 const CONNECT_AGAIN: Duration = Duration::from_millis(100);
 
-/// See the module.
+/// The transport between all regions of a world.
 #[derive(Debug)]
 pub(crate) struct Wire {
     began: Instant,
     state: RefCell<State>,
-    /// Something was planned earlier than all before.
+    /// Signals a new earliest delivery.
     planned: Notify,
     mutant: Option<Mutant>,
 }
@@ -86,22 +87,22 @@ impl Wire {
         Self { began, state, planned: Notify::new(), mutant }
     }
 
-    /// The time since the world began, in µs.
+    /// Returns the time since the world began, in µs.
     pub(crate) fn now_us(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// When the world is so old, in µs.
+    /// Converts µs since the world began to an instant.
     pub(crate) fn at(&self, us: u64) -> Instant {
         self.began + Duration::from_micros(us)
     }
 
-    /// Reads or changes what all connections share. Nothing of a region runs meanwhile.
+    /// Runs `work` on the shared state. No region code runs meanwhile.
     pub(crate) fn with<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
         work(&mut self.state.borrow_mut())
     }
 
-    /// Carries what is said, for as long as the world lasts.
+    /// Delivers frames until the world ends.
     pub(crate) async fn carry(self: Rc<Self>) {
         loop {
             let now_us = self.now_us();
@@ -142,7 +143,7 @@ impl Wire {
             (state.ends.get(&(connection, to)).cloned(), state.protocols.get(place(to)).copied())
         });
         let Some(end) = end else {
-            // The kernel of whoever has ended says so, unless it has no power.
+            // The kernel resets the connection of an ended process, unless it has no power.
             if matches!(arrival, Arrival::Frame(_)) && !self.with(|s| s.dark.contains(&to)) {
                 self.close(connection, to);
             }
@@ -164,7 +165,6 @@ impl Wire {
         }
     }
 
-    /// Passes a frame on.
     fn say(&self, connection: ConnectionId, from: RegionIndex, frame: &[u8]) {
         let now_us = self.now_us();
         let deliveries = self.with(|state| {
@@ -180,7 +180,7 @@ impl Wire {
         self.plan(deliveries);
     }
 
-    /// Tells the other end that this one is closed.
+    /// Notifies the other end that this one is closed.
     fn close(&self, connection: ConnectionId, by: RegionIndex) {
         let now_us = self.now_us();
         let told = self
@@ -188,7 +188,7 @@ impl Wire {
         self.plan(told);
     }
 
-    /// An end is gone, with all that has arrived there.
+    /// Removes an endpoint and its received data.
     fn forget(&self, connection: ConnectionId, of: RegionIndex) {
         self.with(|state| {
             state.ends.remove(&(connection, of));
@@ -238,7 +238,7 @@ impl Wire {
         })
     }
 
-    /// Listens for a region.
+    /// Opens a region's listener.
     pub(crate) fn listen(
         &self,
         region: RegionIndex,
@@ -248,7 +248,7 @@ impl Wire {
         accepted
     }
 
-    /// A process begins, which speaks `protocols`.
+    /// Registers a new process that supports `protocols`.
     pub(crate) fn begins(&self, region: RegionIndex, protocols: Protocols) {
         self.with(|state| {
             state.dark.remove(&region);
@@ -256,9 +256,9 @@ impl Wire {
         });
     }
 
-    /// A process is about to end, with the power of its machine or without.
+    /// Unregisters a process that is about to end. `power` is true for a power cut.
     pub(crate) fn ends(&self, region: RegionIndex, power: bool) {
-        // Dropped when all is done: it may hold connections that nobody has accepted.
+        // Drop the listener last, because it may hold unaccepted connections.
         let listening = self.with(|state| state.listening.remove(&region));
         if power {
             let of_it = self.with(|state| {
@@ -272,14 +272,14 @@ impl Wire {
         drop(listening);
     }
 
-    /// Ends a cut or a slowness of one direction: what has waited there sets out.
+    /// Ends a cut or slowdown in one direction and releases the waiting frames.
     pub(crate) fn mend(&self, from: RegionIndex, to: RegionIndex) {
         let now_us = self.now_us();
         let due = self.with(|state| state.network.mend(now_us, from, to));
         self.plan(due);
     }
 
-    /// Resets any connection; answers whether there is one.
+    /// Resets a random connection. Returns false if there is none.
     pub(crate) fn reset_any(&self) -> bool {
         let any = self.with(|State { network, random, .. }| network.any(random));
         let Some((connection, ends)) = any else { return false };

@@ -1,4 +1,4 @@
-//! Regions, network, clients and accidents in one thread and one seeded time.
+//! A world runs regions, network, clients and faults on one thread in seeded virtual time.
 
 mod accidents;
 mod asking;
@@ -53,96 +53,95 @@ use self::processes::AfterStop;
 use self::recording::Recording;
 use self::verifying::{Row, Verifying};
 
-/// Something that the world has planned.
+/// An event that the world has scheduled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Event {
-    /// A client has thought.
+    /// A client's think time ends.
     Client { client: usize },
-    /// A client has waited long enough.
+    /// A client's request times out.
     Timeout { client: usize, number: u64 },
-    /// Something goes wrong.
+    /// A fault is injected.
     Accident,
-    /// Something is put right.
+    /// A fault ends or takes its next step.
     Mend(Mend),
-    /// Everything is put right.
+    /// All faults end.
     Heal,
-    /// An operator asks for what it wants.
+    /// An operator sends a pending membership command.
     Wish { number: u64 },
-    /// A process begins, unless one has since.
+    /// A process starts, unless another has started since.
     Restart(Process),
-    /// A process that has not stopped in good order by now is killed.
+    /// A process that has not stopped cleanly by now is killed.
     Kill(Process),
-    /// An operator ends a second process on a copied directory.
+    /// An operator ends a duplicate process.
     EndSecond { number: u64 },
 }
 
-/// What became of a world.
+/// The result of running a world.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// The first promise that was broken, where one was.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
     /// A hash of everything that happened.
     pub trace: Trace,
-    /// What happened, and how often.
+    /// The counts of faults and paths.
     pub coverage: Coverage,
-    /// How much time passed in the world, in ms.
+    /// The simulated time, in ms.
     pub simulated_ms: u64,
-    /// How many events there were.
+    /// The number of events.
     pub events: u64,
-    /// How many changes were made.
+    /// The number of changes.
     pub changes: u64,
-    /// How many requests were answered.
+    /// The number of answered requests.
     pub answered: u64,
-    /// What happened, where the plan wanted it to be written down.
+    /// The event log, if the plan enabled it.
     pub history: Vec<String>,
 }
 
-/// See the module.
+/// One simulated cluster with its clients and faults.
 pub(crate) struct World {
     around: Around,
     with: Surroundings,
     regions: Vec<Region>,
     clients: Vec<Client>,
-    /// The workload of the strategies, while it runs.
+    /// The strategies workload, while it runs.
     workload: Option<workload::Waiting>,
     images: Vec<Option<Copied>>,
     /// The last backup of each region that is to be restored.
     backups: BTreeMap<RegionIndex, Copied>,
     seconds: doubles::Seconds,
-    /// Regions whose directory may have another history than peers know, with where the two part.
+    /// The regions whose history may have forked, with the fork points.
     forks: BTreeMap<RegionIndex, Ends>,
     /// Work on the directories of regions that are about to stop.
     after_stop: BTreeMap<RegionIndex, AfterStop>,
-    /// Who may yet come, the first last.
+    /// The regions that may still join, in reverse order.
     to_come: Vec<RegionId>,
-    /// Requests that were refused for good.
+    /// The requests that were definitely refused.
     refused: BTreeSet<(usize, u64)>,
     tables_left: Vec<usize>,
-    /// What operators want of the members.
+    /// The operators' pending membership commands.
     wishes: BTreeMap<u64, MemberCommand>,
     wishes_made: u64,
     healed: bool,
-    /// When all has arrived that was under way when it was healed.
+    /// The time by which all frames in flight at healing have arrived.
     arrived_us: u64,
     quiet: Option<settling::Quiet>,
     verifying: Option<Verifying>,
-    /// When that must be over.
+    /// The deadline of the final verification.
     verify_by_ms: u64,
-    /// What some region showed at some time.
+    /// Earlier rows of some region, kept for a rollback.
     remembered: Vec<Row>,
     next_look_us: u64,
-    /// Since when all regions are equal, where they are.
+    /// The time since which all regions have been equal, if they are.
     equal_since_us: Option<u64>,
     events: u64,
     answered: u64,
     recording: Recording,
 }
 
-/// How often it is looked at a healed world, in µs.
+/// The polling interval of a healed world, in µs.
 const LOOK_EVERY_US: u64 = 100_000;
 
-/// Runs the world of a plan to its end. A panic of anything in it is a region that has ended without
-/// a reason.
+/// Runs a plan's world to its end. Any panic counts as an unexpected region failure.
 pub fn run(plan: &Plan) -> Outcome {
     let world = AssertUnwindSafe(|| run_to_the_end(plan));
     let detail = match catch_unwind(world) {
@@ -167,7 +166,7 @@ pub fn run(plan: &Plan) -> Outcome {
 }
 
 fn run_to_the_end(plan: &Plan) -> std::io::Result<Outcome> {
-    // Time stands still while anything can run, and jumps to what is planned next.
+    // Time pauses while any task can run, then jumps to the next timer.
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build()?;
     let tasks = Rc::new(LocalSet::new());
     let events = Events::default();
@@ -176,7 +175,7 @@ fn run_to_the_end(plan: &Plan) -> std::io::Result<Outcome> {
     Ok(tracing::subscriber::with_default(lines, || tasks.block_on(&runtime, world)))
 }
 
-/// The places of a world: the three of a demo first.
+/// Returns a world's places, starting with the three of the demo.
 fn chosen(count: usize) -> Vec<&'static Place> {
     const FIRST: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
     let first = FIRST.iter().filter_map(|name| PLACES.iter().find(|place| place.name == *name));
@@ -184,7 +183,7 @@ fn chosen(count: usize) -> Vec<&'static Place> {
     first.chain(rest).take(count).collect()
 }
 
-/// Where the others dial a region.
+/// Returns the address at which peers dial a region.
 fn address_of(region: RegionId) -> Option<MemberAddress> {
     MemberAddress::new(&format!("{region}:1")).ok()
 }
@@ -298,7 +297,7 @@ impl World {
         self.end()
     }
 
-    /// Has the regions go on until there is something to do.
+    /// Lets the regions run until the next event.
     async fn rest(&mut self) {
         let look_us = self.healed.then(|| self.around.now_us + LOOK_EVERY_US);
         let next_us = self.around.queue.next_at().into_iter().chain(look_us).min();
@@ -333,7 +332,7 @@ impl World {
         }
     }
 
-    /// Whether no other process of the region has begun since.
+    /// Returns true if `process` is its region's current one.
     fn is_current(&self, process: Process) -> bool {
         self.regions[process.region].life == process.life
     }

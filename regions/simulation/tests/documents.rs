@@ -1,4 +1,4 @@
-//! The pages beside this crate say what is there.
+//! `FAULTS.md` and `FINDINGS.md` must match the code.
 
 #![expect(clippy::unwrap_used, reason = "a page that cannot be read ends the test")]
 
@@ -13,18 +13,18 @@ fn page(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).unwrap()
 }
 
-/// What stands between two `mark`s.
+/// Returns the texts between pairs of `mark`.
 fn marked(page: &str, mark: char) -> BTreeSet<&str> {
     page.lines().flat_map(|line| line.split(mark).skip(1).step_by(2)).collect()
 }
 
-/// The names of all bugs that can be planted, around the region and inside it.
+/// Returns the names of all plantable bugs, outside and inside the region.
 fn planted() -> BTreeSet<&'static str> {
     let around = Mutant::ALL.iter().map(|mutant| mutant.name());
     around.chain(Bug::ALL.map(Bug::name)).collect()
 }
 
-/// The names of all functions in the workspace.
+/// Returns the names of the workspace's private functions.
 fn functions() -> BTreeSet<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let mut folders: Vec<PathBuf> =

@@ -1,9 +1,9 @@
-//! The journal under power cuts and process ends, seed by seed.
+//! The journal survives power cuts and process kills.
 //!
-//! A seed is a history of several lives on one disk: append, sync, roll, release and prepare at
-//! random, crash at a random call, lose a random part of what was not synced, open again (crashing
-//! on the way in half the seeds), and compare with what must be there. The last test lets the disk
-//! lie, to prove that the comparison can fail.
+//! Each seed runs several processes in turn on one disk. Each appends, syncs, rolls, releases and prepares at
+//! random, crashes at a random call, and loses a random part of the unsynced data. The test reopens the
+//! journal (crashing again half the time) and compares it with a model. A test with a lying disk proves that
+//! the comparison can fail.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -21,29 +21,29 @@ const SEEDS: u64 = 2_000;
 const LIVES: usize = 4;
 const SEGMENT_BYTES: u64 = 4096;
 
-/// What the journal must hold.
+/// The expected content of the journal.
 #[derive(Default)]
 struct Model {
     /// Every payload appended and not known to be lost, from the first ever.
     payloads: Vec<Vec<u8>>,
-    /// Where each went; only those still retained are asked for.
+    /// The position of each payload. Only those of retained payloads are used.
     positions: Vec<Position>,
-    /// So many of them must be there: synced, or once shown by a recovery.
+    /// The number of payloads that must survive: synced, or returned by a recovery.
     durable: usize,
     /// Payloads of segments before this may be gone.
     released_before: u64,
 }
 
-/// What one seed may break.
+/// The result of one seed.
 type Verdict = Result<(), String>;
 
-/// The lives of one seed.
+/// The runs of one seed.
 struct History {
     disk: SimulatedDisk,
     random: Random,
     lie: Option<Lie>,
-    /// All payloads of one length, so that frames of different lives and segments lie at the same
-    /// offsets and could be taken for each other.
+    /// A fixed payload length, so that frames of different runs and segments share offsets and could be
+    /// confused.
     equal_len: Option<usize>,
     model: Model,
 }
@@ -87,7 +87,7 @@ impl History {
         }
     }
 
-    /// One time in three only the process ends, and what was written stays visible, unsynced.
+    /// Cuts the power. One time in three it only kills the process, which keeps unsynced writes visible.
     fn crash(&mut self) {
         if self.random.one_in(3) {
             self.disk.process_end();
@@ -108,7 +108,7 @@ impl History {
             .map_err(|error| format!("refused to open: {error} ({error:?})"))
     }
 
-    /// Works until the crash, or for a while.
+    /// Runs random operations until the crash or a step limit.
     fn live(&mut self, mut journal: Journal, reader: &JournalReader) -> Verdict {
         for _ in 0..120 {
             let done = match self.random.below(20) {
@@ -130,7 +130,7 @@ impl History {
         self.look(reader)
     }
 
-    /// If it fails, it may have been written.
+    /// Appends a payload. A failed append may still have written it.
     fn append(&mut self, journal: &mut Journal) -> Result<(), AppendError> {
         let payload = self.payload();
         let count = self.model.payloads.len();
@@ -141,8 +141,7 @@ impl History {
         Ok(())
     }
 
-    /// Numbered, so that what is read back says which it is. Some are larger than a segment, some
-    /// are zeros, some imitate headers.
+    /// Generates a numbered payload. Some exceed a segment, some are zeros, and some imitate headers.
     fn payload(&mut self) -> Vec<u8> {
         let mut payload = (self.model.payloads.len() as u64).to_le_bytes().to_vec();
         let len = match self.random.below(12) {
@@ -173,7 +172,7 @@ impl History {
         self.model.released_before = self.model.released_before.max(before.min(durable_segment));
     }
 
-    /// While the journal lives: readers see the durable frames, all and only those.
+    /// Checks that readers of the open journal see exactly the durable frames.
     fn look(&mut self, reader: &JournalReader) -> Verdict {
         let (first, payloads) = match read(reader) {
             Ok(read) => read,
@@ -186,7 +185,7 @@ impl History {
         Ok(())
     }
 
-    /// After opening: what is there is from now on the truth. False if the crash came meanwhile.
+    /// Checks a reopened journal and resets the model to it. Returns false if the disk crashed meanwhile.
     fn check(&mut self, reader: &JournalReader) -> Result<bool, String> {
         let (first, payloads) = match read(reader) {
             Ok(read) => read,
@@ -224,7 +223,7 @@ impl History {
     }
 }
 
-/// The number of the first payload there, and all of them; checks the segments on the way.
+/// Returns the first payload's number and all payloads. Also checks the segment heads.
 fn read(reader: &JournalReader) -> Result<(usize, Vec<Vec<u8>>), String> {
     let segments = reader.segments();
     let mut first = number(&segments[0].head);
@@ -245,7 +244,7 @@ fn read(reader: &JournalReader) -> Result<(usize, Vec<Vec<u8>>), String> {
     Ok((first, payloads.into_iter().map(|(_, payload)| payload).collect()))
 }
 
-/// A segment's head here: how many payloads came before it.
+/// Encodes a segment head: the number of earlier payloads.
 fn head(count: usize) -> Vec<u8> {
     (count as u64).to_le_bytes().to_vec()
 }
@@ -270,7 +269,7 @@ fn what_was_synced_survives_and_nothing_is_invented() {
     }
 }
 
-/// With `SEED` in the environment, that seed; else one beyond those of the long test.
+/// Runs the seed in `SEED`, or else the first one beyond the long test.
 #[test]
 fn one_seed_alone_holds() {
     let seed = std::env::var("SEED").map_or(SEEDS, |seed| seed.parse().unwrap());
@@ -285,7 +284,7 @@ fn a_disk_that_lies_about_syncs_is_found_out() {
     }
 }
 
-/// A position that someone kept and that the journal has no longer is refused.
+/// The reader refuses a saved position that the journal no longer has.
 #[test]
 fn a_position_past_the_end_betrays_lost_data() {
     let history = History::new(1, None);

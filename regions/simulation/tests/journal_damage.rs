@@ -1,4 +1,4 @@
-//! What a journal does when its files are not what a crash can leave: it refuses by name.
+//! The journal refuses, with a specific error, any damage that a crash cannot cause.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -11,7 +11,7 @@ use tombolo_storage::{
 };
 
 const PAYLOAD_BYTES: usize = 1000;
-/// Header and payload, a multiple of 8 as it is.
+/// The size of header and payload, already a multiple of 8.
 const FRAME_BYTES: u64 = 1040;
 
 fn disk() -> SimulatedDisk {
@@ -24,7 +24,7 @@ fn open(disk: &SimulatedDisk) -> Result<(Journal, JournalReader), OpenError> {
     Journal::open(Arc::new(disk.clone()), &options, Vec::new)
 }
 
-/// A journal of so many durable frames, each synced by itself; three fit in a segment.
+/// Writes `frames` frames and syncs each. Three fit in a segment.
 fn filled(disk: &SimulatedDisk, frames: usize) -> Vec<Position> {
     let (mut journal, _) = open(disk).unwrap();
     (0..frames)
@@ -143,8 +143,8 @@ fn foreign_files_are_left_alone() {
     assert!(disk.exists("journal/notes.txt").unwrap());
 }
 
-/// A payload may hold a copy of a whole journal, stamped with the right segment and any number: it
-/// lacks the nonce. So a torn frame full of it is a torn frame, and not damage.
+/// A payload may hold a copy of a journal with the right segment and any frame number, but it lacks the
+/// nonce. So a torn frame with such a payload counts as torn, not damaged.
 #[test]
 fn a_torn_payload_that_imitates_later_frames_is_dropped_as_torn() {
     let imitation = {
@@ -192,8 +192,7 @@ fn no_position_whatever_makes_a_reader_do_more_than_refuse() {
     }
 }
 
-/// Every single damaged byte of a journal is either refused or harmless: no reader ever gets
-/// anything but what was appended.
+/// Any single damaged byte is refused or harmless: readers get only appended payloads.
 #[test]
 fn no_damaged_byte_yields_a_frame_that_was_not_appended() {
     let intact = disk();

@@ -1,4 +1,4 @@
-//! The journal on a disk that is full, fails, or is slow, and what its calls cost on a good one.
+//! The journal copes with full, failing and slow disks, and makes few calls on a healthy one.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -119,7 +119,7 @@ fn released_segments_are_refused_to_readers_and_written_over() {
     assert!(journal.preparer().has_work());
     journal.preparer().prepare().unwrap();
     assert!(!journal.preparer().has_work());
-    // One became the next segment, two are spares, none was made.
+    // One released segment became the next, two are spares, and none was created.
     assert_eq!(
         disk.list("journal").unwrap(),
         [
@@ -144,7 +144,7 @@ fn the_segment_being_written_is_never_released() {
     append(&mut journal, &HALF).unwrap();
     journal.append(&[&HALF], Vec::new).unwrap();
     assert_eq!(journal.end().segment, 2);
-    // Segment 2 has begun but is not durable: 1 is all there is.
+    // Segment 2 has begun but is not durable, so segment 1 must stay.
     journal.release_before(u64::MAX);
     assert_eq!(payloads(&reader).len(), 2);
     journal.sync().unwrap();
@@ -172,14 +172,14 @@ fn a_full_disk_refuses_appends_harms_nothing_and_ends_with_room() {
     assert_eq!(payloads(&reader).len(), 4);
 }
 
-/// As on btrfs, ZFS and overlays.
+/// This models btrfs, ZFS and overlay file systems.
 #[test]
 fn where_overwriting_takes_room_a_full_disk_refuses_a_write_and_harms_nothing() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     append(&mut journal, b"before").unwrap();
     disk.inject(Fault::CopyOnWrite);
-    // A part of the frame finds room.
+    // Only a part of the frame fits.
     disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + 100));
     for _ in 0..3 {
         let refused = append(&mut journal, &HALF);
@@ -238,7 +238,7 @@ fn without_file_descriptors_the_next_segment_waits_and_no_spare_is_given_up() {
         append(&mut journal, &HALF).unwrap();
     }
     journal.release_before(4);
-    // One of those that are released becomes segment 6, two are spares.
+    // One released segment becomes segment 6, and two become spares.
     journal.preparer().prepare().unwrap();
     for _ in 0..3 {
         append(&mut journal, &HALF).unwrap();
@@ -259,7 +259,7 @@ fn without_file_descriptors_the_next_segment_waits_and_no_spare_is_given_up() {
     assert_eq!((reader.end().segment, payloads(&reader).len()), (7, 7));
 }
 
-/// They are of another size than the next, and cannot become it.
+/// The released segments have the wrong size for reuse.
 #[test]
 fn on_a_full_disk_released_segments_make_room_for_the_next() {
     let disk = SimulatedDisk::new(0);
@@ -268,7 +268,7 @@ fn on_a_full_disk_released_segments_make_room_for_the_next() {
     for _ in 0..3 {
         append(&mut journal, &large).unwrap();
     }
-    // The only one of the right size becomes the next, and is full then.
+    // The only segment of the right size is reused and filled.
     journal.release_before(2);
     journal.preparer().prepare().unwrap();
     append(&mut journal, &large).unwrap();

@@ -1,22 +1,22 @@
-//! Known bugs inside the region, planted one at a time: a promise finds each. `tombolo simulate --mutants`
-//! plants those around the region.
+//! The invariants find each known bug planted inside the region. `tombolo simulate --mutants` plants those
+//! outside it.
 
 #![expect(clippy::print_stdout, reason = "`--no-capture` shows which world found a bug")]
 
 use tombolo_actors::planted::{Bug, plant};
 use tombolo_simulation::{Plan, hunt, run};
 
-/// In how many worlds at most a bug must be found.
+/// The most worlds allowed for finding a bug.
 const WORLDS: usize = 500;
 
-/// Whether a world takes seconds where nothing is optimized, and not minutes.
+/// Returns true if the world takes seconds rather than minutes in a debug build.
 fn is_small(seed: u64) -> bool {
     let plan = Plan::swarm(seed);
     plan.regions <= 4 && plan.run_ms <= 120_000
 }
 
-/// Hunts a bug from the world `first` on. Each test begins at a world that is known to find its bug, which
-/// saves time and nothing else: once worlds have changed, the hunt goes on with the next ones.
+/// Searches for a bug from the seed `first` on. Starting at a known failing seed only saves time: if worlds
+/// change, the search continues.
 fn assert_found(bug: Bug, first: u64) {
     let seeds = (first..).filter(|seed| is_small(*seed)).take(WORLDS);
     let caught = hunt(seeds, Plan::swarm, |plan| {

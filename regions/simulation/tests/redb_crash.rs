@@ -1,4 +1,4 @@
-//! redb over the simulated disk: what a two-phase commit returned for survives every power cut.
+//! A completed two-phase commit of redb survives every power cut of the simulated disk.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -22,12 +22,12 @@ type Verdict = Result<(), String>;
 
 fn open(disk: &SimulatedDisk) -> Result<Database, DatabaseError> {
     let file = disk.open(FILE).map_err(|error| DatabaseError::Storage(error.into()))?;
-    // Less than a transaction writes, so that some is in the file before it commits.
+    // The buffer is smaller than a transaction, so some data reaches the file before the commit.
     let backend = RedbBackend::new(file, Gathering { room_bytes: 1 << 14, has_thread: false });
     Database::builder().set_cache_size(1 << 20).create_with_backend(backend.unwrap())
 }
 
-/// A database with its table, durable in every respect.
+/// Creates a fully durable database with its table.
 fn create(disk: &SimulatedDisk) {
     disk.create(FILE).unwrap();
     disk.sync_dir("").unwrap();
@@ -67,8 +67,8 @@ fn some_rows(random: &mut Random) -> Rows {
         .collect()
 }
 
-/// Two lives on one disk. After each the database holds what was committed, or that and the
-/// transaction under way at the crash, whole.
+/// Crashes twice on one disk. Each time the committed rows must survive, with all or none of the interrupted
+/// transaction.
 fn run(seed: u64, lie: Option<Lie>) -> Verdict {
     let mut random = Random::new(seed);
     let disk = SimulatedDisk::new(random.next_u64());
@@ -113,7 +113,7 @@ fn committed_transactions_survive_whole_and_others_leave_nothing() {
     }
 }
 
-/// redb may also panic on what a lying disk leaves; that counts as found out.
+/// redb may also panic after a disk has lied. That counts as detection.
 #[test]
 fn a_disk_that_lies_about_syncs_is_found_out() {
     let caught = (0..20)
@@ -124,8 +124,8 @@ fn a_disk_that_lies_about_syncs_is_found_out() {
     assert!(caught > 0);
 }
 
-/// redb writes its magic number last, so a beginning cut short can leave a file it refuses. Nothing
-/// was in it: whoever begins a database begins again with a new file.
+/// redb writes its magic number last, so it may refuse a file whose creation was interrupted. That file held
+/// no data, so the creator starts again with a new one.
 #[test]
 fn a_beginning_cut_short_may_be_refused_and_a_new_file_never_is() {
     let mut refused = 0;

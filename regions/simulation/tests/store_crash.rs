@@ -1,12 +1,10 @@
-//! The whole store under power cuts and process ends, seed by seed: journal, overlay, state and
-//! identity together.
+//! The whole store (journal, overlay, state and identity) survives power cuts and process kills.
 //!
-//! A seed is a history of several lives on one disk. Each life does what a region's actors do, one
-//! step at a time in a random order: decide, stage, close, append, sync, publish, materialize while
-//! further groups are published, install, release, ship, stop. It ends at a random call of the
-//! disk; a random part of what was not synced is lost, and the store is opened again, crashing on
-//! the way in half the cases. What is there must be the outcome of the same decisions joined in
-//! memory, up to some group at or after the last one acknowledged, and never of half a group.
+//! Each seed runs several processes in turn on one disk. Each takes the actors' steps in random order:
+//! decide, stage, close, append, sync, publish, materialize while further groups are published, install,
+//! release, ship, stop. It crashes at a random disk call and loses a random part of the unsynced data. The
+//! test reopens the store, crashing again half the time. The result must equal the same decisions applied in
+//! memory, up to a group boundary at or after the last acknowledged group.
 //!
 //! The last test lets the disk lie, to prove that the comparison can fail.
 
@@ -50,17 +48,17 @@ use peer::Peer;
 const SEEDS: u64 = 1_000;
 const LIVES: usize = 4;
 
-/// The lives of one seed.
+/// The runs of one seed.
 struct History {
     disk: SimulatedDisk,
     random: Random,
-    /// What the disk does once there is an identity, instead of syncing.
+    /// The kind of sync that lies once the identity is written.
     lie: Option<Lie>,
     options: StoreOptions,
     identity: identity::Expected,
     model: Model,
     peer: Peer,
-    /// Whether the last life ended in good order, and the directory was not opened since.
+    /// True if the last run stopped cleanly and the directory has not been opened since.
     was_stopped: bool,
 }
 
@@ -95,7 +93,7 @@ impl History {
         rebuilt::digests_agree(&view, &self.model)
     }
 
-    /// A refusal is none of the store's faults once the disk has crashed.
+    /// Runs `step` and ignores a refusal if the disk has crashed.
     fn excuse(
         &mut self,
         step: impl FnOnce(&mut Self) -> Result<(), Failure>,
@@ -106,7 +104,7 @@ impl History {
         }
     }
 
-    /// One time in three only the process ends, and what was written stays visible, unsynced.
+    /// Cuts the power. One time in three it only kills the process, which keeps unsynced writes visible.
     fn crash(&mut self) -> Result<(), Failure> {
         if self.random.one_in(3) {
             self.disk.process_end();
@@ -117,33 +115,33 @@ impl History {
         Ok(())
     }
 
-    /// As a region boots, up to the writing of its identity.
+    /// Boots like a region, but does not yet write the identity.
     fn open(&mut self) -> Result<(Store, Identity), Failure> {
         let found = self.identity.read(&self.disk)?;
         let begun = if found.is_some() { Begun::Before } else { Begun::Now };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let store = Store::open(&disk, begun, &self.options)?;
         if core::mem::take(&mut self.was_stopped) {
-            // What was stopped in good order is in the state, all of it.
+            // After a clean stop, the state file holds everything.
             let is_empty = self.model.acknowledged() == 0;
             Failure::unless(is_empty || store.materialized == Some(store.reader.end()), || {
                 format!("after a clean stop replay begins at {:?}", store.materialized)
             })?;
         }
         let identity = match found {
-            // All peers confirm who it is.
+            // All peers confirm the incarnation.
             Some(identity) if self.random.one_in(2) => identity,
             _ => self.identity.mint(),
         };
         Ok((store, identity))
     }
 
-    /// Works until the crash, or for a while; then stops gracefully, or not.
+    /// Runs until the crash or a step limit, and then sometimes stops cleanly.
     fn live(&mut self) -> Result<(), Failure> {
         let (store, identity) = self.open()?;
         let steps = self.random.below(300);
         let gracefully = self.random.one_in(3);
-        // Few calls write the identity: a crash among them must be aimed at.
+        // Writing the identity takes few calls, so aim some crashes at them.
         let crash_at = self.random.one_in(8).then(|| 1 + self.random.below(8));
         let world = (&mut self.model, &mut self.peer, &mut self.random);
         let mut life = Life::new(store, identity.replica, world);
@@ -160,14 +158,14 @@ impl History {
         }
         if gracefully {
             life.stop()?;
-            // A disk that lies may have kept nothing of it.
+            // A lying disk may have lost the clean stop.
             self.was_stopped = self.lie.is_none();
         }
         Ok(())
     }
 }
 
-/// Everything small, so that it happens often.
+/// Picks small limits, so that the store reaches them often.
 fn options(random: &mut Random) -> StoreOptions {
     let seal_bytes = [1, 1_500, 8_000][usize::try_from(random.below(3)).unwrap()];
     let sealed_layers_max = 1 + usize::try_from(random.below(3)).unwrap();
@@ -203,14 +201,14 @@ fn what_was_acknowledged_survives_whole_and_nothing_is_invented() {
     }
 }
 
-/// With `TOMBOLO_SEED` in the environment, that seed; else one beyond those of the long test.
+/// Runs the seed in `TOMBOLO_SEED`, or else the first one beyond the long test.
 #[test]
 fn one_seed_alone_holds() {
     let seed = env::var("TOMBOLO_SEED").map_or(SEEDS, |seed| seed.parse().unwrap());
     assert_seed_holds(seed);
 }
 
-/// Regression: what one crash left half renamed could get the name at the next.
+/// Regression: a file left half renamed by one crash could become the identity at the next.
 #[test]
 fn the_identity_is_the_last_one_written_or_the_one_being_written() {
     for seed in 0..SEEDS {
@@ -229,8 +227,7 @@ fn the_identity_is_the_last_one_written_or_the_one_being_written() {
     }
 }
 
-/// Refusals and panics (redb's, on what such a disk leaves) do not count: the comparison itself must
-/// find a loss.
+/// Refusals and redb's panics do not count: the comparison itself must find a loss.
 #[test]
 fn a_disk_that_lies_about_syncs_is_found_out() {
     for lie in [Lie::SyncData, Lie::SyncDir] {

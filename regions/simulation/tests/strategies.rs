@@ -4,7 +4,7 @@ use tombolo_simulation::{FaultKind, Invariant, Plan, Weakening, run};
 
 /// Asserts that the first world which breaks under `weakening` breaks `invariant`.
 fn assert_noticed(weakening: Weakening, faults: &[FaultKind], invariant: Invariant) {
-    // The search begins where it ends soon.
+    // Start near a seed that is known to fail.
     let first = if weakening == Weakening::AsyncFailover { 9 } else { 2 };
     let violation = (first..60).find_map(|seed| {
         let mut plan = Plan::strategies(seed);

@@ -1,4 +1,4 @@
-//! Worlds as they are run by `tombolo simulate`: a few of them here, thousands by `ops/check`.
+//! These tests run a few worlds as `tombolo simulate` does. `ops/check` runs thousands.
 
 use tombolo_simulation::{FaultKind, Mutant, Plan, known_seeds, run, shrink};
 

@@ -1,5 +1,4 @@
-//! Requests that one region passes on to another. The frames between them carry a number; what it stands for
-//! is kept here.
+//! This table holds forwarded requests and their replies. Frames carry only a number that refers to them.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -12,10 +11,10 @@ use tombolo_replication::read_router::Hop;
 use super::Api;
 use crate::request::{Reply, Request, What};
 
-/// The status of an answer that stands, also of a refusal.
+/// The status of a final answer, including a refusal.
 const DONE: u16 = 200;
 
-/// The same where nothing was done, and another region may be asked.
+/// The status if nothing was done and another region may be tried.
 const NOT_DONE: u16 = 503;
 
 #[derive(Debug, Default)]
@@ -25,7 +24,7 @@ struct Kept {
     replies: BTreeMap<Vec<u8>, Reply>,
 }
 
-/// See the module. Cloning shares it.
+/// The forwarded requests and replies of a world. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PassedOn(Arc<Mutex<Kept>>);
 
@@ -49,7 +48,7 @@ impl PassedOn {
         }
     }
 
-    /// The reply that a peer's frame stands for.
+    /// Takes the reply that a peer's frame refers to.
     pub(super) fn reply(&self, reply: &ForwardReply) -> Reply {
         self.lock().replies.remove(&reply.body).unwrap_or(Reply::Unknown)
     }

@@ -1,4 +1,4 @@
-//! Counts of what was asked of the disk, so that tests can state what a step costs.
+//! The disk counts its calls, so that tests can assert the cost of a step.
 
 /// A call of the disk's interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,24 +33,24 @@ pub enum Call {
 
 const KINDS: usize = Call::SyncData as usize + 1;
 
-/// How often each call was made.
+/// The number of calls of each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CallCounts {
     counts: [u64; KINDS],
 }
 
 impl CallCounts {
-    /// How often this one.
+    /// Returns the count of `call`.
     pub fn of(&self, call: Call) -> u64 {
         self.counts[call as usize]
     }
 
-    /// How often any.
+    /// Returns the count of all calls.
     pub fn total(&self) -> u64 {
         self.counts.iter().sum()
     }
 
-    /// What was called since `earlier`.
+    /// Returns the calls made since `earlier`.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut counts = self.counts;

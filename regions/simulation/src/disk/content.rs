@@ -1,4 +1,4 @@
-//! The content of one file, live and durable.
+//! Each file has live and durable content.
 
 use std::io;
 
@@ -11,7 +11,7 @@ enum Unsynced {
     Len(usize),
 }
 
-/// Two images and what lies between them.
+/// The live and durable images of a file, and its unsynced changes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Content {
     live: Vec<u8>,
@@ -19,10 +19,10 @@ pub(super) struct Content {
     unsynced: Vec<Unsynced>,
 }
 
-/// In which pieces a write reaches the disk.
+/// The sizes at which a write can tear.
 const GRANULES_BYTES: [usize; 3] = [1, 512, 4096];
 
-/// What a log is written in.
+/// The block size of log writes.
 const BLOCK_BYTES: usize = 4096;
 
 impl Content {
@@ -47,8 +47,8 @@ impl Content {
         Ok(())
     }
 
-    /// The whole blocks in which `bytes` stand at `offset`, and where they begin. Behind them are zeros, as far as
-    /// the file goes.
+    /// Expands a write to whole blocks and returns them with their offset. Pads with zeros, at most to the
+    /// file's end.
     pub(super) fn blocks(&self, bytes: &[u8], offset: u64) -> io::Result<(Vec<u8>, u64)> {
         let at = offset;
         let offset = index(offset)?;
@@ -78,8 +78,8 @@ impl Content {
         }
     }
 
-    /// Some of what was not synced reaches the durable image after all, and the rest never will.
-    /// The live image stays: this is what a failed sync leaves behind.
+    /// Simulates a failed sync: a random part of the unsynced changes becomes durable, and the rest never
+    /// will. The live image is unchanged.
     pub(super) fn tear(&mut self, random: &mut Random) {
         match random.below(4) {
             0 => self.unsynced.clear(),
@@ -93,7 +93,7 @@ impl Content {
         }
     }
 
-    /// The power cut itself: torn, and the live image is what is left.
+    /// Tears the unsynced changes and resets the live image to the durable one.
     pub(super) fn power_cut(&mut self, random: &mut Random) {
         self.tear(random);
         self.live.clone_from(&self.durable);

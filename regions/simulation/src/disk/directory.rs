@@ -1,10 +1,10 @@
-//! The names in one folder, live and durable.
+//! Each folder has live and durable entries.
 
 use std::{collections::BTreeMap, io};
 
 use crate::Random;
 
-/// Which file bears which name.
+/// Maps file names to inodes.
 type Names = BTreeMap<String, u64>;
 
 #[derive(Clone, Debug)]
@@ -14,7 +14,7 @@ enum Unsynced {
     Rename { from: String, to: String },
 }
 
-/// Two images and what lies between them.
+/// The live and durable entries of a folder, and its unsynced changes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Directory {
     live: Names,
@@ -31,7 +31,7 @@ impl Directory {
         self.live.keys().cloned().collect()
     }
 
-    /// The files with a name.
+    /// Returns the linked inodes.
     pub(super) fn inodes(&self) -> impl Iterator<Item = u64> {
         self.live.values().copied()
     }
@@ -61,8 +61,8 @@ impl Directory {
         self.unsynced.clear();
     }
 
-    /// Half the time names were written in order and the cut came somewhere between (a journaling
-    /// file system); else each change happened or not by itself.
+    /// Keeps a prefix of the unsynced changes half the time, like a journaling file system. Otherwise keeps
+    /// or loses each independently.
     pub(super) fn power_cut(&mut self, random: &mut Random) {
         let count = self.unsynced.len() as u64;
         let in_order = random.one_in(2);
@@ -81,7 +81,7 @@ impl Directory {
     }
 }
 
-/// A rename whose source is not there, since an earlier change was lost, does nothing.
+/// Applies a change. A rename does nothing if its source was lost with an earlier change.
 fn apply(names: &mut Names, change: Unsynced) {
     match change {
         Unsynced::Link { name, inode } => {

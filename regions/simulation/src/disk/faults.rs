@@ -1,27 +1,27 @@
-//! Which faults are switched on.
+//! The disk tracks its enabled faults here.
 
 use super::Gate;
 
-/// Something that goes wrong.
+/// A fault of the simulated disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The n-th call from now (1 is the next) and every later one fail. A call that changes
     /// something may have done so; a sync has not.
     CrashAtCall(u64),
-    /// The n-th `sync_data` from now fails. As with Linux, what it was to make durable then counts
-    /// as written, whether or not it is: no later sync makes up for it.
+    /// The n-th `sync_data` from now fails. As on Linux, its data then counts as written even if it is not,
+    /// so no later sync saves it.
     FailSyncData(u64),
     /// Files together can grow to this many bytes. A write past it is cut short and fails.
     SpaceBytesMax(u64),
-    /// Overwriting takes new room, as on a file system that copies on write.
+    /// Overwriting needs new space, as on a copy-on-write file system.
     CopyOnWrite,
-    /// No file can be made or opened: the process has no file descriptor left.
+    /// Creating or opening a file fails for lack of file descriptors.
     OutOfDescriptors,
     /// Syncs of this kind do nothing and report success.
     Lie(Lie),
 }
 
-/// Which syncs lie.
+/// The kind of sync that falsely reports success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lie {
     /// `sync_data`.
@@ -38,9 +38,9 @@ pub(super) struct Faults {
     pub(super) copies_on_write: bool,
     pub(super) is_out_of_descriptors: bool,
     pub(super) lie: Option<Lie>,
-    /// Holds every sync.
+    /// Blocks every sync.
     pub(super) gate: Option<Gate>,
-    /// Holds the next sync.
+    /// Blocks the next sync.
     pub(super) next_gate: Option<Gate>,
 }
 
@@ -56,7 +56,7 @@ impl Faults {
         }
     }
 
-    /// The gate before which a sync stands that is about to begin.
+    /// Returns the gate that the starting sync must pass.
     pub(super) fn gate(&mut self) -> Option<Gate> {
         self.next_gate.take().or_else(|| self.gate.clone())
     }
@@ -65,12 +65,12 @@ impl Faults {
         *self = Self::default();
     }
 
-    /// Whether the call being made now is the one to crash at.
+    /// Counts a call and returns true if it must crash.
     pub(super) fn crashes_now(&mut self) -> bool {
         count_down(&mut self.crash_in_calls)
     }
 
-    /// Whether the sync being made now is the one to fail.
+    /// Counts a sync and returns true if it must fail.
     pub(super) fn sync_fails_now(&mut self) -> bool {
         count_down(&mut self.fail_in_syncs)
     }

@@ -1,8 +1,8 @@
-//! A gate that holds syncs until a test opens it: a slow disk without a clock.
+//! A gate blocks syncs until a test opens it. It models a slow disk without a clock.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-/// Clones are the same gate.
+/// A barrier for syncs. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Gate {
     shared: Arc<(Mutex<Passage>, Condvar)>,
@@ -20,7 +20,7 @@ impl Gate {
         Self { shared: Arc::new((Mutex::new(passage), Condvar::new())) }
     }
 
-    /// Blocks until a sync stands before the gate.
+    /// Blocks until a sync reaches the gate.
     pub fn wait_until_reached(&self) {
         let (_, changed) = &*self.shared;
         let mut passage = self.lock();
@@ -29,7 +29,7 @@ impl Gate {
         }
     }
 
-    /// Lets the syncs through, now and when they come.
+    /// Releases waiting and future syncs.
     pub fn open(&self) {
         self.lock().open = true;
         self.shared.1.notify_all();

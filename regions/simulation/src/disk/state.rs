@@ -1,4 +1,4 @@
-//! Everything the disk knows, behind one lock.
+//! One lock guards the whole state of the disk.
 
 use std::{collections::BTreeMap, io};
 
@@ -17,15 +17,14 @@ const EMFILE: i32 = 24;
 pub(super) struct State {
     random: Random,
     contents: BTreeMap<u64, Content>,
-    /// By name; the directory itself is `""`.
+    /// The folders by name. The root is `""`.
     folders: BTreeMap<String, Directory>,
     next_inode: u64,
     pub(super) calls: CallCounts,
     pub(super) faults: Faults,
     pub(super) crashed: bool,
-    /// Which run of the process this is.
+    /// The number of process restarts.
     pub(super) generation: u64,
-    /// How often the power went.
     pub(super) power_cuts: u64,
 }
 
@@ -51,7 +50,7 @@ impl State {
         }
     }
 
-    /// Makes a call, unless the crash is past; at the crash, makes it and denies it.
+    /// Runs a call unless the disk has crashed. The crashing call may take effect, but reports failure.
     pub(super) fn call<T>(
         &mut self,
         call: Call,
@@ -94,7 +93,7 @@ impl State {
         self.faults.heal();
     }
 
-    /// Everything as programs see it, durable.
+    /// Returns a fully synced copy of the live state.
     pub(super) fn image(&self) -> Self {
         let mut image = Self::new(0);
         image.next_inode = self.next_inode;
@@ -165,7 +164,7 @@ impl State {
         self.contents.get(&inode).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    /// A change that does not fit is made as far as it does, and fails.
+    /// Applies a change. If space runs out, writes the part that fits and fails.
     pub(super) fn change(&mut self, inode: u64, change: &Changed<'_>) -> io::Result<()> {
         let room = self.faults.space_bytes_max.map(|max| max.saturating_sub(self.used_bytes()));
         let content = self
@@ -215,7 +214,7 @@ impl State {
     }
 }
 
-/// Folder and name within it.
+/// Splits a path into folder and file name.
 fn split(name: &str) -> (&str, &str) {
     name.split_once('/').unwrap_or(("", name))
 }

@@ -1,11 +1,11 @@
-//! Conditions: what an acknowledged write depended on was so for who decided it.
+//! The condition of an acknowledged write must have held in the region that decided it.
 
 use tombolo_resolvers::ResolverKind;
 
 use super::item::{Item, Write};
 use super::{Asked, Broken, Condition, Promise};
 
-/// Adds every acknowledged write whose condition did not hold.
+/// Reports every acknowledged write whose condition did not hold.
 pub(super) fn check(item: &Item<'_>, broken: &mut Vec<Broken>) {
     for write in &item.writes {
         let Some(condition) = &write.operation.condition else { continue };
@@ -21,7 +21,7 @@ fn unmet(item: &Item<'_>, write: &Write<'_>, condition: &Condition) -> Option<St
         || item.may_be_settled(&write.seen, write.operation);
     let removes = |place: &usize| *item.asked(*place) == Asked::Delete;
     match condition {
-        // Among siblings it says what is replaced, whatever else there is.
+        // For siblings, the version only selects the values to replace.
         Condition::Version(_) if item.resolver == ResolverKind::Siblings => None,
         Condition::Version(named) => {
             let is_present = item.contained(named) == write.seen;

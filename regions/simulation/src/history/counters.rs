@@ -1,16 +1,16 @@
-//! Counters: the acknowledged increments that no deletion has seen, and some of those that were not
-//! answered.
+//! A counter must sum the acknowledged increments that no deletion has seen, plus any subset of the
+//! unanswered ones.
 
 use super::item::{Item, Told};
 use super::seen::Seen;
 use super::values::Objection;
 use super::{Asked, Promise};
 
-/// See the module.
+/// Checks the values of one counter.
 #[derive(Debug)]
 pub(super) struct Counter<'a> {
     item: &'a Item<'a>,
-    /// What the increments that were not answered can come to.
+    /// The possible sums of the unanswered increments.
     sums: Sums,
 }
 
@@ -54,16 +54,14 @@ fn amount(asked: &Asked) -> Option<i64> {
     }
 }
 
-/// How far apart the sums are at most that are told from each other; beyond, every number is taken for
-/// one.
+/// The widest range of sums that is tracked exactly. Beyond it, every number counts as a possible sum.
 const WIDEST: i64 = 1 << 24;
 
-/// All sums of some of a few numbers.
+/// All subset sums of a few numbers.
 #[derive(Debug)]
 struct Sums {
     lowest: i64,
-    /// For each number from the lowest sum to the highest whether it is one; empty where they are too
-    /// far apart.
+    /// One flag per number from the lowest sum to the highest. Empty if the range is too wide.
     is_sum: Vec<bool>,
 }
 
@@ -78,8 +76,8 @@ impl Sums {
         };
         let mut is_sum = vec![false; width + 1];
         is_sum[0] = true;
-        // From the lowest sum, which has all that are below 0, every other is reached by adding:
-        // a number above 0 that it has not, or what one below 0 took away.
+        // The lowest sum holds all negative amounts. Adding a positive amount or dropping a negative one
+        // raises it by the absolute value.
         for by in amounts.iter().map(|by| usize::try_from(by.unsigned_abs()).unwrap_or(usize::MAX))
         {
             for at in (by..is_sum.len()).rev() {

@@ -1,5 +1,5 @@
-//! One item, and all that was asked of it: which writes are known to be done, which others each of
-//! their authors had seen, which may have been done or not, and what every answer rests on.
+//! An item's history indexes its acknowledged writes, their causal order, its unanswered writes, and the
+//! writes behind each answer.
 
 use std::collections::BTreeMap;
 
@@ -10,26 +10,26 @@ use tombolo_resolvers::ResolverKind;
 use super::seen::Seen;
 use super::{Asked, Condition, Event, History, Operation, Outcome};
 
-/// A write that was acknowledged.
+/// An acknowledged write.
 #[derive(Debug)]
 pub(super) struct Write<'a> {
     pub(super) operation: &'a Operation,
     pub(super) dot: Dot,
-    /// Its replica, and how many writes of that came before.
+    /// The index of its stream, and its index within that stream.
     at: (usize, usize),
-    /// The others that its author had seen: all of them come before it in the item's list.
+    /// The writes that its author had seen. All precede it in the item's list.
     pub(super) seen: Seen,
-    /// Those of them that it may have replaced.
+    /// The subset of `seen` that it may have replaced.
     replaces: Seen,
 }
 
-/// An answer that says which writes it rests on.
+/// An answer that carries a version.
 #[derive(Debug)]
 pub(super) struct Told<'a> {
     pub(super) operation: &'a Operation,
-    /// The writes.
+    /// The writes in that version.
     pub(super) seen: Seen,
-    /// Those of them that none of them has replaced, by their places.
+    /// The indexes of the unreplaced writes in `seen`.
     pub(super) latest: Vec<usize>,
 }
 
@@ -39,29 +39,29 @@ struct Stream {
     replica: ReplicaId,
     seqs: Vec<u64>,
     places: Vec<usize>,
-    /// What the first so many of them may have replaced.
+    /// For each prefix of the stream, the writes that it may have replaced.
     replaced: Vec<Seen>,
 }
 
-/// See the module.
+/// All operations on one item.
 #[derive(Debug)]
 pub(super) struct Item<'a> {
     pub(super) resolver: ResolverKind,
-    /// Causes first.
+    /// The acknowledged writes, in causal order.
     pub(super) writes: Vec<Write<'a>>,
     streams: Vec<Stream>,
-    /// The places of those that delete, and of those that settle a conflict.
+    /// The indexes of the deletions and, below, of the settlements.
     deletions: Vec<usize>,
     settlements: Vec<usize>,
-    /// Writes that may have been done or not.
+    /// The writes with an unknown outcome.
     pub(super) unanswered: Vec<&'a Operation>,
-    /// In the order in which they were asked for.
+    /// The answers with a version, in request order.
     pub(super) told: Vec<Told<'a>>,
-    /// Everything, as it was asked.
+    /// All operations, in request order.
     pub(super) operations: Vec<&'a Operation>,
 }
 
-/// The items of a history, in the order of their names.
+/// Groups a history by item, ordered by table and key.
 pub(super) fn items(history: &History) -> Vec<Item<'_>> {
     let tables = history.events.iter().filter_map(|event| match event {
         Event::Table { name, resolver } => Some((name.as_str(), *resolver)),
@@ -107,7 +107,7 @@ impl<'a> Item<'a> {
         item
     }
 
-    /// Puts the acknowledged writes in order, each once, and finds out what their authors had seen.
+    /// Deduplicates the acknowledged writes, derives the writes that each had seen, and sorts them causally.
     fn learn_writes(&mut self) {
         let mut by_dot: BTreeMap<Dot, (&'a Operation, &'a VersionVector)> = BTreeMap::new();
         for operation in self.operations.iter().copied().filter(|o| !o.asked.is_read()) {
@@ -132,7 +132,7 @@ impl<'a> Item<'a> {
                 seen
             };
             let replaces = match &operation.condition {
-                // Among siblings a version names what is replaced.
+                // For siblings, the version selects the values to replace.
                 Some(Condition::Version(named)) if self.resolver == ResolverKind::Siblings => {
                     let mut named = named.clone();
                     named.meet(version);
@@ -143,7 +143,7 @@ impl<'a> Item<'a> {
             Write { operation, dot, at, seen: seen_in(version), replaces }
         });
         let mut writes: Vec<_> = writes.collect();
-        // Who has seen a write has seen what that had seen, and one more.
+        // A write has seen strictly more than any of its causes.
         writes.sort_by_key(|write| write.seen.count());
         for (place, write) in writes.iter().enumerate() {
             self.streams[write.at.0].places.push(place);
@@ -159,40 +159,40 @@ impl<'a> Item<'a> {
         self.writes = writes;
     }
 
-    /// The acknowledged writes that `version` contains.
+    /// Returns the acknowledged writes that `version` contains.
     pub(super) fn contained(&self, version: &VersionVector) -> Seen {
         let streams = self.streams.iter();
         Seen(streams.map(|stream| stream.up_to(version.get(&stream.replica))).collect())
     }
 
-    /// Whether it holds values as they were written, of which no two are alike.
+    /// Returns true for a register, whose values are unique and stored as written.
     pub(super) fn is_register(&self) -> bool {
         ResolverKind::of(DataType::Register).contains(&self.resolver)
     }
 
-    /// All acknowledged writes.
+    /// Returns all acknowledged writes.
     pub(super) fn all(&self) -> Seen {
         Seen(self.streams.iter().map(|stream| stream.places.len()).collect())
     }
 
-    /// Whether the write at `place` is one of those.
+    /// Returns true if `seen` contains the given write.
     pub(super) fn has(&self, seen: &Seen, place: usize) -> bool {
         let (stream, before) = self.writes[place].at;
         seen.of(stream) > before
     }
 
-    /// Whether `by` may have replaced the write at `place`.
+    /// Returns true if `by` may have replaced the given write.
     pub(super) fn replaces(&self, by: usize, place: usize) -> bool {
         self.has(&self.writes[by].replaces, place)
     }
 
-    /// The places of what is in `seen`.
+    /// Returns the indexes of the writes in `seen`.
     pub(super) fn all_of(&self, seen: &Seen) -> impl Iterator<Item = usize> {
         let streams = self.streams.iter().zip(&seen.0);
         streams.flat_map(|(stream, count)| stream.places[..*count].iter().copied())
     }
 
-    /// The places of what is in `seen` and not in `without`.
+    /// Returns the indexes of the writes in `seen` but not in `without`.
     pub(super) fn places(&self, seen: &Seen, without: &Seen) -> impl Iterator<Item = usize> {
         self.streams.iter().enumerate().flat_map(|(nth, stream)| {
             let to = seen.of(nth);
@@ -200,7 +200,7 @@ impl<'a> Item<'a> {
         })
     }
 
-    /// The places of those that none of them has replaced.
+    /// Returns the indexes of the unreplaced writes in `seen`.
     pub(super) fn latest(&self, seen: &Seen) -> Vec<usize> {
         let mut replaced = Seen::default();
         for (stream, count) in self.streams.iter().zip(&seen.0) {
@@ -211,29 +211,28 @@ impl<'a> Item<'a> {
         self.places(seen, &replaced).collect()
     }
 
-    /// The first write, by its place, that is in `needed` and not in `seen`.
+    /// Returns the index of the first write in `needed` but not in `seen`.
     pub(super) fn lacks(&self, seen: &Seen, needed: &Seen) -> Option<usize> {
         self.places(needed, seen).next()
     }
 
-    /// What the write at `place` asked for.
+    /// Returns the request of the given write.
     pub(super) fn asked(&self, place: usize) -> &'a Asked {
         &self.writes[place].operation.asked
     }
 
-    /// The places of the deletions in `seen`.
+    /// Returns the indexes of the deletions in `seen`.
     pub(super) fn deletions(&self, seen: &Seen) -> impl Iterator<Item = usize> {
         self.deletions.iter().copied().filter(|place| self.has(seen, *place))
     }
 
-    /// The writes that may have been done before `operation` ended, and not be known to be.
+    /// Returns the unanswered writes that began before `operation` ended.
     pub(super) fn uncertain(&self, operation: &Operation) -> impl Iterator<Item = &'a Operation> {
         let until = operation.ended.order;
         self.unanswered.iter().copied().filter(move |other| other.began.order < until)
     }
 
-    /// Whether one of its conflicts may have been settled before that: what was replaced may then be
-    /// shown again.
+    /// Returns true if a conflict may have been settled earlier, which can bring back a replaced value.
     pub(super) fn may_be_settled(&self, seen: &Seen, operation: &Operation) -> bool {
         self.settlements.iter().any(|place| self.has(seen, *place))
             || self.uncertain(operation).any(|other| other.asked == Asked::Settle)
@@ -245,16 +244,16 @@ impl Stream {
         Self { replica, seqs: Vec::new(), places: Vec::new(), replaced: Vec::new() }
     }
 
-    /// How many of its writes are known to whom knows it up to `seq`.
+    /// Counts the writes with a sequence of at most `seq`.
     fn up_to(&self, seq: u64) -> usize {
         self.seqs.partition_point(|known| *known <= seq)
     }
 }
 
-/// The writes of which nobody has said what became of them.
+/// Returns the writes whose outcome stays unknown.
 ///
-/// What was asked without a session is done where it was asked, if at all; so where that region has
-/// later answered the same name, it is known.
+/// A request without a session is never forwarded. So its outcome is known once the same region answers a
+/// retry with the same idempotency key.
 fn unanswered<'a>(history: &History, operations: &[&'a Operation]) -> Vec<&'a Operation> {
     let has_forgotten = |first: &Operation, again: &Operation| {
         history.events.iter().any(|event| match event {

@@ -1,28 +1,28 @@
-//! A history as a text, one event a line, each a JSON object: to be kept, searched and checked again.
+//! A history is stored as JSON lines, one event each, so that it can be searched and checked again.
 
 use std::io::{self, BufRead, Write};
 
 use super::{Event, History};
 
-/// Why a text is no history.
+/// An error from reading a history.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LineError {
-    /// It cannot be read.
+    /// Reading failed.
     #[error("the history cannot be read")]
     Read(#[from] io::Error),
-    /// A line is no event.
+    /// A line is not a valid event.
     #[error("line {line} of the history is no event")]
     Event {
-        /// Which, from 1.
+        /// The line number, from 1.
         line: usize,
-        /// Why.
+        /// The parser's error.
         source: serde_json::Error,
     },
 }
 
 impl History {
-    /// Writes it, one event a line.
+    /// Writes one event per line.
     pub fn write_lines(&self, to: &mut impl Write) -> io::Result<()> {
         for event in &self.events {
             serde_json::to_writer(&mut *to, event)?;
@@ -31,7 +31,7 @@ impl History {
         Ok(())
     }
 
-    /// Reads what [`Self::write_lines`] has written.
+    /// Reads the output of [`Self::write_lines`].
     pub fn read_lines(from: impl BufRead) -> Result<Self, LineError> {
         let mut events: Vec<Event> = Vec::new();
         for (text, line) in from.lines().zip(1..) {
@@ -42,7 +42,7 @@ impl History {
     }
 }
 
-/// What has a name, by that.
+/// Serializes a value through `Display` and `FromStr`.
 pub(super) mod by_name {
     use core::fmt::Display;
     use core::str::FromStr;
@@ -66,7 +66,7 @@ pub(super) mod by_name {
     }
 }
 
-/// A consistency by the name that requests give it.
+/// Serializes a consistency level by its name in requests.
 pub(super) mod consistency {
     use serde::{Deserializer, Serializer};
     use tombolo_replication::Consistency;
@@ -86,7 +86,7 @@ pub(super) mod consistency {
     }
 }
 
-/// A version as an object of replicas, each with its highest sequence.
+/// Serializes a version as a map from replica to highest sequence.
 pub(super) mod vector {
     use std::collections::BTreeMap;
 
@@ -111,7 +111,7 @@ pub(super) mod vector {
     }
 }
 
-/// The same where there may be none.
+/// Serializes an optional version.
 pub(super) mod maybe_vector {
     use serde::{Deserializer, Serializer};
     use tombolo_causality::VersionVector;
@@ -134,7 +134,7 @@ pub(super) mod maybe_vector {
     }
 }
 
-/// The name of a change, as regions show it, where there is one.
+/// Serializes an optional dot in its display form.
 pub(super) mod dot {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serializer};

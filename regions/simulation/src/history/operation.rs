@@ -1,4 +1,4 @@
-//! One operation on one item: who asked for what, where, and what became of it.
+//! An operation records one client's request on one item, and its outcome.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, RegionId, VersionVector};
@@ -7,118 +7,118 @@ use tombolo_replication::Consistency;
 
 use super::lines;
 
-/// A place in the one order of all beginnings and ends, and the time, in µs since the first.
+/// A position in the global order of operation starts and ends, with its time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moment {
-    /// Counts the moments: whoever saw a write ended after that write began.
+    /// A counter of moments. An operation that saw a write ended after that write began.
     pub order: u64,
-    /// For people: no rule looks at it.
+    /// The time in µs since the first moment. No check uses it.
     pub at_us: u64,
 }
 
-/// See the module.
+/// One request and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Who asked. Each asks one thing after the other.
+    /// The client. Each has one request in flight at a time.
     pub client: usize,
-    /// Of the client's sessions which; nothing where it sent no token.
+    /// The client's session, or `None` if it sent no token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<usize>,
-    /// What the session counts on.
+    /// The requested consistency level.
     #[serde(with = "lines::consistency")]
     pub level: Consistency,
-    /// The region that was asked.
+    /// The region that received the request.
     pub region: RegionId,
-    /// The region that answered: another where the one that was asked was behind.
+    /// The region that answered. It differs if the request was forwarded.
     pub served_by: RegionId,
     /// The table.
     pub table: String,
-    /// The item.
+    /// The item's key.
     pub key: String,
-    /// What was asked.
+    /// The request.
     pub asked: Asked,
-    /// On what condition.
+    /// The write's condition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
-    /// Under what name: whatever is asked again under the same is to be done once.
+    /// The idempotency key. Requests that share one must apply once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// When it was asked.
+    /// The moment of sending.
     pub began: Moment,
-    /// When it was answered, or nobody waited for that any more.
+    /// The moment of the answer or the timeout.
     pub ended: Moment,
-    /// What became of it.
+    /// The outcome.
     pub outcome: Outcome,
 }
 
-/// What is asked of an item. Values are JSON texts.
+/// A request on an item. Values are JSON texts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Asked {
-    /// What it shows.
+    /// Reads the visible value.
     Read,
-    /// The values of its open conflicts; of deletions that have lost nothing is told.
+    /// Reads the values of open conflicts. Losing deletions are omitted.
     ReadLost,
-    /// To replace the whole value.
+    /// Replaces the whole value.
     Put(String),
-    /// To add to a counter.
+    /// Adds to a counter.
     Increment(i64),
-    /// To change a set.
+    /// Changes a set.
     Elements {
-        /// What is to be there.
+        /// The elements to add.
         added: Vec<String>,
-        /// What is not to be there.
+        /// The elements to remove.
         removed: Vec<String>,
     },
-    /// To switch a flag.
+    /// Switches a flag.
     Switch(bool),
-    /// To remove what is shown.
+    /// Deletes the visible value.
     Delete,
-    /// To settle one of its conflicts, one way or another.
+    /// Settles one conflict, with any verdict.
     Settle,
 }
 
-/// What a write depends on.
+/// The precondition of a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Condition {
-    /// Nothing is shown.
+    /// The item has no visible value.
     Absent,
-    /// Something is shown.
+    /// The item has a visible value.
     Present,
-    /// This is the item's version; among siblings, this is what is replaced.
+    /// The item has this version. For siblings, it selects the values to replace.
     Version(#[serde(with = "lines::vector")] VersionVector),
 }
 
-/// What became of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// It was answered.
+    /// The operation succeeded.
     Done(Answer),
-    /// Nothing was done, now or later; by this code.
+    /// The operation was refused with this code and never takes effect.
     Refused(String),
-    /// It may have been done, may yet be, or never.
+    /// The operation may take effect at any time, or never.
     Unknown,
 }
 
-/// What an answer tells.
+/// The content of an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     /// The change that a write made.
     #[serde(default, with = "lines::dot", skip_serializing_if = "Option::is_none")]
     pub dot: Option<Dot>,
-    /// Which writes of the item the answer rests on: all that this contains, and no others. What else
-    /// it contains says nothing. Missing where the answer does not tell.
+    /// The version, if reported. The answer reflects exactly the item's writes that it contains. Other dots
+    /// in it mean nothing.
     #[serde(default, with = "lines::maybe_vector", skip_serializing_if = "Option::is_none")]
     pub version: Option<VersionVector>,
-    /// What the item then shows: nothing, a value, or siblings. Missing where the answer does not tell.
+    /// The visible values, if reported: none, one, or several siblings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shown: Option<Vec<String>>,
 }
 
 impl Asked {
-    /// Whether it changes nothing.
+    /// Returns true if the request changes nothing.
     pub fn is_read(&self) -> bool {
         matches!(self, Self::Read | Self::ReadLost)
     }
@@ -143,7 +143,7 @@ impl From<&datatypes::Operation> for Asked {
 }
 
 impl Operation {
-    /// What its answer told, where there was one.
+    /// Returns the answer, if the operation succeeded.
     pub fn answer(&self) -> Option<&Answer> {
         match &self.outcome {
             Outcome::Done(answer) => Some(answer),

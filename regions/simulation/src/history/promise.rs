@@ -1,55 +1,55 @@
-//! What a client is promised, each promise under a name of its own, and how one was broken.
+//! Each guarantee to clients has a name under which its violations are reported.
 
 use core::fmt;
 
 use super::Operation;
 use crate::invariant::{Invariant, Violation};
 
-/// A promise that a history can show to be broken.
+/// A guarantee that a history can disprove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Promise {
-    /// A read shows what the session wrote before.
+    /// A read includes the session's earlier writes.
     ReadYourWrites,
-    /// A read shows what the session read before.
+    /// A read includes everything that the session read earlier.
     MonotonicReads,
-    /// A write comes after those that its session made before, for everybody.
+    /// All clients see a write after its session's earlier writes.
     MonotonicWrites,
-    /// A write comes after what its session had read before, for everybody.
+    /// All clients see a write after everything that its session had read.
     WritesFollowReads,
-    /// A region shows a write only with all that its author's region had shown before, and never less
-    /// than it has shown already.
+    /// A write is visible only with everything that was visible in its origin before it. A region never
+    /// regresses.
     Causality,
-    /// What is shown is made of what was written.
+    /// Visible values derive from actual writes.
     NothingInvented,
-    /// What was refused is never seen.
+    /// A refused write is never visible.
     NothingRefused,
-    /// What is shown was not replaced by who had seen it.
+    /// A superseded write is not visible.
     NothingReplaced,
-    /// What was deleted does not come back.
+    /// A deleted value does not come back.
     NothingDeleted,
-    /// What was acknowledged is there, replaced by who had seen it, or an open conflict.
+    /// An acknowledged write is visible, superseded, or an open conflict.
     NothingLost,
-    /// A named request is done once.
+    /// An idempotent request applies once.
     Once,
     /// A condition held where the write was decided.
     Condition,
-    /// Level regions show the same.
+    /// Converged regions return the same values.
     Alike,
 }
 
-/// A promise, and what broke it.
+/// A violation of a guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broken {
-    /// Which.
+    /// The violated guarantee.
     pub promise: Promise,
-    /// The operation that shows it.
+    /// The operation that proves the violation.
     pub operation: Operation,
-    /// How.
+    /// A description of the violation.
     pub detail: String,
 }
 
 impl Promise {
-    /// The invariant that it is a part of.
+    /// Returns the invariant that covers this guarantee.
     pub fn invariant(self) -> Invariant {
         match self {
             Self::ReadYourWrites

@@ -1,5 +1,5 @@
-//! Registers: what stands was written by somebody, and by the rule of the table nothing that is known
-//! to be there comes before it.
+//! A register's value must come from an actual write, and no known write may beat it under the table's
+//! resolver.
 
 use tombolo_datatypes::JsonText;
 use tombolo_resolvers::ResolverKind;
@@ -9,12 +9,11 @@ use super::seen::Seen;
 use super::values::Objection;
 use super::{Asked, Operation, Outcome, Promise};
 
-/// See the module.
+/// Checks the values of one register.
 #[derive(Debug)]
 pub(super) struct Register<'a> {
     item: &'a Item<'a>,
-    /// Of each write where its value stands in the order of all; where there is a largest to be shown,
-    /// or a smallest.
+    /// The rank of each write's value under `max` or `min`. Empty for other resolvers.
     ranks: Vec<usize>,
 }
 
@@ -36,7 +35,7 @@ impl<'a> Register<'a> {
         Self { item, ranks }
     }
 
-    /// What is wrong with what a register shows.
+    /// Returns the violation in the visible values, if any.
     pub(super) fn objection(&self, told: &Told<'_>, shown: &[String]) -> Option<Objection> {
         let item = self.item;
         let uncertain: Vec<_> = item.uncertain(told.operation).collect();
@@ -49,7 +48,7 @@ impl<'a> Register<'a> {
         misplaced.or_else(|| missing(item, told, &uncertain, shown))
     }
 
-    /// Whether something is known to be there that stands before `value`, or to have ended it.
+    /// Reports `value` if a known write beats or deletes it.
     fn misplaced(
         &self,
         told: &Told<'_>,
@@ -71,7 +70,7 @@ impl<'a> Register<'a> {
                 authors.iter().any(|author| item.writes[*author].seen.count() == 0)
             }
             ResolverKind::Max | ResolverKind::Min => {
-                // On top of a deletion whatever is written stands.
+                // Any value written on top of a deletion can win.
                 deletions().next().is_some()
                     || uncertain.iter().any(|other| other.asked == Asked::Delete)
                     || authors.iter().any(|author| self.is_extreme(&told.seen, *author))
@@ -82,7 +81,7 @@ impl<'a> Register<'a> {
         (!stands).then(|| (Promise::NothingReplaced, detail()))
     }
 
-    /// Whether nothing larger than the value of the write at `place` is in `seen`, or nothing smaller.
+    /// Returns true if the given write has the largest (`max`) or smallest (`min`) value in `seen`.
     fn is_extreme(&self, seen: &Seen, place: usize) -> bool {
         let rank = self.ranks[place];
         let mut others = self.item.all_of(seen).map(|other| self.ranks[other]);
@@ -101,12 +100,12 @@ fn wrote_any(operations: &[&Operation], value: &str) -> bool {
     operations.iter().any(|operation| wrote(&operation.asked, value))
 }
 
-/// Which of the writes in `seen` wrote `value`, by their places.
+/// Returns the indexes of the writes of `value` in `seen`.
 fn authors(item: &Item<'_>, seen: &Seen, value: &str) -> Vec<usize> {
     item.all_of(seen).filter(|place| wrote(item.asked(*place), value)).collect()
 }
 
-/// Whether nobody can have written `value`, as far as the answer tells whom it rests on.
+/// Reports `value` if neither a write in the answer's version nor an unanswered one explains it.
 fn strange(
     item: &Item<'_>,
     told: &Told<'_>,
@@ -127,14 +126,14 @@ fn strange(
     })
 }
 
-/// Whether something must be shown and is not.
+/// Reports a value that must be visible but is not.
 fn missing(
     item: &Item<'_>,
     told: &Told<'_>,
     uncertain: &[&Operation],
     shown: &[String],
 ) -> Option<Objection> {
-    // What was not answered may have replaced it, and would then be shown itself, or be a deletion.
+    // An unanswered write may have replaced it. That write is then visible itself, or a deletion.
     if uncertain.iter().any(|other| other.asked == Asked::Delete)
         || shown.iter().any(|value| wrote_any(uncertain, value))
     {
@@ -147,7 +146,7 @@ fn missing(
     let lost = match item.resolver {
         ResolverKind::Siblings => values.find(|value| !shown.contains(value)),
         _ if !shown.is_empty() => None,
-        // It may be the deletion that stands.
+        // The deletion may be the winner.
         _ if told.latest.iter().any(|place| *item.asked(*place) == Asked::Delete) => None,
         _ => values.next(),
     };

@@ -1,11 +1,11 @@
-//! Named requests: one name, one change, wherever the first was known.
+//! An idempotency key yields only one change in any region that knows the first.
 
 use std::collections::BTreeMap;
 
 use super::item::Item;
 use super::{Broken, Promise};
 
-/// Adds every write that was done again although its author had seen the first of its name.
+/// Reports every write whose author had seen an earlier one with the same idempotency key.
 pub(super) fn check(item: &Item<'_>, broken: &mut Vec<Broken>) {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (place, write) in item.writes.iter().enumerate() {

@@ -1,5 +1,4 @@
-//! Once nobody writes and all regions have applied the same: every acknowledged write is in what they
-//! show, or an open conflict, and they show the same.
+//! After convergence, all regions must return the same values and account for every acknowledged write.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +7,7 @@ use tombolo_resolvers::ResolverKind;
 use super::item::{Item, Told};
 use super::{Asked, Broken, History, Operation, Promise};
 
-/// Adds what is missing in any region, and what two of them tell differently.
+/// Reports writes that a region lacks, and differences between regions.
 pub(super) fn check(history: &History, item: &Item<'_>, broken: &mut Vec<Broken>) {
     let Some(level_at) = history.level_at() else { return };
     let is_at_rest = |operation: &Operation| operation.began.order > level_at;
@@ -31,7 +30,7 @@ pub(super) fn check(history: &History, item: &Item<'_>, broken: &mut Vec<Broken>
     broken.extend(reads.chain(lists).fold(Alike::default(), Alike::add).broken);
 }
 
-/// A write of a register that neither stands nor was replaced, and is no open conflict either.
+/// Reports a register write that is neither the winner, superseded, nor an open conflict.
 fn unlisted(item: &Item<'_>, told: &Told<'_>, list: &Operation) -> Option<Broken> {
     let shown =
         |operation: &Operation| -> Option<Vec<String>> { operation.answer()?.shown.clone() };
@@ -43,7 +42,7 @@ fn unlisted(item: &Item<'_>, told: &Told<'_>, list: &Operation) -> Option<Broken
             | ResolverKind::Max
             | ResolverKind::Min
     );
-    // What was not answered may have replaced it; and what was settled is no open conflict.
+    // An unanswered write may have replaced it, and a settled conflict is not open.
     if !discards
         || item.may_be_settled(&told.seen, told.operation)
         || item.uncertain(told.operation).any(|other| match &other.asked {
@@ -61,7 +60,7 @@ fn unlisted(item: &Item<'_>, told: &Told<'_>, list: &Operation) -> Option<Broken
     Some(Promise::NothingLost.broken(list, format!("{missing} neither stands nor is a conflict")))
 }
 
-/// What each region showed first, by what was asked.
+/// Compares each read with the first read of its kind.
 #[derive(Debug, Default)]
 struct Alike<'a> {
     first: BTreeMap<bool, &'a Operation>,

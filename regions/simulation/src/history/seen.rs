@@ -1,22 +1,22 @@
-//! Which of an item's acknowledged writes somebody has seen: of each replica the first so many. A
-//! version says no less, and joining two is a maximum each.
+//! A set of seen writes holds a prefix of each replica's acknowledged writes to an item. Joining takes the
+//! maxima.
 
-/// See the module. The replicas are those of one item, by their places in its list.
+/// The prefix length for each replica, indexed like the item's streams.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Seen(pub(super) Vec<usize>);
 
 impl Seen {
-    /// How many of a replica's writes.
+    /// Returns the number of seen writes of one replica.
     pub(super) fn of(&self, replica: usize) -> usize {
         self.0.get(replica).copied().unwrap_or_default()
     }
 
-    /// How many writes in all.
+    /// Returns the total number of seen writes.
     pub(super) fn count(&self) -> usize {
         self.0.iter().sum()
     }
 
-    /// Adds what `other` has seen.
+    /// Adds the writes in `other`.
     pub(super) fn join(&mut self, other: &Self) {
         if self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);

@@ -1,11 +1,10 @@
-//! What sessions and regions may not fall behind.
+//! Sessions and regions must never regress.
 //!
-//! An answer names the writes that it rests on, so "not older" is asked of those and not of values:
-//! also where several write one item at the same time. Of every session it is kept what its next
-//! answers must contain: what it wrote, what it read, and what the authors of what it was shown had
-//! written and read before, through any number of sessions ("Session Guarantees for Weakly Consistent
-//! Replicated Data", Terry et al., 1994). Of every region it is kept what it has shown, to anybody:
-//! it shows no less later, and whoever shows a write of it shows that too.
+//! The checks compare the writes behind answers, not values, so they also work with concurrent writers. A
+//! session's answers must contain its own writes and reads and, transitively, those that preceded any write
+//! it saw ("Session Guarantees for Weakly Consistent Replicated Data", Terry et al., 1994). A region's
+//! answers must contain everything that it returned earlier to any client. So must any region that returns
+//! one of its later writes.
 
 use std::collections::BTreeMap;
 
@@ -15,33 +14,33 @@ use tombolo_replication::Consistency;
 use super::item::{Item, Told};
 use super::{Answer, Asked, Broken, Event, History, Operation, Outcome, Promise};
 
-/// What came before a write.
+/// The causal past of a write.
 #[derive(Clone, Debug, Default)]
 struct Past {
-    /// What its session had written.
+    /// Its session's earlier writes.
     written: VersionVector,
-    /// What its session had read, and what came before that.
+    /// Its session's earlier reads, with their past.
     read: VersionVector,
-    /// What its region had shown, and what came before that.
+    /// Its region's earlier answers, with their past.
     shown: VersionVector,
 }
 
-/// What the next answers to a session must contain.
+/// The writes that a session's next answers must contain.
 #[derive(Clone, Debug, Default)]
 struct Session {
     written: VersionVector,
     read: VersionVector,
-    /// What came before all that it was shown.
+    /// The causal past of everything that it saw.
     before: Past,
 }
 
-/// An operation that has begun and not ended.
+/// An operation in flight.
 #[derive(Debug)]
 struct Begun {
-    /// What the region that is to answer had shown by then; nothing is known where one has forgotten
-    /// something since.
+    /// The writes that the serving region had returned by then. `None` if any region may have lost data
+    /// since.
     shown: Option<VersionVector>,
-    /// It was asked before, and may be answered as it was then.
+    /// True for a retry, which may get the original answer.
     is_repeated: bool,
 }
 
@@ -58,14 +57,14 @@ struct Watch<'a> {
     sessions: BTreeMap<(usize, usize), Session>,
     regions: BTreeMap<RegionId, VersionVector>,
     begun: BTreeMap<u64, Begun>,
-    /// What came before each write: by its change, by its name, or by when it was asked in vain.
+    /// The past of each write: by dot, by idempotency key, or by start moment if it got no dot.
     by_dot: BTreeMap<Dot, Past>,
     by_name: BTreeMap<&'a str, Past>,
     by_moment: BTreeMap<u64, Past>,
     broken: Vec<Broken>,
 }
 
-/// Everything that was shown too little, or too early.
+/// Returns all violations of session guarantees and causality.
 pub(super) fn broken(history: &History, items: &[Item<'_>]) -> Vec<Broken> {
     let mut moments: Vec<(u64, Moment<'_>)> = Vec::new();
     for event in &history.events {
@@ -100,7 +99,7 @@ impl Past {
 }
 
 impl Session {
-    /// What comes before its next write.
+    /// Returns the causal past of the session's next write.
     fn past(&self) -> Past {
         let mut read = self.read.clone();
         read.join(&self.before.written);
@@ -108,7 +107,7 @@ impl Session {
         Past { written: self.written.clone(), read, shown: self.before.shown.clone() }
     }
 
-    /// What the answer to `operation` must contain, by the first promise that asks for it.
+    /// Returns the writes that the answer must contain under each guarantee, in reporting order.
     fn demands(&self, operation: &Operation) -> Vec<(Promise, &VersionVector)> {
         let Self { written, read, before } = self;
         let others = [
@@ -134,7 +133,7 @@ impl Session {
 }
 
 impl<'a> Watch<'a> {
-    /// What it showed before is not held against it, nor what it answers just now.
+    /// Discards the region's earlier answers and exempts the answers in flight.
     fn forgot(&mut self, region: RegionId) {
         self.regions.remove(&region);
         self.begun.values_mut().for_each(|begun| begun.shown = None);
@@ -208,10 +207,10 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// What came before all that the answer shows of others.
+    /// Returns the causal past of the other writes in the answer.
     fn before(&self, told: &Told<'_>, item: &Item<'_>) -> Past {
         let answer = told.operation.answer();
-        // Of its own write the others are what its author had seen.
+        // For a write's own answer, take the writes that its author had seen.
         let own = answer
             .and_then(|answer| answer.dot)
             .and_then(|dot| told.latest.iter().find(|place| item.writes[**place].dot == dot));
@@ -225,7 +224,7 @@ impl<'a> Watch<'a> {
                 before.join(past);
             }
         }
-        // One without an answer is seen by what it wrote, where nobody else writes that.
+        // Recognize an unanswered write by its value, unless a known write has the same one.
         let shown = answer.and_then(|answer| answer.shown.as_ref()).into_iter().flatten();
         for value in shown.filter(|_| item.is_register()) {
             let wrote = |o: &Operation| matches!(&o.asked, Asked::Put(written) if written == value);
@@ -242,7 +241,7 @@ impl<'a> Watch<'a> {
         before
     }
 
-    /// Whether the answer lacks a write of the item that its session or its region must show.
+    /// Reports an answer that lacks a write required by its session or region.
     fn compare(&mut self, told: &Told<'_>, item: &Item<'_>, begun: &Begun) {
         let operation = told.operation;
         let session = self.session(operation).cloned().unwrap_or_default();
@@ -256,8 +255,7 @@ impl<'a> Watch<'a> {
         self.broken.extend(found);
     }
 
-    /// An answer that there is nothing, and not what that rests on: somebody must have deleted what
-    /// the session has to be shown.
+    /// Checks an empty answer without a version. Only a deletion excuses the absence of a required write.
     fn shows_nothing(&mut self, operation: &Operation, item: &Item<'_>) {
         let is_empty = operation.answer().and_then(|answer| answer.shown.as_ref());
         let until = operation.ended.order;

@@ -1,11 +1,10 @@
-//! Flags, and the elements of sets: on or off, and where two that had not seen each other said
-//! otherwise, the side that wins.
+//! Flags and set elements are on or off. The resolver picks the winning side between concurrent writes.
 //!
-//! A write takes away what it was shown, and what had lost there never comes to stand again by
-//! itself. So only those writes count that no other has seen.
+//! A write replaces the value that it saw, and a losing write never wins again by itself. So only writes that
+//! no other write has seen count.
 //!
-//! A number is one element in whatever digits. Where removings win and it was written in several, it is
-//! not judged: a removing misses an adding in digits that its region did not have.
+//! A number is one element however it is spelled. Under remove-wins, a number with several spellings is not
+//! checked: a removal misses an add whose spelling its region lacked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,26 +16,26 @@ use super::seen::Seen;
 use super::values::Objection;
 use super::{Asked, Operation, Promise};
 
-/// Which writes say of an element that it is there, or that it is not.
+/// The writes that add (true) or remove (false) an element.
 type Said = Vec<(usize, bool)>;
 
-/// What was said of each element of a set.
+/// Checks the elements of one set.
 #[derive(Debug)]
 pub(super) struct Elements<'a> {
     item: &'a Item<'a>,
     said: BTreeMap<Element, Said>,
-    /// All elements as they were written.
+    /// All elements in their written spellings.
     digits: BTreeSet<Element>,
 }
 
-/// Which side those take who have seen each other's writes, or the one that wins.
+/// Returns the side that all writes share, or the winning side if they differ.
 fn stands(resolver: ResolverKind, mut sides: impl Iterator<Item = bool>) -> Option<bool> {
     let wins = matches!(resolver, ResolverKind::AddWins | ResolverKind::EnableWins);
     let first = sides.next()?;
     Some(if first == wins || sides.any(|side| side == wins) { wins } else { !wins })
 }
 
-/// What is wrong with what a flag shows.
+/// Returns the violation in a flag's visible value, if any.
 pub(super) fn flag_objection(
     item: &Item<'_>,
     told: &Told<'_>,
@@ -57,7 +56,7 @@ pub(super) fn flag_objection(
     differs(shown, &expected, || format!("{shown:?} is not {expected:?}"))
 }
 
-/// Missing, come back, or made up.
+/// Classifies a mismatch as a lost, resurrected or superseded value.
 fn differs(
     shown: &[String],
     expected: &[String],
@@ -83,7 +82,7 @@ impl<'a> Elements<'a> {
                 let named = named.iter().find(|(named, _)| named.is_same(&element));
                 let side = named.map(|(_, side)| *side);
                 let side = side.or_else(|| {
-                    // What is shown and not listed is removed.
+                    // A put or delete removes the visible elements that it does not list.
                     let clears = matches!(item.asked(place), Asked::Put(_) | Asked::Delete);
                     let seen = &item.writes[place].seen;
                     (clears && elements.is_there(&said, seen) == Some(true)).then_some(false)
@@ -96,7 +95,7 @@ impl<'a> Elements<'a> {
         elements
     }
 
-    /// Whether an element is there for who has seen these writes; nothing where none speaks of it.
+    /// Returns whether the element is present after the writes in `seen`, or `None` if none touches it.
     fn is_there(&self, said: &[(usize, bool)], seen: &Seen) -> Option<bool> {
         let item = self.item;
         let said = || said.iter().filter(|(place, _)| item.has(seen, *place));
@@ -149,7 +148,7 @@ impl<'a> Elements<'a> {
     }
 }
 
-/// The elements that a write names, each with whether it is to be there.
+/// Returns the elements that a write lists, with true for added ones.
 fn named(asked: &Asked) -> Vec<(Element, bool)> {
     let element = |text: &String| Element::from_checked(text);
     match asked {

@@ -1,4 +1,4 @@
-//! That what is planted is found, one violation of each promise, and nothing else.
+//! The checks find a planted violation of each guarantee, and nothing else.
 
 mod requests;
 mod rest;
@@ -11,8 +11,8 @@ use tombolo_resolvers::ResolverKind;
 
 use super::*;
 
-/// A history written by hand, of the item `k` of one table: each operation ends before the next
-/// begins. A region is a letter; so is a session, by who has it.
+/// A handwritten, sequential history of item `k` in one table. Regions are letters, and each client has one
+/// session.
 #[derive(Debug)]
 struct Script(History);
 
@@ -70,17 +70,17 @@ impl Script {
         self
     }
 
-    /// The last operation is one on another item.
+    /// Moves the last operation to another item.
     fn of(self, key: &str) -> Self {
         self.but(|last| key.clone_into(&mut last.key))
     }
 
-    /// The last operation lasts as long as the whole history.
+    /// Makes the last operation span the whole history.
     fn that_began_first(self) -> Self {
         self.but(|last| last.began.order = 0)
     }
 
-    /// A write that is the change `own`, by who was shown the rest of `seen`.
+    /// Adds a write with the dot `own` whose author had seen `seen`.
     fn write(self, client: usize, asked: Asked, own: (&str, u64), seen: &[(&str, u64)]) -> Self {
         let mut contained = version(seen);
         contained.learn(dot(own));

@@ -1,20 +1,20 @@
-//! What answers show of items, held against the rule of each kind: nothing invented, nothing that was
-//! refused, replaced or deleted, and nothing missing.
+//! Each answer must follow the rule for its kind of item: no value is invented, refused, superseded, deleted
+//! or missing.
 
 use tombolo_resolvers::ResolverKind;
 
 use super::item::{Item, Told};
 use super::{Broken, Promise, counters, registers, sides};
 
-/// What is wrong with what is shown.
+/// A violated guarantee and its description.
 pub(super) type Objection = (Promise, String);
 
-/// Adds an objection for every answer that shows what it cannot.
+/// Reports every answer with an impossible value.
 pub(super) fn check(item: &Item<'_>, broken: &mut Vec<Broken>) {
     let judge = judge(item);
     for told in &item.told {
         let shown = told.operation.answer().and_then(|answer| answer.shown.as_ref());
-        // What has lost is held against what stands, once nobody writes any more.
+        // Conflict lists are checked after convergence.
         let Some(shown) = shown.filter(|_| told.operation.asked != super::Asked::ReadLost) else {
             continue;
         };

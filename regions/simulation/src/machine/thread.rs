@@ -1,4 +1,4 @@
-//! A thread of a region: tasks that run one after the other, and stand still together.
+//! A simulated thread runs its tasks one at a time and pauses them together.
 
 use core::cell::RefCell;
 use core::pin::Pin;
@@ -22,14 +22,14 @@ impl Tasks {
         }
     }
 
-    /// Drops them all.
+    /// Drops all tasks.
     pub(super) fn end(&self) {
         let tasks = self.0.take();
         drop(tasks);
     }
 }
 
-/// See the module.
+/// A future that polls a thread's tasks unless the thread is blocked.
 pub(super) struct Thread {
     machine: Rc<Machine>,
     name: &'static str,

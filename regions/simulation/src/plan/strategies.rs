@@ -1,4 +1,4 @@
-//! The plan of a world with homes, quorums and global claims.
+//! This module plans worlds with homes, quorums and global claims.
 
 use super::Plan;
 use crate::Random;
@@ -27,7 +27,7 @@ const FAULTS: [FaultKind; 17] = [
 ];
 
 impl Plan {
-    /// Three or five regions whose tables have homes, quorums and global claims.
+    /// Plans three or five regions whose tables have homes, quorums and global claims.
     pub fn strategies(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x40e5_0f7a);
         let mut plan = Self::single(seed, 1);

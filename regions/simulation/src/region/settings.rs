@@ -1,4 +1,4 @@
-//! How the regions of a world are set.
+//! This module derives region settings from a world's plan.
 
 use core::time::Duration;
 
@@ -12,13 +12,13 @@ use tombolo_topology::settings::Member;
 use crate::around::Around;
 use crate::versions::FRAME_BYTES_MAX;
 
-/// The cluster of every world.
+/// The cluster id of every world.
 pub(crate) const CLUSTER: &str = "simulated";
 
-/// How many heartbeats come between two proposals to forget removals.
+/// The heartbeats between two proposals to collect tombstones.
 const COLLECTED_EVERY_HEARTBEATS: u64 = 5;
 
-/// The settings of `region`, as operators have written them.
+/// Builds the settings of `region`.
 pub(crate) fn settings(around: &Around, region: RegionId) -> Settings {
     let tuning = &around.plan.tuning;
     let ms = Duration::from_millis;
@@ -50,7 +50,7 @@ pub(crate) fn settings(around: &Around, region: RegionId) -> Settings {
     replication.backoff_max = ms(tuning.backoff_ms_max);
     replication.identity_check = ms(tuning.identity_check_ms);
     replication.batch_bytes = tuning.batch_bytes;
-    // A damaged length swallows no more than this of what follows.
+    // This bounds the bytes that a corrupt length can swallow.
     replication.frame_bytes_max = FRAME_BYTES_MAX;
     replication.window_bytes_max = tuning.window_bytes_max;
     replication.held_back_bytes_max = tuning.held_back_bytes_max;
@@ -59,7 +59,7 @@ pub(crate) fn settings(around: &Around, region: RegionId) -> Settings {
     settings
 }
 
-/// How the world opens a directory itself, for what operators do to it while no region runs there.
+/// Returns the options with which the world opens a stopped region's directory.
 pub(crate) fn store_options(around: &mut Around) -> StoreOptions {
     let tuning = &around.plan.tuning;
     let mut journal = JournalOptions::new(around.random.next_u64());

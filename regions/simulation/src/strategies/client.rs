@@ -22,13 +22,13 @@ use crate::timeline::{Action, Call, Value};
 const ATTEMPTS_MAX: usize = 6;
 /// The time after which clients turn to a new key and leave the oldest. A write that is lost there stays lost.
 const KEY_EVERY_US: u64 = 10_000_000;
-/// The same for claims, which only a new key can grant.
+/// The key rotation interval for claims, which only a new key can grant.
 const CLAIM_EVERY_US: u64 = 3_000_000;
 
 /// A table and a key.
 type Item = (Table, u64);
 
-/// See the module.
+/// A client of the strategies workload.
 pub(super) struct Client<'a> {
     workload: &'a Workload,
     region: RegionIndex,

@@ -17,7 +17,7 @@ use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::request::{Order, Reply, What};
 
-/// See the module.
+/// The operator of the strategies workload.
 pub(super) struct Operator<'a> {
     workload: &'a Workload,
     random: Random,
@@ -41,14 +41,14 @@ impl<'a> Operator<'a> {
         loop {
             let region = self.random.index(names.len());
             match self.order(region, call(table, TableOperation::Define(shape.clone()))).await {
-                // A repetition is refused if the home has moved meanwhile.
+                // A retry is refused if the home has moved meanwhile.
                 Reply::Ordered | Reply::Refused(_) => return Ok(()),
                 _ => self.workload.be_patient(table, region).await?,
             }
         }
     }
 
-    /// Gives orders until the world heals.
+    /// Sends commands until the world heals.
     pub(super) async fn work(&mut self, tables: &[Table]) {
         let Workload { plan, names, .. } = self.workload;
         let pause_ms_max = self.random.pick([1_000, 4_000, 15_000]);

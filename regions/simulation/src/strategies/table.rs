@@ -12,7 +12,7 @@ use crate::invariant::{Invariant, Violation};
 use crate::plan::Plan;
 use crate::timeline::Timeline;
 
-/// See the module.
+/// A table of the strategies workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Table {
     /// Registers with `sync` or `semi_sync`, through failovers.
@@ -34,7 +34,7 @@ pub(super) enum Table {
 }
 
 impl Table {
-    /// The tables of a world. They are few, so that calls meet.
+    /// Picks a world's tables. They are few, so that calls contend.
     pub(super) fn choose(plan: &Plan, random: &mut Random) -> Vec<Self> {
         match plan.weakening {
             Some(Weakening::EventualReads | Weakening::AsyncFailover) => vec![Self::Failover],
@@ -81,7 +81,7 @@ impl Table {
         }
     }
 
-    /// A kind of move that keeps the promise; nothing if operators leave the table alone.
+    /// Picks a takeover that keeps the guarantee, or `None` if operators leave the table alone.
     pub(super) fn any_takeover(self, random: &mut Random) -> Option<Takeover> {
         match self {
             Self::Switchover => Some(Takeover::Planned),
@@ -95,7 +95,7 @@ impl Table {
         }
     }
 
-    /// A strategy that keeps the promise.
+    /// Picks a strategy that keeps the guarantee.
     pub(super) fn any_strategy(self, plan: &Plan, home: RegionId, random: &mut Random) -> Strategy {
         let semi_sync = |followers| Acks::SemiSync(SemiSync { followers });
         let durable =

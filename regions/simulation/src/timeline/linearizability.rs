@@ -1,10 +1,10 @@
-//! The search for an order of calls that a single register could have answered.
+//! The checker searches for an order of calls that a single register could have answered.
 //!
-//! Orders that need fewer unanswered writes come first. A state is skipped if it was reached before with
-//! a subset of those writes, so many of them cost little.
+//! It tries orders with fewer unanswered writes first. It skips a state that it reached before with a subset
+//! of those writes, so many of them cost little.
 //!
-//! Sources: "Testing and Verifying Concurrent Objects", Wing and Gong, 1993; "Testing for
-//! Linearizability", Lowe, 2017.
+//! Sources: "Testing and Verifying Concurrent Objects", Wing and Gong, 1993; "Testing for Linearizability",
+//! Lowe, 2017.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -104,7 +104,7 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
     Err(furthest.map_or(Anomaly::Undecided, Anomaly::Unexplained))
 }
 
-/// The answered calls and the unanswered writes, each in the order in which they began.
+/// Returns the answered calls and the unanswered writes, each sorted by start time.
 fn prepare(calls: &[Call]) -> (Vec<Call>, Vec<Call>) {
     let seen = calls.iter().map(|call| match call.action {
         Action::Read(value) | Action::Swap(value, _) | Action::Mismatch(value) => value,

@@ -1,5 +1,5 @@
-//! Streams of which a region has what their changes did, without the changes: it has caught up by
-//! state.
+//! A state transfer gives a region the effects of streams without their changes. The oracle records those
+//! here.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
 impl Truth {
-    /// `region`, which shows `view`, has durably taken in by states that `streams` have come so far. It
-    /// may be the only one that still has that.
+    /// Records that `region` durably adopted `streams`. It may be the only region that still has their
+    /// effects.
     pub(crate) fn adopted(
         &mut self,
         region: RegionIndex,
@@ -35,7 +35,7 @@ impl Truth {
         Ok(())
     }
 
-    /// `region` has `dot` behind it. Where it was given up for lost, what it did may be there after all.
+    /// Marks `region` as a holder of `dot`. Revives a lost change if its effect is present.
     fn is_held(
         &mut self,
         region: RegionIndex,
@@ -59,7 +59,7 @@ impl Truth {
             self.learn(&change)?;
             return Ok(Some(change));
         };
-        // An item's state has seen all that was written before the last that it has seen.
+        // An item's context covers all earlier writes of each replica in it.
         let state = view.get(&decision.item).ok().flatten();
         if state.is_some_and(|state| state.context().contains(&dot)) {
             self.lost.remove(&dot);
@@ -68,7 +68,7 @@ impl Truth {
         Ok(Some(change))
     }
 
-    /// What a lost change did is there after all.
+    /// Restores the effect of a change that was counted as lost.
     pub(super) fn comes_back(&mut self, change: &Change) -> Result<(), Violation> {
         match self.decisions.get(&change.dot) {
             Some(decision) => self.tell_anew(&decision.item.clone()),
@@ -76,7 +76,7 @@ impl Truth {
         }
     }
 
-    /// What is known of an item, from the beginning: something has turned up that lies between.
+    /// Rebuilds an item's model from scratch, because an earlier change has reappeared.
     fn tell_anew(&mut self, item: &ItemKey) -> Result<(), Violation> {
         self.items.remove(item);
         let all = self.streams.values().flatten().map(|known| &known.change);
@@ -86,7 +86,7 @@ impl Truth {
                 && !self.lost.contains(&change.dot)
         };
         let mut changes: Vec<_> = all.filter(is_of_it).cloned().collect();
-        // A change comes after all that its author had seen, whatever the stamps say.
+        // Sort causally, regardless of stamps.
         let seen = |change: &Change| -> u128 {
             seen_by(change).iter().map(|(_, seq)| u128::from(seq)).sum()
         };
@@ -94,13 +94,13 @@ impl Truth {
         changes.iter().try_for_each(|change| self.learn(change))
     }
 
-    /// `region` answers again: what it shows must be whole.
+    /// Checks that a region which resumes serving has the dependencies of all its changes.
     pub(crate) fn speaks(&self, region: RegionIndex) -> Result<(), Violation> {
         let shown = &self.promised[region].vector;
         for (replica, seq) in shown.iter() {
             let place = usize::try_from(seq - 1).unwrap_or(usize::MAX);
             let last = self.streams.get(&replica).and_then(|stream| stream.get(place));
-            // What the last of a stream had seen, those before it had not seen more of.
+            // The dependencies of a stream's last change cover those of the earlier ones.
             if let Some(last) = last.filter(|last| !shown.descends(&last.change.deps)) {
                 let (dot, deps) = (last.change.dot, &last.change.deps);
                 let detail = format!("{dot} is shown without {deps:?}, which its author had seen");

@@ -1,8 +1,8 @@
-//! One place that several regions write, and what stands there.
+//! A cell models one value that several regions write.
 //!
-//! A model of the promises by itself, without any part of what is tested: the whole list of writes,
-//! who had seen which, and the rules in a line or two each. A register is one cell, a flag another;
-//! a set has one for each element and one for whether it exists.
+//! It shares no logic with the code under test: it keeps all writes and their causal order, and applies each
+//! rule in a line or two. A register or a flag is one cell. A set has one per element and one for its
+//! existence.
 
 use core::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,52 +10,52 @@ use std::collections::{BTreeMap, BTreeSet};
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{JsonText, Outcome};
 
-/// The order of time: by stamp, then by replica.
+/// The total order of writes: by stamp, then by replica.
 pub(crate) type Time = (HybridTimestamp, ReplicaId, u64);
 
-/// Which of the writes stands.
+/// The rule that picks the winning write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// The latest of those that nobody has replaced.
+    /// The latest unreplaced write.
     Last,
     /// The earliest ever.
     First,
-    /// All that nobody has replaced.
+    /// All unreplaced writes.
     All,
     /// The largest of the present generation, ever.
     Largest,
     /// The smallest of the present generation, ever.
     Smallest,
-    /// This side, where one of its writes is replaced by nobody; else the other.
+    /// This side if it has an unreplaced write, otherwise the other.
     Side(bool),
 }
 
-/// What one change wrote.
+/// The content of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Wrote {
-    /// A value; for a flag or an element, that it is on.
+    /// A value, or "on" for a flag or an element.
     Value(Option<JsonText>),
-    /// That there is none; for a flag or an element, that it is off.
+    /// A deletion, or "off" for a flag or an element.
     Nothing,
 }
 
-/// What one change did here.
+/// The effect of one change on a cell.
 #[derive(Clone, Debug)]
 pub(crate) struct Write {
     pub(crate) dot: Dot,
     pub(crate) time: Time,
     pub(crate) wrote: Wrote,
-    /// What its author was shown, and it therefore replaces.
+    /// The writes that were visible to its author, which it replaces.
     pub(crate) replaces: BTreeSet<Dot>,
-    /// It writes nothing, and only replaces or settles.
+    /// True if it writes no value and only replaces or settles.
     pub(crate) only_replaces: bool,
-    /// What it decides about others.
+    /// Its decisions about other writes.
     pub(crate) settles: BTreeMap<Dot, Outcome>,
-    /// The deletion on top of which it was written, where that counts.
+    /// The deletion that it was written on top of, under `max` and `min`.
     pub(crate) generation: Option<Time>,
 }
 
-/// The last that was decided about a write.
+/// The latest decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Settled {
     /// The change that decided it.
@@ -63,7 +63,7 @@ pub(crate) struct Settled {
     pub(crate) outcome: Outcome,
 }
 
-/// See the module.
+/// All writes to one value, and the rule that resolves them.
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     pub(crate) rule: Rule,
@@ -97,14 +97,14 @@ impl Cell {
         self.writes.iter().filter(|write| seen.contains(&write.dot))
     }
 
-    /// The writes that nobody has replaced, as far as `seen` tells.
+    /// Returns the unreplaced writes in `seen`.
     pub(crate) fn unreplaced(&self, seen: &VersionVector) -> Vec<&Write> {
         let replaced: BTreeSet<_> = self.all(seen).flat_map(|write| &write.replaces).collect();
         let writes = self.all(seen).filter(|write| !write.only_replaces);
         writes.filter(|write| !replaced.contains(&write.dot)).collect()
     }
 
-    /// Those of them that nobody has put out of effect.
+    /// Returns the unreplaced writes that are still in effect.
     pub(crate) fn live(&self, seen: &VersionVector) -> Vec<&Write> {
         let settled = self.settled(seen);
         let mut live = self.unreplaced(seen);
@@ -112,7 +112,7 @@ impl Cell {
         live
     }
 
-    /// What was last decided about writes, and by which change.
+    /// Returns the latest decision about each settled write.
     pub(crate) fn settled(&self, seen: &VersionVector) -> BTreeMap<Dot, Settled> {
         let deciding = self.writes.iter().filter(|by| !by.settles.is_empty());
         let mut deciding: Vec<_> = deciding.filter(|by| seen.contains(&by.dot)).collect();
@@ -124,7 +124,7 @@ impl Cell {
         decided.collect()
     }
 
-    /// The writes that are out of sight below what was restored, each with the change that did so.
+    /// Returns the writes covered by a restore, each with the restoring change.
     pub(crate) fn covered(&self, seen: &VersionVector) -> BTreeMap<Dot, Dot> {
         let mut settled = self.settled(seen);
         settled.retain(|_, settled| settled.outcome == Outcome::Covered);
@@ -135,7 +135,7 @@ impl Cell {
         settled.into_iter().map(|(dot, settled)| (dot, settled.by)).collect()
     }
 
-    /// Those of them that come forth by undoing nothing that is left.
+    /// Returns the covered writes that no remaining undo can uncover.
     pub(crate) fn buried(&self, seen: &VersionVector) -> BTreeSet<Dot> {
         let mut covered = self.covered(seen);
         if !covered.is_empty() {
@@ -145,10 +145,10 @@ impl Cell {
         covered.into_keys().collect()
     }
 
-    /// The lost write that the change `by` has restored, if it is still there.
+    /// Returns the losing write that the change `by` restored, if it still exists.
     ///
-    /// A later decision by somebody who did not know of that changes nothing about it. Writes of
-    /// one value are not told apart: the one about which something was decided first counts.
+    /// A later concurrent decision does not affect this. Among writes of equal value, the one settled first
+    /// counts.
     pub(crate) fn restored(&self, by: Dot, seen: &VersionVector) -> Option<Dot> {
         let settled = self.settled(seen);
         let restored = Settled { by, outcome: Outcome::Restored };
@@ -172,7 +172,7 @@ impl Cell {
         unaware.min_by_key(|write| decided(write)).map(|lost| lost.dot)
     }
 
-    /// The write that stands; of several the latest.
+    /// Returns the winning write, or the latest of several.
     pub(crate) fn stands(&self, seen: &VersionVector) -> Option<&Write> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         match self.rule {
@@ -187,14 +187,14 @@ impl Cell {
         }
     }
 
-    /// What a write on top of `seen` replaces: what is shown, and nothing that has lost.
+    /// Returns the writes that a write on top of `seen` replaces: the visible ones, but no losers.
     pub(crate) fn replaced_by_next(&self, seen: &VersionVector) -> BTreeSet<Dot> {
         let Some(stands) = self.stands(seen) else { return BTreeSet::new() };
         let live = self.live(seen).into_iter().filter(|write| self.shares(write, stands));
         live.map(|write| write.dot).chain([stands.dot]).collect()
     }
 
-    /// The same with what that covers, and what that covers in turn.
+    /// Extends `replaced` with the writes that it covers, transitively.
     pub(crate) fn with_covered(
         &self,
         mut replaced: BTreeSet<Dot>,
@@ -211,8 +211,8 @@ impl Cell {
         }
     }
 
-    /// What has lost, and what was decided about it: what nobody has replaced, and does not stand,
-    /// or did not when it was settled.
+    /// Returns the conflicts with their outcomes: unreplaced writes that lose now, or lost when they were
+    /// settled.
     pub(crate) fn records(&self, seen: &VersionVector) -> Vec<(&Write, Outcome)> {
         let Some(stands) = self.stands(seen) else { return Vec::new() };
         let settled = self.settled(seen);
@@ -232,14 +232,14 @@ impl Cell {
         .collect()
     }
 
-    /// Whether a live write stands together with the one that does.
+    /// Returns true if a live write wins together with the winner.
     fn shares(&self, write: &Write, stands: &Write) -> bool {
         match self.rule {
-            // Who removed the same has lost nothing.
+            // Two deletions do not conflict.
             Rule::Last => write.dot == stands.dot || !(write.is_on() || stands.is_on()),
             Rule::First => write.dot == stands.dot,
             Rule::All => true,
-            // The same value has not lost, and neither has the same number in other digits.
+            // Equal values do not conflict, even if a number is spelled differently.
             Rule::Largest | Rule::Smallest => match (write.value(), stands.value()) {
                 (Some(one), Some(other)) => one.means(other),
                 (one, other) => one.is_none() && other.is_none(),
@@ -249,15 +249,15 @@ impl Cell {
     }
 }
 
-/// What was last decided about `write`; open where nothing was.
+/// Returns the latest decision about `write`, or `Open` if there is none.
 fn outcome(settled: &BTreeMap<Dot, Settled>, write: &Write) -> Outcome {
     settled.get(&write.dot).map_or(Outcome::Open, |settled| settled.outcome)
 }
 
-/// The order of `max`; of `min` with the values' order turned round.
+/// Compares writes under `max`, or under `min` if `order` reverses.
 fn ranked(one: &Write, other: &Write, order: fn(Ordering) -> Ordering) -> Ordering {
     let generations = one.generation().cmp(&other.generation());
-    // A deletion is below all that is written on top of it.
+    // A deletion ranks below every write on top of it.
     let values = match (one.value(), other.value()) {
         (Some(one), Some(other)) => order(one.cmp_value(other)),
         (one, other) => one.is_some().cmp(&other.is_some()),

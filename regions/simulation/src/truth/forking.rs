@@ -1,7 +1,7 @@
-//! Histories that part, and changes that are written anew under other names.
+//! The oracle tracks forked histories and their rewritten changes.
 //!
-//! An operator puts back a copy of a directory whose dots name other changes since. The region writes the
-//! changes that only the copy has anew, under new dots. All of them must be there in the end.
+//! An operator restores a copy of a directory whose dots have since been reused. The region rewrites the
+//! changes that only the copy has under new dots. All of them must exist in the end.
 
 use std::collections::BTreeMap;
 
@@ -13,16 +13,16 @@ use super::{Truth, seen_by};
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
-/// The ends of streams up to which two histories are one.
+/// The last sequence of each stream that two histories share.
 pub(crate) type Ends = BTreeMap<ReplicaId, u64>;
 
-/// The former identity of a change that was written anew.
+/// The former identity of a rewritten change.
 #[derive(Clone, Debug)]
 pub(super) struct Renamed {
     /// The vector that its author had seen.
     seen: VersionVector,
     lives: BTreeMap<ReplicaId, Parted>,
-    /// The region that is to have it.
+    /// The region that must rewrite it.
     owed_by: Option<RegionIndex>,
 }
 
@@ -39,21 +39,21 @@ fn renamed(vector: &VersionVector, lives: &BTreeMap<ReplicaId, Parted>) -> Versi
 }
 
 impl Truth {
-    /// In the place of what `region` had beyond `ends` there is another history now.
+    /// Records that another history replaced the changes of `region` beyond `ends`.
     pub(crate) fn parts(&mut self, region: RegionIndex, ends: &Ends) -> Result<(), Violation> {
         let mut left = self.promised[region].vector.clone();
         left.end_at(ends);
         self.recovered(region, &left, true)
     }
 
-    /// Whether anybody has changes beyond these ends.
+    /// Returns true if any region has changes beyond `ends`.
     pub(crate) fn goes_beyond(&self, ends: &Ends) -> bool {
         ends.iter().any(|(life, end)| {
             self.streams.get(life).is_some_and(|stream| stream.len() as u64 > *end)
         })
     }
 
-    /// `region` is to have `change` under another name from now on; answers whether it gets one.
+    /// Expects `region` to rewrite `change` under a new dot. Returns false if the change keeps its dot.
     pub(crate) fn renames(
         &mut self,
         region: RegionIndex,
@@ -71,13 +71,13 @@ impl Truth {
         parted.is_some()
     }
 
-    /// `region` has lost its directory, and with it what it was still to write anew.
+    /// Cancels the pending rewrites of a region that lost its directory.
     pub(crate) fn owes_nothing(&mut self, region: RegionIndex) {
         let owed = self.renamed.values_mut().filter(|renamed| renamed.owed_by == Some(region));
         owed.for_each(|renamed| renamed.owed_by = None);
     }
 
-    /// Whether all is there that was to be written anew.
+    /// Checks that all expected rewrites happened.
     pub(crate) fn check_renamed(&self) -> Result<(), Violation> {
         let takes_part = |region| self.members().contains(self.names[region]);
         let mut owed =
@@ -88,13 +88,13 @@ impl Truth {
         }
     }
 
-    /// The vector that the author of a change had seen.
+    /// Returns the vector on which the change was originally decided.
     pub(super) fn decided_on(&self, change: &Change) -> VersionVector {
         let renamed = self.renamed.get(&change.dot);
         renamed.map_or_else(|| seen_by(change), |renamed| renamed.seen.clone())
     }
 
-    /// A version that a client has named, as it is called where the change is called `dot`.
+    /// Translates a client's version into the dots of the history that contains `dot`.
     pub(super) fn named_in(&self, dot: &Dot, version: &VersionVector) -> VersionVector {
         match self.renamed.get(dot) {
             Some(Renamed { lives, .. }) => renamed(version, lives),
@@ -102,7 +102,7 @@ impl Truth {
         }
     }
 
-    /// The same of a change.
+    /// Translates a single dot in the same way.
     pub(super) fn called_in(&self, dot: &Dot, called: Dot) -> Dot {
         let lives = self.renamed.get(dot).map(|renamed| &renamed.lives);
         match lives.and_then(|lives| lives.get(&called.replica)) {

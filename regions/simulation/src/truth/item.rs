@@ -1,5 +1,4 @@
-//! An item of any type, as the promises tell of it: what operations write, what is shown, and what
-//! has lost.
+//! The item model derives the visible values and conflicts of any data type from its operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,34 +8,34 @@ use tombolo_resolvers::ResolverKind;
 
 use super::cell::{Cell, Rule, Time, Write, Wrote};
 
-/// Who wrote, when, and what it had seen.
+/// The dot, time and causal context of a write.
 #[derive(Clone, Debug)]
 pub(crate) struct Author {
     pub(crate) dot: Dot,
     pub(crate) time: Time,
     pub(crate) seen: VersionVector,
-    /// What a conditional write names, which is what it replaces.
+    /// The version in the write's condition, which it replaces.
     pub(crate) named: Option<VersionVector>,
-    /// Up to where it had forgotten removals: those no version names any more.
+    /// The author's collection horizon. Versions no longer include tombstones below it.
     pub(crate) forgotten: VersionVector,
-    /// Up to where all had forgotten removals before this came, though it had not seen them: those are
-    /// nowhere any more, and win against nothing.
+    /// The collection horizon when a rewritten change arrived. Tombstones below it are gone everywhere and
+    /// cannot win, even if the author had not seen them.
     pub(crate) outlived: VersionVector,
 }
 
-/// See the module.
+/// The model of one item.
 #[derive(Clone, Debug)]
 pub(crate) struct Item {
     data_type: DataType,
     rule: Rule,
-    /// A register's or a flag's.
+    /// The cell of a register or flag.
     whole: Cell,
-    /// A set's.
+    /// The cells of a set.
     elements: BTreeMap<Element, Cell>,
-    /// By what a counter or a set exists.
+    /// The writes that make a counter or set exist.
     exists: Cell,
     increments: Vec<(Dot, i64)>,
-    /// The deletions of a counter, and what each had seen.
+    /// The deletions of a counter, each with the vector that it had seen.
     resets: Vec<(Dot, VersionVector)>,
 }
 
@@ -62,7 +61,7 @@ impl Item {
         }
     }
 
-    /// What is shown, as JSON; of siblings all, earliest first; nothing where there is no item.
+    /// Returns the visible values as JSON, siblings earliest first. Empty if the item is absent.
     pub(crate) fn shown(&self, seen: &VersionVector) -> Vec<String> {
         let exists = !self.exists.live(seen).is_empty();
         match self.data_type {
@@ -92,7 +91,7 @@ impl Item {
         }
     }
 
-    /// The increments that no deletion has seen.
+    /// Sums the increments that no deletion has seen.
     fn sum(&self, seen: &VersionVector) -> i128 {
         let resets = || self.resets.iter().filter(|(dot, _)| seen.contains(dot));
         let counts = |(dot, _): &&(Dot, i64)| {
@@ -101,7 +100,7 @@ impl Item {
         self.increments.iter().filter(counts).map(|(_, by)| i128::from(*by)).sum()
     }
 
-    /// The dots of everything that has lost, each with its element and what was decided about it.
+    /// Returns the element, dot and outcome of every conflict.
     pub(crate) fn records(
         &self,
         seen: &VersionVector,
@@ -115,7 +114,7 @@ impl Item {
         records.collect()
     }
 
-    /// A change that was made: it was not refused.
+    /// Applies an accepted operation.
     pub(crate) fn apply(&mut self, author: &Author, operation: &Operation) {
         for cell in self.elements.values_mut().chain([&mut self.whole]) {
             let buried = cell.buried(&author.seen);
@@ -152,8 +151,8 @@ impl Item {
         }
     }
 
-    /// An element that is shown and not listed is removed. A number is removed in the digits that it had
-    /// where it is listed in others.
+    /// Replaces a set, removing the visible elements that are not listed. A respelled number loses its old
+    /// spelling.
     fn put_elements(&mut self, author: &Author, value: &JsonText) {
         let listed = value.elements().unwrap_or_default();
         let listed = Element::each_once(listed.iter().filter_map(Element::new));
@@ -163,7 +162,7 @@ impl Item {
         self.touch(author, listed.into_iter().collect(), removed);
     }
 
-    /// Adds a number in the digits that it has, or in its own, and removes it in both.
+    /// Adds a number in its stored spellings, or as given if it has none. Removes it in both.
     fn change_elements(&mut self, author: &Author, added: &[Element], removed: &[Element]) {
         let added = self.in_own_digits(added.iter().cloned(), author);
         let digits = |element: &Element| self.digits(element, &author.seen);
@@ -183,7 +182,7 @@ impl Item {
         in_own.collect()
     }
 
-    /// In which digits a number was added by somebody whom nobody has replaced.
+    /// Returns the spellings in which a number has a live add.
     fn digits(&self, element: &Element, seen: &VersionVector) -> Vec<Element> {
         let is_added = |cell: &Cell| cell.live(seen).iter().any(|w| w.wrote != Wrote::Nothing);
         let exists = !self.exists.live(seen).is_empty();
@@ -208,7 +207,7 @@ impl Item {
     fn delete(&mut self, author: &Author) {
         match self.data_type {
             DataType::Register => remove(&mut self.whole, author),
-            // Nothing is left of it, what has lost or was settled included.
+            // Deleting a flag also removes its open and settled conflicts.
             DataType::Flag => {
                 let left = self.whole.unreplaced(&author.seen);
                 let left = left.iter().map(|write| write.dot).collect();
@@ -252,7 +251,7 @@ impl Item {
         }
     }
 
-    /// It never was: every trace of it was lost.
+    /// Erases a change that was lost everywhere.
     pub(crate) fn forget(&mut self, dot: Dot) {
         let cells = self.elements.values_mut().chain([&mut self.whole, &mut self.exists]);
         cells.for_each(|cell| cell.writes.retain(|write| write.dot != dot));
@@ -297,7 +296,7 @@ fn written(cell: &Cell, author: &Author, wrote: Wrote) -> Write {
     Write { wrote, generation, only_replaces: false, ..ending(author, replaces) }
 }
 
-/// Writes nothing.
+/// Builds a write that only replaces others.
 fn ending(author: &Author, replaces: BTreeSet<Dot>) -> Write {
     Write {
         dot: author.dot,
@@ -310,12 +309,12 @@ fn ending(author: &Author, replaces: BTreeSet<Dot>) -> Write {
     }
 }
 
-/// Only decides about `lost`.
+/// Builds a write that only settles `lost`.
 fn settling(author: &Author, lost: Dot, outcome: Outcome) -> Write {
     Write { settles: [(lost, outcome)].into(), ..ending(author, BTreeSet::new()) }
 }
 
-/// Writes `lost` anew. What was in effect is covered, and comes forth when this is undone.
+/// Builds a write that restores `lost`. It covers the writes in effect until it is undone.
 fn restoring(cell: &Cell, author: &Author, lost: Dot, wrote: Wrote) -> Write {
     let replaced = cell.replaced_by_next(&author.seen);
     let live = cell.live(&author.seen).iter().map(|write| write.dot).collect();
@@ -324,8 +323,7 @@ fn restoring(cell: &Cell, author: &Author, lost: Dot, wrote: Wrote) -> Write {
     Write { settles, replaces: &replaced - &live, ..written(cell, author, wrote) }
 }
 
-/// Takes back what was decided about `lost`: what was written anew, where it is in effect, and with
-/// it what it covers.
+/// Builds a write that reopens `lost`. It removes any restore still in effect and uncovers the writes below.
 fn undoing(cell: &Cell, author: &Author, lost: Dot) -> Write {
     let mut undoing = settling(author, lost, Outcome::Open);
     let live = cell.live(&author.seen).into_iter().map(|write| write.dot);

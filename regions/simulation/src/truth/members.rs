@@ -1,8 +1,8 @@
-//! Who takes part and who orders, as the lists of members tell that became durable anywhere.
+//! The oracle tracks every membership list that became durable anywhere.
 //!
-//! Each list has an epoch. A majority or the first member orders the next list, once. Who is not on
-//! the list that it has seen writes nothing, and of who was removed nobody who knows of it takes
-//! anything that no other region had before.
+//! Each list has an epoch. A majority or the first member sequences the next list, once. A region must not
+//! write unless it is on the list that it knows. A region that knows of a removal accepts only those changes
+//! of the removed region that another region already had.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tombolo_replication::{Body, Change, Membership};
 use super::seen_by;
 use crate::invariant::{Invariant, Violation};
 
-/// See the module.
+/// The membership lists by epoch.
 #[derive(Debug)]
 pub(crate) struct Lists {
     founding: Arc<Membership>,
@@ -25,17 +25,16 @@ impl Lists {
         Self { founding, by_epoch: BTreeMap::new() }
     }
 
-    /// The list now.
     pub(crate) fn latest(&self) -> &Arc<Membership> {
         self.by_epoch.values().next_back().map_or(&self.founding, |(_, list)| list)
     }
 
-    /// The change that has ordered it; nothing where it is that of the beginning.
+    /// Returns the dot of the latest membership change, or `None` for the founding list.
     pub(crate) fn latest_order(&self) -> Option<Dot> {
         self.by_epoch.values().next_back().map(|(dot, _)| *dot)
     }
 
-    /// The list that a region knows which shows `seen`.
+    /// Returns the list known to a region that has applied `seen`.
     pub(crate) fn known_to(&self, seen: &VersionVector) -> &Arc<Membership> {
         self.latest_of(|dot| seen.contains(dot))
     }
@@ -45,7 +44,7 @@ impl Lists {
         known.next().map_or(&self.founding, |(_, list)| list)
     }
 
-    /// A change has become durable for the first time.
+    /// Checks and records a change that became durable for the first time.
     pub(crate) fn learn(&mut self, change: &Change) -> Result<(), Violation> {
         let is_of_items = matches!(change.body, Body::Items(_) | Body::Stub(_));
         if is_of_items && self.by_epoch.is_empty() {
@@ -78,12 +77,12 @@ impl Lists {
         Ok(())
     }
 
-    /// Nobody has `dot` any more.
+    /// Drops the list of a change that was lost everywhere.
     pub(crate) fn forget(&mut self, dot: Dot) {
         self.by_epoch.retain(|_, (by, _)| *by != dot);
     }
 
-    /// Whether a region that shows `seen` may take `change` from its author.
+    /// Returns true if a region that has applied `seen` may accept `change` from its author.
     pub(crate) fn lets_in(&self, change: &Change, seen: &VersionVector) -> bool {
         if change.dot.replica.is_agreed() {
             return true;

@@ -1,4 +1,4 @@
-//! Changes that no region can apply: each has them, shows nothing of them, and says so.
+//! The oracle tracks forged changes. Each region must store them, apply nothing of them, and report them.
 
 use std::collections::BTreeSet;
 
@@ -7,17 +7,17 @@ use tombolo_causality::{Dot, VersionVector};
 use super::Truth;
 
 impl Truth {
-    /// Somebody makes a change that cannot be applied.
+    /// Records a change that no region can apply.
     pub(crate) fn forges(&mut self, dot: Dot) {
         self.forged.insert(dot);
     }
 
-    /// How many such changes there are.
+    /// Counts the forged changes.
     pub(crate) fn forged(&self) -> usize {
         self.forged.len()
     }
 
-    /// Those of them that a region has quarantined which shows `seen`.
+    /// Returns the changes that a region with the vector `seen` must have quarantined.
     pub(crate) fn quarantined_at(&self, seen: &VersionVector) -> BTreeSet<Dot> {
         self.forged.iter().filter(|dot| seen.contains(dot)).copied().collect()
     }

@@ -1,4 +1,4 @@
-//! Durability over a restart: the changes that a region still has, and those that are lost everywhere.
+//! The oracle checks durability across restarts and tracks the changes that are lost everywhere.
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_protocol::decode_change;
@@ -9,8 +9,8 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
 impl Truth {
-    /// A region has started, and has `vector`. Where its disk is `excused` (it lied, an old image
-    /// was put back, or it was lost) what is missing there may be gone.
+    /// Records that a region started with `vector`. Changes may be missing only if its disk is `excused`: it
+    /// lied, was restored from an old image, or was lost.
     pub(crate) fn recovered(
         &mut self,
         region: RegionIndex,
@@ -31,7 +31,7 @@ impl Truth {
                 self.drop_holder(region, Dot::new(replica, lost));
             }
         }
-        // The journal tells later which changes became durable without an acknowledgement.
+        // Changes that became durable without an acknowledgement are read from the journal later.
         self.promised[region].vector.meet(vector);
         let Promised { vector, acknowledged, requests, epoch } = &mut self.promised[region];
         if excused {
@@ -42,7 +42,7 @@ impl Truth {
         Ok(())
     }
 
-    /// The journal of `region` has a change that became durable before the region could say so.
+    /// Records a change that became durable before `region` could report it.
     pub(crate) fn recovered_change(
         &mut self,
         region: RegionIndex,
@@ -58,7 +58,7 @@ impl Truth {
         let place = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
         let Some(known) = stream.get_mut(place) else { return };
         known.holders.remove(&region);
-        // A stream is lost from its end: what comes before is held by whoever holds this.
+        // A stream is lost from its end, because a holder of a change holds all earlier ones.
         while let Some(last) = stream.last()
             && last.holders.is_empty()
         {
@@ -66,8 +66,7 @@ impl Truth {
             self.lost.insert(dot);
             self.lists.forget(dot);
             self.cuts.remove(&dot);
-            // Of a table that nobody knows any more nothing is left, and its name may come to be that of
-            // another.
+            // A lost table definition takes its items with it, and its id may be reused.
             if self.tables.contains_key(&TableId(dot)) {
                 self.items.retain(|item, _| item.table != TableId(dot));
             }

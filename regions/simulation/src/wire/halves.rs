@@ -1,4 +1,4 @@
-//! The two halves of one end of a connection.
+//! Each endpoint of a connection has a read half and a write half.
 
 use core::cell::{Cell, RefCell};
 use core::pin::Pin;
@@ -13,19 +13,19 @@ use tombolo_actors::host::Connection;
 use super::Wire;
 use crate::network::{ConnectionId, RegionIndex};
 
-/// How much may have arrived at one end and not been read before the other end has to wait, in bytes.
+/// The unread bytes above which the sender must wait.
 const WINDOW_BYTES: usize = 256 << 10;
 
 /// The receive buffer of one end.
 #[derive(Debug, Default)]
 pub(super) struct End {
     frames: RefCell<VecDeque<Vec<u8>>>,
-    /// How much of the first frame has been read.
+    /// The bytes already read from the first frame.
     read: Cell<usize>,
     unread: Cell<usize>,
     is_closed: Cell<bool>,
     reader: RefCell<Option<Waker>>,
-    /// Of the other end, which waits for room here.
+    /// The waker of the sender that waits for buffer space.
     writer: RefCell<Option<Waker>>,
 }
 
@@ -155,7 +155,7 @@ impl AsyncWrite for Writing {
 impl Drop for Writing {
     fn drop(&mut self) {
         let Held { wire, connection, region } = &*self.held;
-        // One whose machine has lost its power says nothing more.
+        // A machine without power sends no close.
         if wire.with(|state| state.ends.contains_key(&(*connection, *region))) {
             wire.close(*connection, *region);
         }

@@ -1,4 +1,4 @@
-//! What goes wrong, and how it is put right again.
+//! The world injects faults and schedules their repair.
 
 use super::processes::AfterStop;
 use super::{Event, World};
@@ -10,31 +10,31 @@ use crate::random::Random;
 use crate::region::Running;
 use crate::versions::{BOTH, NEWER_ONLY, OLDER};
 
-/// Something that is put right.
+/// The repair or next step of a fault.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Mend {
-    /// What is said one way gets through again, and as fast as before.
+    /// Restores one direction of a link at full speed.
     Link { from: RegionIndex, to: RegionIndex },
-    /// A link is cut once more, for a moment, so many times.
+    /// Toggles a flapping link, about `left` more times.
     Flap { from: RegionIndex, to: RegionIndex, left: u64 },
-    /// A disk has room, and is as fast as before.
+    /// Restores a disk's space and speed.
     Disk { region: RegionIndex },
-    /// A clock is set.
+    /// Corrects a clock.
     Clock { region: RegionIndex },
-    /// A link goes on.
+    /// Resumes a paused link.
     Resume { region: RegionIndex, peer: RegionIndex },
-    /// The power goes, on a disk that has lied.
+    /// Cuts the power of a disk that has lied.
     PowerCut { region: RegionIndex },
-    /// An old image of a disk is put back.
+    /// Restores an old disk image.
     Image { region: RegionIndex },
-    /// A region that has written alone goes on from what it was before that.
+    /// Rolls a region back to before its isolated writes.
     Before { region: RegionIndex },
-    /// A region goes on from its backup.
+    /// Restores a region from its backup.
     Backup { region: RegionIndex },
 }
 
 impl World {
-    /// How long it is until the next accident, in µs.
+    /// Draws the time until the next fault, in µs.
     pub(super) fn until_next_accident(&mut self) -> u64 {
         let every_us = self.around.plan.fault_every_ms * 1_000;
         every_us / 4 + self.around.random.below(every_us * 3 / 2 + 1)
@@ -55,7 +55,7 @@ impl World {
         self.around.queue.plan(self.around.now_us + in_ms * 1_000, Event::Mend(mend));
     }
 
-    /// Something goes wrong, unless the world has healed.
+    /// Injects a random fault, unless the world has healed.
     pub(super) fn accident(&mut self) {
         if self.healed {
             return;
@@ -74,7 +74,7 @@ impl World {
             self.around.tell(|| format!("{name}: {}", faults[nth]));
             self.around.coverage.fault(faults[nth]);
             if self.around.plan.has_strategies && faults[nth] == FaultKind::DirectoryLost {
-                // Two copies outlive one disk only.
+                // Two copies survive the loss of only one disk.
                 self.around.plan.faults.retain(|fault| *fault != faults[nth]);
             }
         }
@@ -84,7 +84,7 @@ impl World {
         }
     }
 
-    /// Answers whether it could happen.
+    /// Injects `fault` if possible. Returns true if the caller should count it.
     fn strike(&mut self, fault: FaultKind, region: RegionIndex) -> bool {
         let is_up = self.regions[region].open().is_some();
         let alone = self.regions.len() == 1;
@@ -136,7 +136,7 @@ impl World {
                 if is_up && !alone && self.images[region].is_none() =>
             {
                 if fault == FaultKind::DirectoryCloned {
-                    // The region goes on meanwhile.
+                    // The region resumes after the copy.
                     self.after_stop.insert(region, AfterStop::Copy);
                     self.restart_gracefully(region);
                 } else {
@@ -144,7 +144,7 @@ impl World {
                 }
                 self.later(1_000, 20_000, Mend::Image { region });
             }
-            // Counted when it is restored.
+            // The restore counts this fault.
             FaultKind::BackupRestored if is_up && !alone => {
                 if self.backs_up(region) {
                     self.later(1_000, 20_000, Mend::Backup { region });
@@ -161,7 +161,7 @@ impl World {
             | FaultKind::ClockJumpedAhead
             | FaultKind::ClockJumpedBack
             | FaultKind::ClockDrifted => self.upset_clock(fault, region),
-            // Rows are set back to this when nobody writes any more.
+            // These rows are restored after writes have stopped.
             FaultKind::RowSetBack => {
                 self.remember_rows(region);
                 return false;
@@ -191,7 +191,7 @@ impl World {
         true
     }
 
-    /// The next version of the program, where there is one.
+    /// Upgrades the region to the next version. Returns false if there is none.
     fn upgrade(&mut self, region: RegionIndex) -> bool {
         let protocols = match self.regions[region].protocols {
             OLDER => BOTH,
@@ -262,7 +262,7 @@ impl World {
     fn set_paused(&mut self, region: RegionIndex, peer: RegionIndex, paused: bool) {
         let Running::Open(machine, opened) = &self.regions[region].running else {
             if !paused {
-                // The operator tries again until the region is there to hear it.
+                // The operator retries until the region is open.
                 let at_us = self.around.now_us + 1_000_000;
                 let again = Mend::Resume { region, peer };
                 self.around.queue.plan(at_us, Event::Mend(again));
@@ -271,7 +271,7 @@ impl World {
         };
         let (open, peer) = (opened.region.clone(), self.regions[peer].name);
         machine.run(async move {
-            // One that is no peer has no link to pause, and a disk that fails ends the region.
+            // Ignore errors: a former peer has no link, and a failing disk stops the region.
             if paused {
                 open.pause_link(peer).await.ok();
             } else {
@@ -327,7 +327,7 @@ impl World {
     }
 }
 
-/// How far a clock jumps: mostly seconds, now and then up to a month.
+/// Draws a clock jump: mostly seconds, sometimes up to a month.
 fn jump_ms(random: &mut Random) -> i64 {
     let max = if random.one_in(4) { 30 * 86_400_000 } else { 20_000 };
     1_500 + i64::try_from(random.below(max)).unwrap_or(0)

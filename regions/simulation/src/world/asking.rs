@@ -1,4 +1,4 @@
-//! Clients and regions: what is asked, what is answered, and what is held against the answer.
+//! The world sends client requests to regions and checks the replies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,6 @@ use crate::network::RegionIndex;
 use crate::region::{Region, Running};
 use crate::request::{Reply, Request, What};
 
-/// How long a client waits for an answer.
 const CLIENT_WAITS_US: u64 = 5_000_000;
 
 impl World {
@@ -50,7 +49,7 @@ impl World {
         self.ask(region, request);
     }
 
-    /// Has a region answer.
+    /// Passes a request to a region.
     pub(super) fn ask(&mut self, region: RegionIndex, request: Request) {
         let Running::Open(machine, opened) = &self.regions[region].running else {
             let (client, number, reply) = (request.client, request.number, Reply::Unreachable);
@@ -67,7 +66,7 @@ impl World {
         }
     }
 
-    /// A client was not answered: it asks again where it may, and goes on otherwise.
+    /// Retries an unanswered request if that is safe. Otherwise the client moves on.
     pub(super) fn unanswered(&mut self, client: usize) {
         match self.clients[client].again(&mut self.around) {
             Some(request) => self.send(client, request),
@@ -92,7 +91,7 @@ impl World {
         }
     }
 
-    /// The streams of a client's session end here: it no longer counts on the lost rest.
+    /// Truncates a client's session at `ends`, so that it no longer requires the lost changes.
     pub(super) fn lets_go(&mut self, client: usize, ends: &BTreeMap<ReplicaId, u64>) {
         let Some(asker) = self.clients.get(client) else { return };
         for (replica, end) in ends {
@@ -109,8 +108,8 @@ impl World {
         asker.read.end_at(ends);
     }
 
-    /// Whether all members that run show a change. One that only a region has which nobody hears may be given
-    /// up, and come back.
+    /// Returns true if all running members have applied the change. One held only by an unreachable region
+    /// may be given up and reappear.
     fn is_everywhere(&self, dot: &Dot) -> bool {
         let mut views = self.members().filter_map(Region::view).peekable();
         self.around.truth.stands(dot)
@@ -175,14 +174,14 @@ impl World {
                 client.session.saw(&context);
                 client.written.learn(dot);
                 client.read.join(&context);
-                // Whoever wrote it has it; the client may have asked another region.
+                // The author holds the change. The client may have contacted another region.
                 let names = &self.around.names;
                 let author = names.iter().position(|name| *name == dot.replica.region);
                 if let (Some(author), false) = (author, repeated) {
                     self.around.truth.acknowledged(author, dot);
                 }
             }
-            // Where it is only pending the others hear of it in time.
+            // A pending definition reaches the other regions eventually.
             Reply::Ordered | Reply::Pending => {
                 self.tables_left.pop();
             }

@@ -1,4 +1,4 @@
-//! Backups that regions write while they run, and regions that go on from one, with the code of production.
+//! Regions write and restore backups with the production code.
 
 use tombolo_causality::Incarnation;
 use tombolo_storage::backup::{self, Restoring};
@@ -11,8 +11,7 @@ use crate::network::RegionIndex;
 use crate::region::{CLUSTER, store_options};
 
 impl World {
-    /// A region writes a backup of what it shows now; answers whether there is one. One that catches up
-    /// refuses to.
+    /// Backs up a region's current view and returns true on success. A region in a state transfer refuses.
     pub(super) fn backs_up(&mut self, region: RegionIndex) -> bool {
         let backed_up = &self.regions[region];
         let Some(open) = backed_up.open().filter(|open| !open.is_catching_up()) else {
@@ -21,7 +20,7 @@ impl World {
         let (view, disk) = (open.view(), SimulatedDisk::new(0));
         let wall_ms = backed_up.hardware.wall_us(self.around.now_us) / 1_000;
         let of = (CLUSTER, open.replica(), wall_ms);
-        // Where its own disk cannot be read the region finds out by itself, and there is no backup.
+        // An unreadable disk yields no backup. The region detects that failure itself.
         let is_written = backup::back_up(&view, &disk, of, &|| true).is_ok();
         if is_written {
             let copied = self.copied(disk, (**view.vector()).clone());
@@ -30,7 +29,7 @@ impl World {
         is_written
     }
 
-    /// A region has lost its directory, and goes on from its last backup.
+    /// Erases a region's directory and restores its last backup.
     pub(super) fn restore_backup(&mut self, region: RegionIndex) {
         let copied = self.backups.remove(&region);
         let copied = copied.and_then(|copied| self.usable(region, copied));

@@ -1,4 +1,4 @@
-//! Checks of healed regions against what truly happened.
+//! The final checks compare healed regions with the oracle.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use crate::invariant::{Invariant, Violation};
 use crate::region::Region;
 use crate::truth::Item;
 
-/// A broken promise about an item, with all that is known of the item.
+/// A violation with a dump of the affected item.
 type Found = (Violation, String);
 
 impl World {
-    /// Every region shows what truly happened, and the same digest; what was refused never was.
+    /// Checks that all regions match the oracle, that digests agree, and that no refused request applied.
     pub(super) fn check_all(&mut self) {
         let members = Arc::clone(self.around.truth.members());
         let mut digests = Vec::new();
         let mut broken = Vec::new();
         for region in &self.regions {
-            // A region that catches up has items without their causes, and answers no reads.
+            // A region in a state transfer has items without their causes, and serves no reads.
             let Some(view) = region.view().filter(|_| region.answers()) else { continue };
             match view.digest(None) {
                 Ok(digest) if members.contains(region.name) => digests.push(digest),
@@ -59,7 +59,7 @@ impl World {
             .collect()
     }
 
-    /// Counts the conflicts that are kept.
+    /// Records coverage if any member keeps a conflict.
     pub(super) fn count_conflicts(&mut self) {
         let is_kept = self.around.truth.items().any(|(key, _, kind)| {
             let mut views = self.members().filter_map(Region::view);

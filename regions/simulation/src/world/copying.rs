@@ -1,8 +1,8 @@
-//! Copies of what regions had, which are put back later: images of disks, and backups.
+//! The world takes disk images and backups, and restores them later.
 //!
-//! A copy can tell more than is left on the disk that it was made of, where that has lied or lost with its
-//! power what was under way. If nobody else had heard of it, the region gives the same names to other
-//! changes. Put back, the copy is another history under these names: [`super::forking`] has the way out.
+//! A copy can hold changes that its disk later loses through a lying sync or a power cut. If no peer saw
+//! them, the region reuses their dots. Restoring the copy then forks the history, and [`super::forking`]
+//! recovers from that.
 
 use tombolo_causality::VersionVector;
 
@@ -12,24 +12,24 @@ use crate::disk::SimulatedDisk;
 use crate::network::RegionIndex;
 use crate::truth::Ends;
 
-/// See the module.
+/// A disk image or a backup.
 #[derive(Clone, Debug)]
 pub(super) struct Copied {
     disk: SimulatedDisk,
-    /// The names that mean something in it.
+    /// The changes in the copy.
     names: VersionVector,
-    /// How many names had been given when it was made.
+    /// The number of dots assigned when the copy was made.
     given: usize,
 }
 
 impl World {
-    /// Remembers a copy, in which `names` mean something.
+    /// Wraps a copy that holds the given changes.
     pub(super) fn copied(&self, disk: SimulatedDisk, names: VersionVector) -> Copied {
         Copied { disk, names, given: self.around.truth.given().len() }
     }
 
-    /// The copy of `region`, with the positions after which its history differs from what the region has
-    /// written since. Nothing, if streams of other regions differ or the world does without forks.
+    /// Returns the copy with its fork points. Returns `None` if another region's stream would fork, or if the
+    /// plan forbids a fork that it needs.
     pub(super) fn usable(
         &self,
         region: RegionIndex,
@@ -47,13 +47,13 @@ impl World {
         is_usable.then_some((disk, ends))
     }
 
-    /// Copies a directory as programs see it.
+    /// Takes an image of a region's directory.
     pub(super) fn copy_directory(&mut self, region: RegionIndex) {
         let names = self.around.truth.promised(region).clone();
         self.images[region] = Some(self.copied(self.regions[region].disk.image(), names));
     }
 
-    /// Puts that copy back in place of the directory.
+    /// Restores the region's saved image.
     pub(super) fn restore_directory(&mut self, region: RegionIndex) {
         let copied = self.images[region].take().filter(|_| !self.may_lose_the_list(region));
         if let Some((image, ends)) = copied.and_then(|copied| self.usable(region, copied)) {
@@ -62,7 +62,7 @@ impl World {
         }
     }
 
-    /// Puts `image` in place of a directory, and starts the region on it.
+    /// Replaces a directory with `image` and restarts the region.
     pub(super) fn puts_back(&mut self, region: RegionIndex, image: &SimulatedDisk) {
         self.end_process(region, false);
         self.regions[region].disk.restore(image);

@@ -1,7 +1,7 @@
-//! Second processes: a copy of a region's directory is started by mistake while the region runs.
+//! A duplicate process starts by mistake on a copy of a running region's directory.
 //!
-//! Peers that hear the region refuse the second process. Where none can, it may begin as another life of
-//! the region, and take part until an operator ends it. Its copy is thrown away in any case.
+//! Peers connected to the region refuse the duplicate. If none can, it may run as a new incarnation until an
+//! operator ends it. Its copy is always discarded.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -18,17 +18,17 @@ use crate::machine::{Hardware, Machine};
 use crate::network::{RegionIndex, beside};
 use crate::region::settings;
 
-/// See the module.
+/// A duplicate process.
 pub(super) struct Second {
     of: Process,
     machine: Rc<Machine>,
     disk: SimulatedDisk,
     region: Option<Handle>,
-    /// The faults until its start, if a peer heard the region then.
+    /// The fault counts at its start, if a peer was connected to the region then.
     calm: Option<(Coverage, Coverage)>,
 }
 
-/// All that run now, by their number.
+/// The running duplicate processes, by number.
 #[derive(Default)]
 pub(super) struct Seconds {
     begun: u64,
@@ -36,7 +36,7 @@ pub(super) struct Seconds {
 }
 
 impl World {
-    /// A copy of the directory of `region` is started while the region runs; answers whether it could be.
+    /// Starts a duplicate of `region`. Returns false if that is not possible.
     pub(super) fn start_twice(&mut self, region: RegionIndex) -> bool {
         let is_known = self.around.truth.members().contains(self.regions[region].name);
         let first = &self.regions[region];
@@ -68,18 +68,17 @@ impl World {
         true
     }
 
-    /// Whether a second process of `region` runs.
     pub(super) fn runs_twice(&self, region: RegionIndex) -> bool {
         self.seconds.running.values().any(|second| second.of.region == region)
     }
 
-    /// All that has gone wrong so far, in the world and on its network.
+    /// Returns the fault counts of the world and of its network.
     fn mishaps(&self) -> (Coverage, Coverage) {
         let on_the_wire = self.with.wire.with(|state| state.coverage.clone());
         (self.around.coverage.faults_alone(), on_the_wire)
     }
 
-    /// Whether some peer is connected with `region`, both ways, and nothing holds up either.
+    /// Returns true if `region` and some peer are connected both ways, serving and not paused.
     fn is_heard(&self, region: RegionIndex) -> bool {
         let first = &self.regions[region];
         let is_cut = |one, other| self.with.wire.with(|state| state.network.is_cut(one, other));
@@ -94,7 +93,7 @@ impl World {
             })
     }
 
-    /// A second process has opened its copy, or was refused.
+    /// Checks the result of a duplicate's start.
     pub(super) fn second_started(&mut self, number: u64, result: Result<Handle, StartError>) {
         let mishaps = self.mishaps();
         let Some(second) = self.seconds.running.get_mut(&number) else { return };
@@ -114,7 +113,7 @@ impl World {
                     );
                     self.around.violations.push(Invariant::I5.broken(detail));
                 }
-                // Nobody had heard the first, which may write any moment: the operator sees both.
+                // No peer knew of the original, which may write at any moment. The operator notices both.
                 if is_same {
                     self.end_second(number);
                 }
@@ -132,7 +131,7 @@ impl World {
         }
     }
 
-    /// An operator ends a second process, and throws its copy away.
+    /// Ends a duplicate process and discards its copy.
     pub(super) fn end_second(&mut self, number: u64) {
         let Some(second) = self.seconds.running.remove(&number) else { return };
         let name = self.regions[second.of.region].name;
@@ -144,7 +143,7 @@ impl World {
         drop(region);
     }
 
-    /// The same for all second processes of `region`, or of all regions.
+    /// Ends all duplicates of `region`, or of all regions for `None`.
     pub(super) fn end_seconds(&mut self, region: Option<RegionIndex>) {
         let running = self.seconds.running.iter();
         let of_it = running.filter(|(_, second)| region.is_none_or(|it| second.of.region == it));

@@ -1,10 +1,11 @@
-//! Forked histories, and the way out that operators have: what `tombolo recover-fork` runs.
+//! The world forks histories and recovers them with the code of `tombolo recover-fork`.
 //!
 //! ```text
 //!  cut off, a region writes alone ─▶ copied ─▶ set back to before that ─▶ gives the same names again
 //!                                       └──────────── put back ──▶ refused ─▶ written anew ─▶ starts
 //! ```
-//! A region that starts on such a copy while peers are away is stopped before it writes there.
+//!
+//! If a region starts on such a copy while its peers are away, the world stops it before it writes.
 
 use tombolo_actors::{ForkedDisk, NotRecovered, Rewritten};
 use tombolo_storage::{Begun, Retained, StorageError, Store};
@@ -21,7 +22,7 @@ use crate::region::{Running, settings, store_options};
 use crate::truth::Ends;
 
 impl World {
-    /// `region` is copied and cut off: what it writes now it writes alone. Answers whether it can be.
+    /// Copies and isolates `region`, so that no peer sees its next writes. Always returns false.
     pub(super) fn writes_alone(&mut self, region: RegionIndex) -> bool {
         if self.images[region].is_none() && !self.may_lose_the_list(region) {
             self.copy_directory(region);
@@ -30,11 +31,11 @@ impl World {
             }
             self.later(1_000, 10_000, Mend::Before { region });
         }
-        // Counted when the other history is put back.
+        // The fault counts when the other history is restored.
         false
     }
 
-    /// It goes on from that copy, and what it has written alone is kept to be put back in turn.
+    /// Rolls the region back to that copy, and saves its isolated writes to restore later.
     pub(super) fn goes_back(&mut self, region: RegionIndex) {
         for other in (0..self.regions.len()).filter(|other| *other != region) {
             self.mend(Mend::Link { from: region, to: other });
@@ -51,7 +52,7 @@ impl World {
         }
     }
 
-    /// The directory of `region` was replaced by one whose history parts from the last one at `ends`.
+    /// Records a fork at `ends`, if there are any, after the directory of `region` was replaced.
     pub(super) fn may_have_forked(&mut self, region: RegionIndex, ends: Ends) {
         self.forks.remove(&region);
         if !ends.is_empty() {
@@ -65,12 +66,12 @@ impl World {
         }
     }
 
-    /// Whether another region has the other history.
+    /// Returns true if another region holds the other history.
     pub(super) fn has_forked(&self, region: RegionIndex) -> bool {
         self.forks.get(&region).is_some_and(|ends| self.around.truth.goes_beyond(ends))
     }
 
-    /// An operator has what only this history has written anew.
+    /// Starts rewriting the changes that only this history has, as an operator would.
     pub(super) fn recover_fork(&mut self, region: RegionIndex) {
         self.end_process(region, false);
         let Self { regions, around, with, .. } = self;
@@ -92,7 +93,7 @@ impl World {
         recovering.running = Running::Starting(machine);
     }
 
-    /// The operator's attempt has ended.
+    /// Handles the result of a fork recovery.
     pub(super) fn rewritten(
         &mut self,
         region: RegionIndex,
@@ -121,7 +122,7 @@ impl World {
                 self.around.path(PathKind::ForkGivenUp);
                 self.loses_directory(region, true);
             }
-            // A peer is away, or nobody knows the other history any more.
+            // A peer is away, or no region has the other history any more.
             Err(NotRecovered::Unanswered { .. } | NotRecovered::NotForked { .. }) => {
                 let again = Event::Restart(self.regions[region].process());
                 self.around.queue.plan(self.around.now_us + 1_000_000, again);
@@ -133,7 +134,7 @@ impl World {
         }
     }
 
-    /// Learns which changes have other names now; answers how many.
+    /// Reports the rewritten changes to the oracle and returns their count.
     fn learn_renamed(
         &mut self,
         region: RegionIndex,

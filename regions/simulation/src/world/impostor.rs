@@ -1,8 +1,8 @@
-//! Changes that no region can apply. Somebody ships them who gives himself out for an earlier life of a
-//! region that is down: a peer cannot tell him from the true one.
+//! An impostor ships changes that no region can apply. It poses as an earlier incarnation of a stopped
+//! region, which a peer cannot detect.
 //!
-//! The first change of that life treats a register as a counter, or replaces a write that its author had
-//! not seen. Every region must quarantine it, show nothing of it, and go on with the change behind it.
+//! Its first change treats a register as a counter, or replaces a write that its author had not seen. Every
+//! region must quarantine that change, apply nothing of it, and continue with the next.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -30,13 +30,13 @@ use crate::region::CLUSTER;
 use crate::versions::FRAME_BYTES_MAX;
 use crate::wire::Wire;
 
-/// How many such changes there are in a world at most.
+/// The most forged changes in a world.
 const FORGED_MAX: usize = 2;
 
-/// How long an impostor waits until what he ships is durable.
+/// The time that an impostor waits for its changes to become durable.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// An impostor, and what he ships.
+/// An impostor and its forged delta.
 struct Impostor {
     replica: ReplicaId,
     delta: ItemDelta,
@@ -44,8 +44,8 @@ struct Impostor {
 }
 
 impl World {
-    /// An impostor takes the place of a region that is down, and ships to `region` what cannot be applied;
-    /// answers whether there is such a region.
+    /// Ships a forged change to `region` in the name of a stopped region. Returns false if that is not
+    /// possible.
     pub(super) fn is_deceived(&mut self, region: RegionIndex) -> bool {
         let deceived = &self.regions[region];
         let Some(view) = deceived.view().filter(|_| deceived.answers()) else { return false };
@@ -85,15 +85,15 @@ impl World {
         let wire = Rc::clone(&self.with.wire);
         self.with.tasks.spawn_local(async move {
             let impostor = Impostor { replica, delta, stamp };
-            // Where the connection fails nothing is quarantined.
+            // If the connection fails, nothing is quarantined.
             timeout(PATIENCE, impostor.ship(wire, beside(down), deceived)).await.ok();
         });
         true
     }
 
-    /// `region` has quarantined just those changes that it has and that cannot be applied.
+    /// Checks that `region` has quarantined exactly the forged changes that it holds.
     pub(super) fn check_quarantined(&mut self, region: RegionIndex) {
-        // Of a stream that was given up nobody says any more what was wrong in it.
+        // The quarantine records of an abandoned stream are lost.
         if self.around.truth.is_in_parts {
             return;
         }

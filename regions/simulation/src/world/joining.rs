@@ -1,5 +1,5 @@
-//! Regions that come to a cluster which is there already, and removed ones that come back: set up by
-//! operators on an empty directory, added, and looked after until they take part.
+//! Operators add new and removed regions to a running cluster. They start each on an empty directory and
+//! watch it until it has joined.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ use crate::network::RegionIndex;
 use crate::region::Region;
 use crate::versions::{BOTH, OLDER};
 
-/// How many regions may come to one world.
+/// The most new regions that can join one world.
 pub(super) const NEWCOMERS_MAX: usize = 3;
 
 impl World {
-    /// A region that never was in the cluster is to come; answers whether there is one.
+    /// Starts adding a new region. Returns false if none is left.
     pub(super) fn is_to_come(&mut self) -> bool {
         let Some(name) = self.to_come.pop() else { return false };
         let (index, seed) = (self.regions.len(), self.around.random.next_u64());
@@ -39,8 +39,7 @@ impl World {
         self.wish_for(name)
     }
 
-    /// A region that was removed is to come back; answers whether there is one. Its removal is agreed: no
-    /// operator asks for it any more.
+    /// Starts adding back a region whose removal is complete. Returns false if there is none.
     pub(super) fn is_to_return(&mut self) -> bool {
         let removed = self.around.truth.members().removed().iter().map(|removed| removed.region);
         let removed = removed.filter(|name| !self.is_wished(*name)).collect::<Vec<_>>();
@@ -50,7 +49,7 @@ impl World {
         let Some(index) = self.around.index_of(name) else { return false };
         self.set_up(name);
         if self.around.random.one_in(4) {
-            // It is started with the old one by mistake.
+            // The operator starts it on its old directory by mistake.
             self.restart_gracefully(index);
         } else {
             self.loses_directory(index, true);
@@ -58,19 +57,17 @@ impl World {
         self.wish_for(name)
     }
 
-    /// Whether a region was removed, and its directory is gone as well. No operator starts it before it is
-    /// to come back: several of them, each with the settings of the beginning, would find only each other
-    /// and take themselves for the cluster.
+    /// Returns true if a region was removed and has lost its directory. It stays down until it is added back:
+    /// several such regions with the founding settings would form a cluster of their own.
     pub(super) fn is_gone(&self, region: RegionIndex) -> bool {
         let Region { name, disk, .. } = &self.regions[region];
         let takes_part = self.around.truth.members().contains(*name) || self.is_wished(*name);
         !takes_part && disk.used_bytes() == 0
     }
 
-    /// Whether the list of the members could be lost with what `region` has on its disk. Nobody could then
-    /// tell a region that was added from a stranger, and operators would have to begin anew. So once members
-    /// have come or gone a directory is lost only while all others have the list for sure: those that are
-    /// down, or whose disk has lied, may come back without it.
+    /// Returns true if losing the disk of `region` could lose the membership list. Added regions would then
+    /// look like strangers, and operators would have to start over. So after a membership change, all other
+    /// members must hold the list safely. Those that are down or whose disk has lied may restart without it.
     pub(super) fn may_lose_the_list(&self, region: RegionIndex) -> bool {
         let is_sure = |other: &Region| {
             let may_lose = other.disk_has_lied || other.disk_may_be_damaged;
@@ -83,9 +80,9 @@ impl World {
         (have_changed || !self.wishes.is_empty()) && !is_safe
     }
 
-    /// Whether `region` has started on a directory from before any of the others that are members now was
-    /// added. It can ask none of them who it is, and takes them for strangers, so it would go on as a
-    /// cluster of its own: operators start it on an empty directory, with settings that name them.
+    /// Returns true if the directory of `region` predates all other current members. It cannot verify its
+    /// identity with them and would run as its own cluster. Operators restart it on an empty directory with
+    /// settings that list them.
     pub(super) fn is_from_before_all_others(&self, region: RegionIndex) -> bool {
         let own = self.regions[region].name;
         let Some(known) = self.regions[region].members() else { return false };
@@ -97,7 +94,7 @@ impl World {
         address_of(region).is_some_and(|address| self.wish(MemberCommand::Add { region, address }))
     }
 
-    /// Writes the settings of a region that comes: they name itself and a member.
+    /// Writes the settings of a joining region, which list it and one member.
     fn set_up(&mut self, region: RegionId) {
         let others = || self.members().filter(|known| known.name != region);
         let mut known: Vec<_> =
@@ -117,18 +114,18 @@ impl World {
         self.around.settings.insert(region, Arc::new(Membership::founding(named)));
     }
 
-    /// A member begins on an empty directory: where the list has changed its settings are brought up to
-    /// date. Those of the beginning may name only regions that have lost everything as well.
+    /// Updates the settings of a member that restarts empty, if the membership has changed. The founding
+    /// settings may list only regions that have lost their data too.
     pub(super) fn name_members_anew(&mut self, region: RegionIndex) {
         let name = self.regions[region].name;
-        // What it has ordered and nobody else has heard of is gone with it.
+        // Membership changes that only this region knew are lost with it.
         let members = Arc::clone(self.around.truth.members_without(region));
         if members.epoch() > 0 && members.contains(name) {
             self.write_settings(name, members.members().iter().map(|member| member.region));
         }
     }
 
-    /// A region is a member, and all know it: somebody begins to use it.
+    /// Adds a client for a region whose addition all members have confirmed.
     pub(super) fn has_come(&mut self, region: RegionId) {
         let Some(region) = self.around.index_of(region) else { return };
         let client = self.clients.len();
@@ -136,9 +133,8 @@ impl World {
         self.thinks(client);
     }
 
-    /// Operators look after those who come: one whose settings name no member that takes part is given others,
-    /// and an empty directory as well where its own is that of a life which is over, or has a list of members
-    /// already: then it goes by that, and not by the settings.
+    /// Repairs joining regions that know no serving member by giving them new settings. Also erases a
+    /// directory that belongs to an ended incarnation, or whose membership list would override the settings.
     pub(super) fn look_at_newcomers(&mut self) {
         let members = Arc::clone(self.around.truth.members());
         let names: Vec<_> = self.around.newcomers.iter().copied().collect();
@@ -154,12 +150,12 @@ impl World {
             };
             let is_known = known.members().iter().any(|member| takes_part(member.region));
             let is_any = members.members().iter().any(|member| takes_part(member.region));
-            // Whoever it knows was removed as well, so nobody tells it that its directory is of a life before.
+            // All its known peers were removed too, so none can report that its directory is outdated.
             let since = members.member(name).and_then(|member| member.since);
             let lacks_addition = since.is_some_and(|since| !open.view().vector().contains(&since));
             let is_lost = !is_known && is_any;
             let reads_settings = open.is_catching_up() && known.epoch() == 0;
-            // By its own list it has left: of its return nobody tells it.
+            // Its own list says that it was removed, and no peer reports its return.
             let has_left = !open.is_member() && !open.is_catching_up();
             let is_outdated = (is_lost || has_left) && lacks_addition && !reads_settings;
             if self.regions[index].is_told_of_its_removal || is_outdated {

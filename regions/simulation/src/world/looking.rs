@@ -1,4 +1,4 @@
-//! Checks of the regions' latest events against the promises, in their order.
+//! The world checks the regions' events against the invariants, in order.
 
 use tombolo_causality::{Dot, RegionId};
 
@@ -24,7 +24,7 @@ impl World {
             Happened::Started(process, result) if self.is_current(process) => {
                 self.started(process.region, result);
             }
-            // One that stops has failed as well, and says when it is done.
+            // A stopping region also signals failure, but reports separately when it has stopped.
             Happened::Failed(process)
                 if self.is_current(process) && self.regions[process.region].open().is_some() =>
             {
@@ -38,14 +38,14 @@ impl World {
             Happened::Rewritten(process, result, disk) if self.is_current(process) => {
                 self.rewritten(process.region, result, &disk);
             }
-            // Of a process that is no more.
+            // Ignore the events of ended processes.
             Happened::Started(..)
             | Happened::Failed(_)
             | Happened::Stopped(_)
             | Happened::Rewritten(..)
             | Happened::Compared(..) => {}
             Happened::SecondStarted { number, result } => self.second_started(number, result),
-            // Log lines of a second process are for people alone.
+            // The log lines of a duplicate process trigger no checks.
             Happened::Went(machine, way) if place(machine) != machine => self.around.path(way),
             Happened::Said(machine, line) if place(machine) != machine => {
                 let name = self.regions[place(machine)].name;
@@ -87,7 +87,7 @@ impl World {
         }
     }
 
-    /// A group is durable and shown.
+    /// Checks a group that became durable and visible.
     fn committed(&mut self, region: RegionIndex, payload: &[u8]) {
         self.check_quarantined(region);
         let Self { regions, around, with, .. } = self;
@@ -97,7 +97,7 @@ impl World {
         let given = around.truth.given().len();
         let checked = around.truth.durable(region, payload, &open.view());
         around.check(checked);
-        // One that catches up by state shows nothing yet; it may take the list of one after the other.
+        // A region in a state transfer serves nothing yet, and may take the lists of several donors in turn.
         if !open.is_catching_up() {
             let checked = around.truth.shows_epoch(region, open.members().epoch());
             around.check(checked);
@@ -108,7 +108,7 @@ impl World {
             around.path(PathKind::NewcomerWrote);
         }
         if committing.protocols != OLDER {
-            // A newer process makes use of what is new now and then.
+            // A newer process sometimes uses the new frame kind.
             let newer: Vec<_> = own.into_iter().filter(|_| around.random.one_in(10)).collect();
             for dot in newer {
                 around.coverage.fault(crate::FaultKind::NewerKindWritten);
@@ -130,7 +130,7 @@ impl World {
         self.around.path(way);
         match way {
             PathKind::GivenUp => self.around.truth.is_in_parts = true,
-            // It may begin by itself after a catch-up; what it says is not said for nothing.
+            // A comparison may start by itself after a state transfer. Its frames are not idle traffic.
             PathKind::Compared | PathKind::NotCompared => {
                 let name = self.regions[region].name;
                 self.quiet =

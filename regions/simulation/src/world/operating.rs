@@ -1,4 +1,4 @@
-//! Operators: what they want of the members, asked of one region after the other until it is so.
+//! Operators send each membership command to random regions until it is decided.
 
 use tombolo_causality::{RegionId, Session};
 use tombolo_replication::read_router::Hop;
@@ -8,7 +8,7 @@ use super::{Event, World};
 use crate::network::RegionIndex;
 use crate::request::{Order, Reply, Request, What};
 
-/// The client that operators are.
+/// The client id of operators.
 pub(super) const OPERATOR: usize = usize::MAX;
 
 fn about(command: &MemberCommand) -> RegionId {
@@ -18,7 +18,7 @@ fn about(command: &MemberCommand) -> RegionId {
 }
 
 impl World {
-    /// A region is to leave; answers whether it can: it is a member, and not the last.
+    /// Requests a region's removal. Returns false unless it is a member that the cluster can spare.
     pub(super) fn is_to_leave(&mut self, region: RegionIndex) -> bool {
         let name = self.regions[region].name;
         let members = self.around.truth.members();
@@ -26,22 +26,22 @@ impl World {
         if !members.contains(name) || members.members().len() < enough {
             return false;
         }
-        // Nobody takes the last region away that has it all.
+        // Never remove the last region with complete data.
         self.others_have_it_all(region)
             && self.wish(MemberCommand::Remove { region: name, is_lost: false })
     }
 
-    /// Whether another member is there and lacks nothing.
+    /// Returns true if another member is open and not in a state transfer.
     pub(super) fn others_have_it_all(&self, region: RegionIndex) -> bool {
         self.members().any(|other| other.index != region && other.answers())
     }
 
-    /// Whether somebody wants something of that region.
+    /// Returns true if a membership command for `region` is pending.
     pub(super) fn is_wished(&self, region: RegionId) -> bool {
         self.wishes.values().any(|command| about(command) == region)
     }
 
-    /// Unless somebody wants something else of the same region.
+    /// Queues a command. Returns false if another is pending for the same region.
     pub(super) fn wish(&mut self, command: MemberCommand) -> bool {
         if self.is_wished(about(&command)) {
             return false;
@@ -52,7 +52,7 @@ impl World {
         true
     }
 
-    /// It is asked for, unless it is so by now. Once all has healed no more is.
+    /// Sends a pending command and schedules its retry, unless the world has healed.
     pub(super) fn ask_for(&mut self, number: u64) {
         let Some(command) = self.wishes.get(&number).filter(|_| !self.healed).cloned() else {
             return;

@@ -1,4 +1,4 @@
-//! Processes that end, with the power or without, and begin again; directories that are lost with them.
+//! The world stops, kills and restarts processes, cuts their power, and erases their directories.
 
 use core::mem::{replace, take};
 use std::sync::Arc;
@@ -17,20 +17,20 @@ use crate::log_lines;
 use crate::network::RegionIndex;
 use crate::region::{Failure, Opened, Region, Running, store_options};
 
-/// How long a process may take to stop in good order, in µs; then it is killed.
+/// The time allowed for a clean shutdown before the process is killed, in µs.
 const STOP_US_MAX: u64 = 30_000_000;
 
 /// Work on a directory while no process runs on it.
 #[derive(Debug)]
 pub(super) enum AfterStop {
-    /// It is copied.
+    /// Copies the directory.
     Copy,
-    /// These rows are put into its state.
+    /// Writes these rows into its state.
     SetBack(Vec<Row>),
 }
 
 impl World {
-    /// A process that has failed ends; one that had no reason to breaks a promise.
+    /// Ends a failed process. A failure without an injected cause is a violation.
     pub(super) fn ends_on(&mut self, region: RegionIndex, failure: Failure) {
         let Failure { reason, is_damage } = failure;
         let name = self.regions[region].name;
@@ -38,14 +38,14 @@ impl World {
         let Region { disk_is_excused, disk_may_be_damaged, .. } = self.regions[region];
         let disk_is_full = self.regions[region].hardware.disk_is_full.get();
         let is_expected = self.regions[region].disk_is_bad || disk_is_full;
-        // Where the disk has just failed nobody takes the directory away: damage is met again.
+        // Keep the directory if the disk has just failed. Real damage will surface again.
         if is_damage && !is_expected && (disk_is_excused || disk_may_be_damaged) {
             self.around.path(PathKind::DamageRefused);
             return self.loses_directory(region, true);
         }
         if !is_expected && self.around.plan.mutant.is_some() {
-            // That it ends is not what a planted bug is to be found by: it starts on an empty directory,
-            // and what it has promised is held against it.
+            // A crash must not count as finding a planted bug. Restart the region empty and check its
+            // guarantees.
             return self.loses_directory(region, false);
         }
         if !is_expected {
@@ -58,9 +58,9 @@ impl World {
         self.restart_later(region);
     }
 
-    /// A process ends at once, with the machine's power or without.
+    /// Kills a process. `power` is true for a power cut.
     pub(super) fn end_process(&mut self, region: RegionIndex, power: bool) {
-        // What a disk has lied about is gone with the power; see `may_lose_the_list` for what is spared.
+        // A power cut loses the data that the disk lied about. Skip it if `may_lose_the_list` holds.
         let power =
             power && !(self.regions[region].disk_has_lied && self.may_lose_the_list(region));
         let Self { regions, around, with, .. } = self;
@@ -72,7 +72,7 @@ impl World {
         ending.life += 1;
         ending.hardware.stopped_until.set(None);
         with.wire.ends(region, power);
-        // First of all: a process that ends at once writes nothing more, its database least of all.
+        // Invalidate the disk first, so that dropping the process and its database writes nothing.
         if power {
             let has_lied = take(&mut ending.disk_has_lied);
             ending.disk_is_excused |= has_lied;
@@ -106,7 +106,7 @@ impl World {
         if self.is_gone(region) {
             return self.restart_later(region);
         }
-        // One that has got in meanwhile, since nobody could be asked, would have this one refused.
+        // A duplicate that was admitted while no peer was reachable would get this process refused.
         self.end_seconds(Some(region));
         if self.regions[region].disk_is_excused {
             self.recording.forgot(self.regions[region].name);
@@ -129,17 +129,17 @@ impl World {
         starting.start(around, with);
     }
 
-    /// Changes that a disk no longer has count as lost at once. By the time that the region has opened, their
-    /// dots may name other changes.
+    /// Marks the changes missing from a disk as lost now, because the region may reuse their dots while it
+    /// opens.
     fn has_forgotten(&mut self, region: RegionIndex) {
-        // A copy, so that the region finds everything as it was.
+        // Open a copy, so that the region's directory stays untouched.
         let image: Arc<dyn Disk> = Arc::new(self.regions[region].disk.image());
         let options = store_options(&mut self.around);
         let vector = match Identity::read(&*image) {
             Ok(None) => VersionVector::new(),
             Ok(Some(_)) => match Store::open(&image, Begun::Before, &options) {
                 Ok(store) => (**store.overlay.views().load().vector()).clone(),
-                // The region does not open it either.
+                // The region cannot open it either.
                 Err(_) => return,
             },
             Err(_) => return,
@@ -148,7 +148,7 @@ impl World {
         self.around.check(result);
     }
 
-    /// A region has opened, or did not start.
+    /// Handles the result of a region's start.
     pub(super) fn started(&mut self, region: RegionIndex, result: Result<Opened, StartError>) {
         let opened = match result {
             Ok(opened) => opened,
@@ -162,13 +162,13 @@ impl World {
         let may_fail = starting.disk_is_bad
             || starting.hardware.disk_is_full.get()
             || starting.disk_may_be_damaged;
-        // One that cannot be read is met again by the region.
+        // The region will hit any read error itself.
         starting.is_told_of_its_removal =
             Removal::read(&*starting.disk()).is_ok_and(|removal| removal.is_some());
         let (journal, view) = (opened.region.journal().clone(), opened.region.view());
         starting.running = Running::Open(machine, opened);
         if self.has_forked(region) {
-            // Too few could be asked. Before anybody writes there the operator sees that it was a copy.
+            // Too few peers were reachable to detect the fork. The operator notices it before any write.
             return self.recover_fork(region);
         }
         self.forks.remove(&region);
@@ -185,13 +185,14 @@ impl World {
 
     fn did_not_start(&mut self, region: RegionIndex, error: &StartError) {
         match error {
-            // The last frames of the earlier process may still be on their way: the operator tries again.
+            // The earlier process's last frames may still be in flight, so the operator retries.
             StartError::Running { .. } => {
                 self.end_process(region, false);
                 self.restart_later(region);
             }
             StartError::Forked { .. } if self.has_forked(region) => self.recover_fork(region),
-            // A peer that catches up may have been told of the other history by a region that has lost it.
+            // A peer in a state transfer may have learned the other history from a region that has since lost
+            // it.
             StartError::Forked { peer }
                 if self.forks.contains_key(&region)
                     && self.members().any(|it| it.name == *peer && !it.answers()) =>
@@ -202,7 +203,7 @@ impl World {
         }
     }
 
-    /// Has a process end in good order and begin again.
+    /// Shuts a process down cleanly and restarts it.
     pub(super) fn restart_gracefully(&mut self, region: RegionIndex) {
         let stopping = &mut self.regions[region];
         if stopping.stop(&self.with.events) {
@@ -211,7 +212,7 @@ impl World {
         }
     }
 
-    /// A process has stopped in good order.
+    /// Handles a completed clean shutdown.
     pub(super) fn stopped(&mut self, region: RegionIndex) {
         self.around.path(PathKind::CleanStop);
         let then = self.after_stop.remove(&region);
@@ -224,21 +225,21 @@ impl World {
         self.restart_later(region);
     }
 
-    /// Nobody takes what a region ships that was written without removals which all others have forgotten.
-    /// An operator starts that region on an empty directory.
+    /// Restarts a region on an empty directory, because peers refuse its changes: they were written without
+    /// seeing tombstones that all others have collected.
     pub(super) fn begins_anew(&mut self, sender: RegionId) {
         let Some(region) = self.around.index_of(sender) else { return };
-        // In a healed world all others may catch up, each from the next, and wait for this region.
+        // In a healed world, all others may be in state transfers from each other and wait for this region.
         let has_others = self.members().any(|other| other.index != region);
         let may_begin = self.others_have_it_all(region) || self.healed && has_others;
         if self.regions[region].open().is_some() && may_begin {
-            // The directory that is kept aside may hold changes that no other region has.
+            // The abandoned directory may hold changes that no other region has.
             self.around.truth.is_in_parts |= !self.others_have_it_all(region);
             self.loses_directory(region, true);
         }
     }
 
-    /// Its directory is gone, and it starts on an empty one, which is `excused` or not.
+    /// Erases a region's directory and restarts it. Unless `excused`, the lost data is a violation.
     pub(super) fn loses_directory(&mut self, region: RegionIndex, excused: bool) {
         self.end_process(region, false);
         self.forks.remove(&region);
@@ -252,7 +253,7 @@ impl World {
     }
 }
 
-/// Counts what a process has done in all.
+/// Records coverage from the metrics of an ending process.
 fn count_work(around: &mut crate::around::Around, running: &Running) {
     let (Running::Open(_, opened) | Running::Stopping(_, opened)) = running else { return };
     let meters = opened.region.meters();

@@ -1,8 +1,7 @@
-//! The history of a world, as its clients could have written it down, held against the promises by
-//! the same checkers as that of real processes.
+//! The recorder keeps the clients' view of a world and runs the same history checks as for real processes.
 //!
-//! The world knows more than any client, and holds most of it against its regions as it goes. This
-//! finds what can be seen without that, and shows that the checkers are right where nothing is wrong.
+//! The oracle knows more than any client. These checks find the violations visible without it, and prove that
+//! the checkers raise no false alarms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,14 +19,14 @@ use crate::history::{Answer, Asked, Condition, Event, History, Moment, Operation
 use crate::invariant::{Invariant, Violation};
 use crate::request::{Reply, Request, What};
 
-/// See the module.
+/// Builds the client history of a world.
 #[derive(Debug)]
 pub(super) struct Recording {
     history: History,
     moments: u64,
-    /// What each client has asked and was not told yet.
+    /// Each client's unanswered operation.
     asked: BTreeMap<usize, Operation>,
-    /// The session of each client, and how many there have been.
+    /// The session of each client and, below, the number of sessions.
     sessions: BTreeMap<usize, usize>,
     begun: usize,
 }
@@ -49,7 +48,6 @@ impl Recording {
         })
     }
 
-    /// A client gives up its session, and what it had seen in it.
     pub(super) fn leaves(&mut self, client: usize) {
         self.sessions.remove(&client);
     }
@@ -59,7 +57,7 @@ impl Recording {
         Moment { order: self.moments, at_us }
     }
 
-    /// A client asks.
+    /// Records the start of an operation.
     pub(super) fn asks(&mut self, at_us: u64, region: RegionId, request: &Request) {
         let (table, key, asked, condition, name) = match &request.what {
             What::Read { table, key } => (table, key, Asked::Read, None, None),
@@ -89,7 +87,7 @@ impl Recording {
         self.asked.insert(request.client, operation);
     }
 
-    /// A client is told, or waits no longer.
+    /// Records a reply or a timeout.
     pub(super) fn told(&mut self, at_us: u64, client: usize, reply: &Reply) {
         let Some(mut operation) = self.asked.remove(&client) else { return };
         operation.ended = self.moment(at_us);
@@ -110,7 +108,7 @@ impl Recording {
         self.history.events.push(Event::Operation(operation));
     }
 
-    /// Somebody looks at an item of a region at rest.
+    /// Records a read of a converged region.
     fn looks(&mut self, region: RegionId, item: (&str, &str), asked: Asked, answer: Answer) {
         let (began, ended) = (self.moment(0), self.moment(0));
         self.history.events.push(Event::Operation(Operation {
@@ -130,7 +128,7 @@ impl Recording {
         }));
     }
 
-    /// A region starts on a disk that may have forgotten something.
+    /// Records that a region starts on a disk that may have lost data.
     pub(super) fn forgot(&mut self, region: RegionId) {
         let at = self.moment(0).order;
         self.history.events.push(Event::Forgot { region, at });
@@ -145,15 +143,14 @@ fn told(condition: &leader::Condition) -> Option<Condition> {
     }
 }
 
-/// The values of an item's open conflicts.
+/// Returns the values of an item's open conflicts.
 fn lost(resolver: &dyn Resolver, state: &ItemState) -> Vec<String> {
     let values = resolver.lost(state).into_iter().filter_map(|lost| lost.lost.value);
     values.map(|value| value.to_json().as_str().to_owned()).collect()
 }
 
 impl World {
-    /// All regions are level: what each shows of every item that was asked for is taken down as well,
-    /// and the whole history is held against the promises.
+    /// Reads every requested item in each converged member, then checks the whole history.
     pub(super) fn check_history(&mut self) -> Vec<Violation> {
         let at = self.recording.moment(self.around.now_us).order;
         let items: BTreeSet<(String, String)> = self
@@ -186,7 +183,7 @@ impl World {
                 self.recording.looks(region.name, of, Asked::ReadLost, lost);
             }
         }
-        // What only a removed region has is stranded there.
+        // Changes held only by a removed region are stranded.
         let mut level = self.regions.iter().filter(|region| members.contains(region.name));
         let level = level.find_map(crate::region::Region::view);
         let is_stranded = |dot: &Dot| {

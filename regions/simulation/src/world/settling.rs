@@ -1,4 +1,4 @@
-//! Healing, and what must then hold: all regions equal in time, as the promises say, and quiet.
+//! After healing, all regions must converge in time, match the oracle and go idle.
 
 use std::sync::Arc;
 
@@ -13,25 +13,25 @@ use crate::versions::{BOTH, OLDER};
 use crate::world::Event;
 use crate::world::accidents::Mend;
 
-/// What is looked at once all are equal.
+/// The baseline of the idle check, taken once all regions are equal.
 #[derive(Clone, Debug)]
 pub(super) struct Quiet {
     since_us: u64,
-    /// What all showed.
+    /// The common applied vector.
     shown: Option<VersionVector>,
-    /// What each member had sent to each other by then.
+    /// The frame counts between all members.
     frames: Vec<(RegionIndex, RegionIndex, [u64; 2])>,
 }
 
-/// How long all have been equal before quiet is watched: what one asked for that came by itself is still
+/// The delay between convergence and the idle check. Requests for changes that have since arrived are still
 /// answered.
 const ANSWERED_US: u64 = 1_000_000;
 
-/// How long quiet is watched, in heartbeats.
+/// The length of the idle check, in heartbeats.
 const WATCHED_HEARTBEATS: u64 = 10;
 
 impl World {
-    /// Everything is put right, and clients ask no more.
+    /// Ends all faults and stops the clients.
     pub(super) fn heal(&mut self) {
         self.healed = true;
         self.end_seconds(None);
@@ -45,7 +45,7 @@ impl World {
                 region.disk.heal();
             }
             if region.disk.has_crashed() {
-                // Its region may not notice as long as it writes nothing.
+                // The region may not notice the crash until it writes.
                 self.end_process(from, false);
             }
             for to in 0..self.regions.len() {
@@ -57,7 +57,7 @@ impl World {
             if self.around.plan.allows(FaultKind::ProcessUpgraded)
                 && self.regions[from].protocols == OLDER
             {
-                // Nobody is left behind.
+                // Finish the rolling upgrade.
                 self.regions[from].protocols = BOTH;
                 if self.regions[from].open().is_some() {
                     self.restart_gracefully(from);
@@ -68,25 +68,25 @@ impl World {
             let restart = Event::Restart(self.regions[from].process());
             self.around.queue.plan(self.around.now_us + 1_000, restart);
         }
-        // What had waited at a cut sets out only now, and no way takes a second.
+        // Frames that waited at a cut leave only now, and every link takes less than a second.
         let last_us = self.with.wire.with(|state| state.network.last_arrival_us());
         self.arrived_us = last_us.max(self.around.now_us) + 1_000_000;
     }
 
-    /// Whether there is nothing more to wait for.
+    /// Advances the final checks. Returns true when the world is finished.
     pub(super) fn is_over(&mut self) -> bool {
         if self.verifying.is_some() {
             return self.go_on_verifying();
         }
         let plan = &self.around.plan;
-        // On a link that was slow something may have been under way for long.
+        // Frames on a slowed link may arrive long after healing.
         let deadline_us = (plan.run_ms * 1_000).max(self.arrived_us) + plan.settle_ms_max * 1_000;
         if self.around.now_us > deadline_us {
             let detail = self.unequal();
             self.around.violations.push(Invariant::I2.broken(detail));
             return true;
         }
-        // Looked at now and then.
+        // Poll only at intervals.
         if self.around.now_us < self.next_look_us {
             return false;
         }
@@ -110,8 +110,8 @@ impl World {
                 if self.around.now_us < quiet.since_us + watched_us {
                     return false;
                 }
-                // What a cut is agreed on is a change as well: it is quiet only after the last.
-                // A comparison has begun by itself after a catch-up.
+                // Restart the idle check if a collection horizon was agreed, or a comparison began after a
+                // state transfer.
                 let compares = self.members().any(Region::is_verifying);
                 if compares || self.shown() != quiet.shown {
                     self.quiet = None;
@@ -131,13 +131,13 @@ impl World {
         }
     }
 
-    /// The regions that take part, as it was ordered last.
+    /// Returns the regions in the latest membership.
     pub(super) fn members(&self) -> impl Iterator<Item = &Region> {
         let members = Arc::clone(self.around.truth.members());
         self.regions.iter().filter(move |region| members.contains(region.name))
     }
 
-    /// What the first of them shows.
+    /// Returns the first member's applied vector.
     fn shown(&self) -> Option<VersionVector> {
         Some(self.members().next()?.view()?.vector().as_ref().clone())
     }
@@ -160,7 +160,8 @@ impl World {
             })
     }
 
-    /// Whether all members follow one leader, and all of them vote: of fewer than three, the first.
+    /// Returns true if all members follow one leader and all vote. With fewer than three, only the first
+    /// votes.
     fn have_one_leader(&self) -> bool {
         let members = self.around.truth.members().members();
         let voters = &members[..if members.len() < 3 { 1 } else { members.len() }];
@@ -183,7 +184,7 @@ impl World {
         waits.into_iter().chain(regions).collect::<Vec<_>>().join("; ")
     }
 
-    /// The largest lag that may be told while nobody writes, in ms.
+    /// Returns the largest lag allowed while idle, in ms.
     fn lag_ms_max(&self) -> u64 {
         2 * self.around.plan.tuning.heartbeat_ms + 500
     }
@@ -199,11 +200,11 @@ impl World {
     fn check_quiet(&mut self, quiet: &Quiet) {
         let passed_us = self.around.now_us - quiet.since_us;
         let beats = passed_us / (self.around.plan.tuning.heartbeat_ms * 1_000) + 1;
-        // A heartbeat and an answer to the other's; one more may have been under way.
+        // Each beat allows a heartbeat and a reply. One more frame may have been in flight.
         let allowed = 2 * beats + 1;
         for (from, to, before) in &quiet.frames {
             let said = self.with.wire.with(|s| s.network.frames(*from, *to));
-            // The agreement beats half as often at most: a report, and a heartbeat or its answer.
+            // The agreement beats at most half as often, with a report and a heartbeat or its reply.
             let said = (said[0] - before[0]).max(said[1] - before[1]);
             if said > allowed {
                 let (from, to) = (self.regions[*from].name, self.regions[*to].name);

@@ -1,6 +1,5 @@
-//! Regions compare themselves with each other: now and then while things go wrong, when nothing may be
-//! found that the log does not bring; and in the end, when rows of one have been lost or set back,
-//! when all of that must be found and repaired.
+//! Regions compare their data with each other. During faults, they must find no difference beyond replication
+//! lag. At the end the world damages one region's rows, and the comparison must repair them all.
 
 use std::sync::Arc;
 
@@ -20,27 +19,27 @@ use crate::invariant::Invariant;
 use crate::network::RegionIndex;
 use crate::region::{Running, store_options};
 
-/// How long that may take at the end, in ms.
+/// The timeout of the final verification, in ms.
 const VERIFIED_MS_MAX: u64 = 120_000;
 
-/// An item, and what was shown of it once.
+/// An item and an earlier state of it.
 pub(super) type Row = (ItemKey, Arc<ItemState>);
 
-/// How far it has come at the end. All are compared twice: once as they are, and once after rows were lost.
+/// The phase of the final verification. It compares twice: before and after rows are damaged.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Verifying {
-    /// The next comparison begins once all regions are equal; whether rows were lost before.
+    /// The next comparison waits until all regions are equal.
     Waits { is_damaged: bool },
-    /// This region compares.
+    /// This region is comparing.
     Compares { asker: RegionIndex, is_damaged: bool },
-    /// All of that has been repaired.
+    /// The repair is complete.
     Over,
 }
 
 impl World {
-    /// Has a region compare itself with the others, where it can.
+    /// Starts a region's comparison with its peers. Returns false if it cannot.
     pub(super) fn compare(&mut self, region: RegionIndex) -> bool {
-        // It would be refused, and the first comparison taken for over.
+        // A second comparison would be refused, and that would look like the end of the first.
         if self.regions[region].is_verifying() {
             return false;
         }
@@ -53,7 +52,7 @@ impl World {
         true
     }
 
-    /// A comparison has ended: checks its findings against the promises.
+    /// Checks the findings of a finished comparison.
     pub(super) fn compared(
         &mut self,
         asker: RegionIndex,
@@ -66,7 +65,7 @@ impl World {
             _ => None,
         };
         let Ok(found) = found else {
-            // It compares already, or no longer may: it is asked again.
+            // The region is already comparing or no longer can. Retry.
             if let Some(is_damaged) = awaited {
                 self.verifying = Some(Verifying::Waits { is_damaged });
             }
@@ -74,7 +73,7 @@ impl World {
         };
         let name = self.regions[asker].name;
         self.around.tell(|| format!("{name} has compared: {found:?}"));
-        // With a removed region nothing is compared: it is no longer told what is written.
+        // Ignore removed regions, which no longer receive writes.
         let members = Arc::clone(self.around.truth.members());
         let takes_part = |peer: &RegionId| members.contains(name) && members.contains(*peer);
         for verified in found.iter().filter(|found| takes_part(&found.region)) {
@@ -93,7 +92,7 @@ impl World {
         }
     }
 
-    /// `awaited` says of a comparison at the end whether rows were lost before.
+    /// Checks the result for one peer. In the final verification, `awaited` holds whether rows were damaged.
     fn is_compared(&mut self, name: RegionId, verified: &Verified, awaited: Option<bool>) {
         let peer = verified.region;
         if let Some(reason) = &verified.reason {
@@ -116,7 +115,7 @@ impl World {
         }
     }
 
-    /// Writes down what two regions hold of the items that differ, where that is wanted.
+    /// Logs both regions' states of the differing items, if the event log is enabled.
     fn tell_difference(&mut self, one: RegionId, other: RegionId) {
         let view = |name| self.regions.iter().find(|region| region.name == name)?.view();
         let (Some(ours), Some(theirs)) = (view(one), view(other)) else { return };
@@ -135,8 +134,7 @@ impl World {
         }
     }
 
-    /// All are equal and quiet: they are compared, unless this world does without. Answers whether
-    /// there is nothing to wait for.
+    /// Starts the final verification. Returns true if this world skips it.
     pub(super) fn begin_to_verify(&mut self) -> bool {
         let is_any = self.members().count() > 1 && self.around.plan.allows(FaultKind::RowSetBack);
         let is_in_parts = self.around.truth.is_in_parts;
@@ -148,14 +146,14 @@ impl World {
         false
     }
 
-    /// A region that takes part; who was removed is compared with nobody.
+    /// Picks a random member. Removed regions are not compared.
     fn any_member(&mut self) -> RegionIndex {
         let members: Vec<_> = self.members().map(|region| region.index).collect();
         let nth = self.around.random.below(members.len().max(1) as u64);
         usize::try_from(nth).ok().and_then(|nth| members.get(nth).copied()).unwrap_or(0)
     }
 
-    /// Answers whether it is over.
+    /// Advances the verification. Returns true when it is over.
     pub(super) fn go_on_verifying(&mut self) -> bool {
         if matches!(self.verifying, Some(Verifying::Over)) {
             return true;
@@ -176,7 +174,7 @@ impl World {
         false
     }
 
-    /// What `region` shows now is what may be put back later.
+    /// Saves a region's current rows for a later rollback.
     pub(super) fn remember_rows(&mut self, region: RegionIndex) {
         let Some(view) = self.regions[region].view() else { return };
         let items = self.around.truth.items();
@@ -184,7 +182,7 @@ impl World {
         self.remembered = rows.collect();
     }
 
-    /// Rows of one region are lost, or are as they once were.
+    /// Erases or rolls back random rows of one member.
     fn lose_rows(&mut self) {
         let region = self.any_member();
         let Some(view) = self.regions[region].view() else { return };
@@ -196,10 +194,10 @@ impl World {
                 continue;
             }
             let before = self.remembered.iter().find(|(other, _)| other == item);
-            // What has been lost since nobody can set a row back to.
+            // A row cannot roll back to changes that have since been lost.
             let before = before.filter(|(_, before)| view.vector().descends(before.context()));
             let before = before.filter(|_| self.around.random.one_in(2));
-            // Of a removal that all have forgotten nobody could tell that it was one.
+            // A removal whose tombstone was collected everywhere could not be recognized.
             let cut = view.catalog().cut_in(&item.table);
             let before = before.filter(|(_, before)| {
                 let mut left = ItemState::clone(before);
@@ -222,7 +220,7 @@ impl World {
         self.restart_gracefully(region);
     }
 
-    /// Puts rows into the state of a region that does not run, as if they had never been written since.
+    /// Overwrites rows in a stopped region's state, as if their later writes had never happened.
     pub(super) fn set_back(&mut self, region: RegionIndex, rows: &[Row]) {
         let (disk, options) = (self.regions[region].disk(), store_options(&mut self.around));
         if let Err(error) = write_rows(&disk, &options, rows) {

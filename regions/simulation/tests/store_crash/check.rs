@@ -1,4 +1,4 @@
-//! Compares what the store shows with what it must.
+//! These checks compare the store with the model.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -16,7 +16,7 @@ use crate::{
     workload,
 };
 
-/// The view is that of the first `count` changes, in every respect but the digest.
+/// Checks that the view matches the first `count` changes, except for the digest.
 pub(crate) fn view(
     view: &View,
     model: &Model,
@@ -45,7 +45,7 @@ pub(crate) fn view(
     sums(view, model.first(count))
 }
 
-/// States are the same where their canonical bytes are: what is stored and compared everywhere.
+/// Compares states by their canonical bytes, which regions store and compare.
 pub(crate) fn are_same(one: &ItemState, other: &ItemState) -> bool {
     one == other || encode_row(one).unwrap() == encode_row(other).unwrap()
 }
@@ -61,7 +61,7 @@ fn of_table<'a>(
     reference.states.iter().filter(move |(item, _)| item.table == *table)
 }
 
-/// Scanned from the start and from some key on: in order, each once, all of them.
+/// Checks that scans from the start and from a random key return every item once, in order.
 fn items(
     view: &View,
     reference: &Reference,
@@ -86,7 +86,7 @@ fn items(
     Ok(())
 }
 
-/// Every increment is in its sum exactly once: added up here without any of the store's own code.
+/// Checks that every increment counts exactly once. The sum uses none of the store's code.
 fn sums(view: &View, changes: &[Written]) -> Result<(), Failure> {
     let mut sums = BTreeMap::new();
     for (item, by) in changes.iter().filter_map(|written| written.added.as_ref()) {
@@ -103,7 +103,7 @@ fn sums(view: &View, changes: &[Written]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The journal gives every stream back from any place on, byte for byte, unless it was released.
+/// Checks that the journal returns each stream's exact bytes from any unreleased position.
 pub(crate) fn log(log: &mut LogReader, model: &Model, random: &mut Random) -> Result<(), Failure> {
     for (origin, changes) in model.streams(model.acknowledged()) {
         let mut after = random.below(changes.len() as u64 + 1);
@@ -129,7 +129,7 @@ pub(crate) fn log(log: &mut LogReader, model: &Model, random: &mut Random) -> Re
     Ok(())
 }
 
-/// What was asked of the log.
+/// The parameters of a log read.
 pub(crate) struct Wanted {
     pub(crate) origin: ReplicaId,
     pub(crate) after: u64,
@@ -145,7 +145,7 @@ impl fmt::Display for Wanted {
 }
 
 impl Wanted {
-    /// Answers the last sequence that was found; nothing where there was nothing (more) to find.
+    /// Checks a read and returns its last sequence, or `None` if nothing was left to read.
     pub(crate) fn check(
         &self,
         found: &Found,
@@ -168,7 +168,7 @@ impl Wanted {
         }
     }
 
-    /// As many of `rest` as fit, and at least one.
+    /// Returns as many changes of `rest` as fit, and at least one.
     fn expected(&self, rest: &[&SealedChange], hash_before: RunningHash) -> Run {
         let mut run = Run { hash_before, changes: Vec::new(), bytes: 0, last: self.after };
         for sealed in rest.iter().take_while(|sealed| sealed.change.dot.seq <= self.up_to) {

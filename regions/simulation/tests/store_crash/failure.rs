@@ -1,25 +1,25 @@
-//! How a step of a life ends where it does not go on.
+//! A step fails with a store error or a failed check.
 
 use std::{error::Error, fmt};
 
-/// A call that failed, or a promise that did.
+/// A failed call or a violated guarantee.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// The store refused or failed: fine where the disk has crashed, wrong anywhere else.
+    /// The store returned an error. Only a crashed disk excuses it.
     Refused(String),
-    /// What is there is not what must be. No crash excuses it.
+    /// The store differs from the model. No crash excuses it.
     Wrong(String),
-    /// What was acknowledged is gone. No crash excuses it.
+    /// Acknowledged changes are gone. No crash excuses it.
     Lost {
-        /// How many changes are there.
+        /// The number of changes found.
         there: usize,
-        /// How many must be.
+        /// The number of changes required.
         acknowledged: usize,
     },
 }
 
 impl Failure {
-    /// Fails unless `holds`; `what` says what does not.
+    /// Fails with the given message unless `holds`.
     pub(crate) fn unless(holds: bool, what: impl FnOnce() -> String) -> Result<(), Self> {
         if holds { Ok(()) } else { Err(Self::Wrong(what())) }
     }

@@ -1,23 +1,22 @@
-//! Who the directory says it is, against who it may say it is: what was written last, or what was
-//! being written when the disk crashed.
+//! The stored identity must be the last one written, or the one being written at the crash.
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_storage::{Identity, StorageError, disk::Disk};
 
 use crate::failure::Failure;
 
-/// What may be read.
+/// The identities that a read may return.
 #[derive(Debug, Default)]
 pub(crate) struct Expected {
-    /// The last that was written for certain.
+    /// The last identity written successfully.
     durable: Option<Identity>,
-    /// One whose writing did not return.
+    /// The identity whose write was interrupted.
     attempted: Option<Identity>,
     minted: u64,
 }
 
 impl Expected {
-    /// A new life of the region's data.
+    /// Creates the identity of a new incarnation.
     pub(crate) fn mint(&mut self) -> Identity {
         self.minted += 1;
         let region = RegionId::new("us-east").unwrap();
@@ -47,7 +46,7 @@ impl Expected {
         Ok(())
     }
 
-    /// The power was cut: what is read now was decided then, and stays.
+    /// Accepts the identity that survived a power cut as the durable one.
     pub(crate) fn settle(&mut self, disk: &dyn Disk) -> Result<(), Failure> {
         self.durable = self.read(disk)?;
         self.attempted = None;

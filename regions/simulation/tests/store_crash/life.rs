@@ -1,4 +1,4 @@
-//! One life of a region: the actors' steps in any order that they could take them, one at a time.
+//! A test process takes the actors' steps one at a time, in any order that they could.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -23,7 +23,7 @@ use crate::{
     workload::{Draft, SCRATCH, draft, missing_table, one_of},
 };
 
-/// An open store, its leader, and what is under way between the actors.
+/// An open store, its leader, and the messages in flight between the actors.
 pub(crate) struct Life<'a> {
     model: &'a mut Model,
     peer: &'a mut Peer,
@@ -35,13 +35,13 @@ pub(crate) struct Life<'a> {
     reader: JournalReader,
     log: LogReader,
     replay_from: Option<Position>,
-    /// Closed, and not yet durable.
+    /// The group that is closed but not yet durable.
     in_flight: Option<Group>,
-    /// In the materializer's mailbox.
+    /// The layers in the materializer's mailbox.
     sealed: VecDeque<SealedLayer>,
-    /// On the way back from the materializer.
+    /// The materializer's pending replies.
     installing: VecDeque<Installed>,
-    /// Some reader's view, and of how many changes it is.
+    /// A reader's view and its number of changes.
     held: Option<(Arc<View>, usize)>,
 }
 
@@ -69,8 +69,8 @@ impl<'a> Life<'a> {
         }
     }
 
-    /// What the recovery shows is, of all that was decided, everything up to some group, at or
-    /// after the last that was acknowledged. From now on it is the truth.
+    /// Checks that recovery ends on a group boundary at or after the last acknowledged group, then resets the
+    /// model to it.
     pub(crate) fn recover(&mut self) -> Result<(), Failure> {
         let view = self.view();
         let count = view.vector().iter().map(|(_, seq)| seq).sum::<u64>();
@@ -93,7 +93,7 @@ impl<'a> Life<'a> {
         check::log(&mut self.log, self.model, self.random)
     }
 
-    /// Whatever comes next.
+    /// Takes a random step.
     pub(crate) fn step(&mut self) -> Result<(), Failure> {
         match self.random.below(100) {
             0..40 => self.submit(),
@@ -114,7 +114,7 @@ impl<'a> Life<'a> {
         }
     }
 
-    /// A graceful stop: everything durable, everything in the state.
+    /// Stops cleanly, with everything durable and materialized.
     pub(crate) fn stop(mut self) -> Result<(), Failure> {
         while self.in_flight.is_some() || self.overlay.staged_records() > 0 {
             self.flush()?;
@@ -135,11 +135,11 @@ impl<'a> Life<'a> {
     }
 
     fn now_ms(&mut self) -> u64 {
-        // As often back as forward.
+        // The clock moves back as often as forward.
         1_000_000 + self.random.below(10_000)
     }
 
-    /// Nothing is taken in while the overlay is full; what is under way must end that.
+    /// Returns true if the overlay is full. Checks that work in flight will then drain it.
     fn is_closed(&self) -> Result<bool, Failure> {
         let full = self.overlay.is_full();
         let idle = self.in_flight.is_none()
@@ -183,7 +183,7 @@ impl<'a> Life<'a> {
         };
         match change {
             Ok(Some(change)) => self.author(change, None, &[]),
-            // It is so already.
+            // The table already has this setting.
             Ok(None) => Ok(()),
             refused => Err(Failure::Wrong(format!("{refused:?}"))),
         }
@@ -211,7 +211,7 @@ impl<'a> Life<'a> {
         self.model.staged(written, states)
     }
 
-    /// The next change of the peer arrives.
+    /// Applies the peer's next change.
     fn receive(&mut self) -> Result<(), Failure> {
         if self.is_closed()? {
             return Ok(());
@@ -238,7 +238,7 @@ impl<'a> Life<'a> {
         Ok(())
     }
 
-    /// The journal answers, the view moves on, and whoever waits is told.
+    /// Syncs, publishes and acknowledges the closed group.
     fn make_durable(&mut self) -> Result<(), Failure> {
         let Some(group) = self.in_flight.take() else { return Ok(()) };
         let head = encode_position(group.before())?;
@@ -269,7 +269,7 @@ impl<'a> Life<'a> {
         Ok(())
     }
 
-    /// Retention lets go of what the state holds, or of less.
+    /// Releases some or all of the materialized journal segments.
     fn release(&mut self) -> Result<(), Failure> {
         if let Some(from) = self.replay_from {
             let before = from.segment.saturating_sub(self.random.below(3));
@@ -279,7 +279,7 @@ impl<'a> Life<'a> {
         Ok(())
     }
 
-    /// The peer is sent the next run of what it lacks, out of the journal.
+    /// Ships the peer's next missing changes from the journal.
     fn ship(&mut self) -> Result<(), Failure> {
         let count = self.model.acknowledged();
         let lacking = self.model.first(count).iter().map(|written| written.sealed.change.dot);
@@ -291,13 +291,13 @@ impl<'a> Life<'a> {
         let wanted = Wanted { origin, after, up_to: u64::MAX, bytes_max };
         let found = self.log.read(origin, after, u64::MAX, bytes_max)?;
         let changes = self.model.streams(count).remove(&origin).unwrap_or_default();
-        // What was released reaches the peer some other way.
+        // Released changes reach the peer some other way.
         let last = wanted.check(&found, &changes, self.model)?.unwrap_or(next.seq);
         let run = usize::try_from(after).unwrap()..usize::try_from(last).unwrap();
         changes[run].iter().try_for_each(|sealed| self.peer.take(&sealed.bytes))
     }
 
-    /// A reader sees all that was acknowledged and nothing else, and goes on seeing it.
+    /// Checks that readers see exactly the acknowledged changes, and that a held view stays unchanged.
     pub(crate) fn look(&mut self) -> Result<(), Failure> {
         check::view(&self.view(), self.model, self.model.acknowledged(), self.random)?;
         if let Some((view, count)) = self.held.take() {

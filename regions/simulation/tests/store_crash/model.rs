@@ -1,4 +1,4 @@
-//! What the store must hold: every change in its order, and how far each promise reaches.
+//! The model lists every change in order and tracks which must survive.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,7 +8,7 @@ use tombolo_replication::{ItemKey, SealedChange};
 
 use crate::{check::are_same, failure::Failure, reference::Reference};
 
-/// A change, and what it adds to an item that is only ever added to.
+/// A change, with its increment if the item is an increment-only counter.
 #[derive(Clone, Debug)]
 pub(crate) struct Written {
     pub(crate) sealed: SealedChange,
@@ -18,23 +18,23 @@ pub(crate) struct Written {
 /// A closed group.
 #[derive(Clone, Copy, Debug)]
 struct Group {
-    /// How many changes there are with it.
+    /// The number of changes up to the group's end.
     end: usize,
-    /// The journal segment it went to, where its append has answered.
+    /// Its journal segment, once the append has returned.
     segment: Option<u64>,
 }
 
-/// See the module.
+/// The expected content of the store.
 #[derive(Debug, Default)]
 pub(crate) struct Model {
     /// Everything staged and not known to be lost.
     changes: Vec<Written>,
     groups: Vec<Group>,
-    /// So many changes must be there: acknowledged, or once shown by a recovery.
+    /// The number of changes that must survive: acknowledged, or returned by a recovery.
     acknowledged: usize,
     /// Journal segments before this one may be gone.
     released_before: u64,
-    /// What all of `changes` come to.
+    /// The state after all `changes`.
     newest: Reference,
 }
 
@@ -43,19 +43,18 @@ impl Model {
         self.acknowledged
     }
 
-    /// The first `count` changes.
     pub(crate) fn first(&self, count: usize) -> &[Written] {
         &self.changes[..count]
     }
 
-    /// What the first `count` changes come to.
+    /// Returns the state after the first `count` changes.
     pub(crate) fn at(&self, count: usize) -> Result<Reference, Failure> {
         let mut reference = Reference::default();
         self.first(count).iter().try_for_each(|written| reference.join(&written.sealed))?;
         Ok(reference)
     }
 
-    /// The first `count` changes, by the stream they belong to.
+    /// Groups the first `count` changes by stream.
     pub(crate) fn streams(&self, count: usize) -> BTreeMap<ReplicaId, Vec<&SealedChange>> {
         let mut streams: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for Written { sealed, .. } in self.first(count) {
@@ -64,19 +63,19 @@ impl Model {
         streams
     }
 
-    /// Whether the first `count` changes end with a group.
+    /// Returns true if `count` is a group boundary.
     pub(crate) fn is_between_groups(&self, count: usize) -> bool {
         count == 0 || self.groups.iter().any(|group| group.end == count)
     }
 
-    /// Whether the journal may hold this change no longer.
+    /// Returns true if the journal may have released this change.
     pub(crate) fn may_be_released(&self, dot: Dot) -> bool {
         let at = self.changes.iter().position(|written| written.sealed.change.dot == dot);
         let group = at.and_then(|at| self.groups.iter().find(|group| group.end > at));
         group.and_then(|group| group.segment).is_some_and(|segment| segment < self.released_before)
     }
 
-    /// A change was decided and staged, and left its item in `state`.
+    /// Records a staged change and checks the resulting `states`.
     pub(crate) fn staged(
         &mut self,
         written: Written,
@@ -93,31 +92,30 @@ impl Model {
         Ok(())
     }
 
-    /// Everything staged was closed as a group.
+    /// Closes the staged changes as a group.
     pub(crate) fn closed(&mut self) {
         self.groups.push(Group { end: self.changes.len(), segment: None });
     }
 
-    /// The last group closed is in the journal, in this segment, and not yet synced.
+    /// Records the segment of the last closed group, which is not yet synced.
     pub(crate) fn appended(&mut self, segment: u64) {
         if let Some(group) = self.groups.iter_mut().find(|group| group.segment.is_none()) {
             group.segment = Some(segment);
         }
     }
 
-    /// The group that was appended is durable, and whoever waited for it was told.
+    /// Marks the appended group as durable and acknowledged.
     pub(crate) fn acknowledge(&mut self) {
         let appended = self.groups.iter().rev().find(|group| group.segment.is_some());
         self.acknowledged = appended.map_or(0, |group| group.end);
     }
 
-    /// The journal has let go of the segments before this one.
+    /// Records the release of the segments below `before`.
     pub(crate) fn released(&mut self, before: u64) {
         self.released_before = self.released_before.max(before);
     }
 
-    /// A recovery has shown the first `count` changes, with the journal ending in `segment`: from
-    /// now on they are the truth.
+    /// Resets the model to a recovery of `count` changes whose journal ends in `segment`.
     pub(crate) fn recovered(&mut self, count: usize, segment: u64) -> Result<(), Failure> {
         self.changes.truncate(count);
         self.groups.retain(|group| group.end <= count);

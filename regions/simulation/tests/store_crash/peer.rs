@@ -1,4 +1,4 @@
-//! Another region, which nothing ever happens to: it writes, and takes in what is shipped to it.
+//! The peer is a fault-free region that writes and applies shipped changes.
 
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 
@@ -22,7 +22,7 @@ use crate::{
 pub(crate) struct Peer {
     machine: Leader,
     states: BTreeMap<ItemKey, Arc<ItemState>>,
-    /// All that it has written, in order.
+    /// Its own changes, in order.
     written: Vec<Written>,
 }
 
@@ -42,12 +42,12 @@ impl Peer {
         self.machine.applied()
     }
 
-    /// The change after its first `seq`.
+    /// Returns its change after sequence `seq`.
     pub(crate) fn after(&self, seq: u64) -> Option<&Written> {
         self.written.get(usize::try_from(seq).unwrap())
     }
 
-    /// Writes something, unless it is refused.
+    /// Makes a random write, unless it is refused.
     pub(crate) fn write(&mut self, random: &mut Random, now_ms: u64) -> Result<(), Failure> {
         let Some(Draft { command, added }) = draft(random, self.machine.catalog()) else {
             return Ok(());
@@ -63,7 +63,7 @@ impl Peer {
         Ok(())
     }
 
-    /// Takes in a change as it was shipped.
+    /// Applies a shipped change.
     pub(crate) fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let change = decode_change(bytes)?;
         let states = &self.states;

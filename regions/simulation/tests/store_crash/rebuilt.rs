@@ -1,4 +1,4 @@
-//! The same changes in a store that nothing has ever happened to.
+//! A fault-free store with the same changes must have the same digest.
 
 use std::sync::Arc;
 
@@ -15,8 +15,7 @@ use crate::{failure::Failure, model::Model};
 
 const GROUP_CHANGES: usize = 7;
 
-/// The digest of `view`, which is of all that was acknowledged, is that of a store which took the
-/// changes in one after the other, in memory only.
+/// Compares the digest of `view` with that of a new store which applied all acknowledged changes in memory.
 pub(crate) fn digests_agree(view: &View, model: &Model) -> Result<(), Failure> {
     let disk: Arc<dyn Disk> = Arc::new(SimulatedDisk::new(0));
     let options = StoreOptions {

@@ -1,4 +1,4 @@
-//! What a region holds after some changes: the same joins, in memory and without a store.
+//! The reference applies changes in memory, without a store, to compute a region's expected state.
 
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! What clients ask for: random commands on few tables and keys, so that they meet.
+//! The workload draws random commands on few tables and keys, so that they contend.
 
 use tombolo_datatypes::{DataType, Element, JsonText, Operation};
 use tombolo_replication::{
@@ -9,7 +9,7 @@ use tombolo_simulation::Random;
 
 /// A counter that is only ever added to: its value is a plain sum.
 pub(crate) const SUMS: &str = "sums";
-/// A table that comes and goes.
+/// A table that is dropped and redefined.
 pub(crate) const SCRATCH: &str = "scratch";
 
 const TABLES: [(&str, DataType); 6] = [
@@ -21,17 +21,17 @@ const TABLES: [(&str, DataType); 6] = [
     (SCRATCH, DataType::Register),
 ];
 
-/// Keys that share beginnings, one that is long, one that is not ASCII.
+/// Keys with shared prefixes, a long key and a non-ASCII key.
 const KEYS: [&str; 6] = ["a", "aa", "b", "\u{0}", "é/ü", "long"];
 
-/// A command, and what it adds to an item of [`SUMS`].
+/// A command, with its increment if it writes to [`SUMS`].
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) command: Command,
     pub(crate) added: Option<i64>,
 }
 
-/// A command on a table that is there; nothing where the table drawn is not.
+/// Draws a command. Returns `None` if the drawn table does not exist.
 pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
     let (name, data_type) = one_of(random, &TABLES);
     let table = catalog.by_name(name)?.id;
@@ -48,7 +48,7 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
     Some(Draft { command, added: (name == SUMS).then_some(by) })
 }
 
-/// A table to define: the first that is missing.
+/// Returns the definition of the first missing table.
 pub(crate) fn missing_table(catalog: &Catalog) -> Option<(TableName, TableShape)> {
     let (name, data_type) = TABLES.iter().find(|(name, _)| catalog.by_name(name).is_none())?;
     let resolver = ResolverKind::of(*data_type)[0];
@@ -63,7 +63,7 @@ pub(crate) fn key(random: &mut Random) -> Key {
     Key::new(if name == "long" { &long } else { name }).unwrap()
 }
 
-/// Mostly short, some larger than half a journal segment, few larger than one.
+/// Draws a value. Most are short, some exceed half a journal segment, and a few exceed a whole one.
 fn value(random: &mut Random) -> JsonText {
     let len_max = match random.below(20) {
         0 => 6_000,

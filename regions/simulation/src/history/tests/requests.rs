@@ -1,4 +1,4 @@
-//! Conditions that did not hold, and named requests that were done again.
+//! The checks find unmet conditions and idempotent requests that applied twice.
 
 use super::*;
 
@@ -16,7 +16,7 @@ fn a_condition_that_did_not_hold_is_found() {
         script().write(2, put("2"), ("b", 1), seen).but(on(condition)).found()
     };
     let is_version = |entries: &[(&str, u64)]| Condition::Version(version(entries));
-    // What else a version contains is no write of the item.
+    // The version's other dots are not writes to this item.
     assert_eq!(found(&[("a", 1)], is_version(&[("a", 1), ("c", 7)])), []);
     assert_eq!(found(&[("a", 1)], is_version(&[])), [Promise::Condition]);
     assert_eq!(found(&[], is_version(&[("a", 1)])), [Promise::Condition]);
@@ -34,7 +34,7 @@ fn named(last: &mut Operation) {
 fn a_request_that_was_done_again_where_it_was_known_is_found() {
     let twice = |seen| script().but(named).write(1, put("1"), ("b", 1), seen).but(named).found();
     assert_eq!(twice(&[("a", 1)]), [Promise::Once]);
-    // Where the first had not arrived it may be done again; the session is what is wrong here.
+    // A region that lacks the first attempt may apply the request again. Only the session is wrong here.
     assert_eq!(twice(&[]), []);
     let repeated = script().but(named).write(1, put("1"), ("a", 1), &[]).but(named);
     assert_eq!(repeated.found(), []);
@@ -57,7 +57,7 @@ fn what_was_not_answered_is_known_where_its_region_answers_the_repetition() {
     };
     assert_eq!(counted(None, None), [Promise::NothingInvented]);
     assert_eq!(counted(None, Some("b")), [Promise::NothingInvented]);
-    // It may have been done elsewhere, or have been forgotten.
+    // The first attempt may have been forwarded or lost.
     assert_eq!(counted(Some(0), None), []);
     assert_eq!(counted(None, Some("a")), []);
 }

@@ -1,8 +1,8 @@
-//! What is missing once nobody writes, and regions that differ.
+//! The checks find missing writes and differing regions after convergence.
 
 use super::*;
 
-/// 1 and 2 at the same time, and then rest.
+/// Writes 1 and 2 concurrently, then converges.
 fn script() -> Script {
     Script::new(ResolverKind::LastWriteWins)
         .write(1, put("1"), ("a", 1), &[])
@@ -42,7 +42,7 @@ fn what_neither_stands_nor_is_a_conflict_is_found() {
             ..operation
         }),
     );
-    // The third has replaced it only where it is there itself.
+    // The third write can have replaced it only if that write is present itself.
     assert_eq!(lost(unknown, "c", &[]).found(), [Promise::NothingLost]);
 }
 

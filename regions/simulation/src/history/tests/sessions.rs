@@ -1,4 +1,4 @@
-//! Sessions and regions that fall behind what they have seen.
+//! The checks find sessions and regions that regress.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn a_history_that_keeps_every_guarantee_is_left_alone() {
         .read(2, "c", &["2"], &[("b", 1)])
         .of("other")
         .read(2, "c", &["1"], &[("a", 1)])
-        // Written at the same time by another: either may stand.
+        // Another client writes concurrently, so either value may win.
         .write(3, put("3"), ("d", 1), &[])
         .read(1, "a", &["3"], &[("a", 1), ("d", 1)])
         .read(2, "b", &["1"], &[("a", 1), ("d", 1)]);
@@ -37,7 +37,7 @@ fn a_read_without_an_own_write_is_found() {
     let script = script()
         .write(1, put("1"), ("a", 1), &[])
         .write(2, put("2"), ("b", 1), &[])
-        // There is something to be seen, but not that.
+        // The read returns a value, but lacks the client's own write.
         .read(1, "b", &["2"], &[("b", 1)]);
     assert_eq!(script.found(), [Promise::ReadYourWrites]);
 }
@@ -88,7 +88,7 @@ fn a_write_without_what_its_author_had_read_is_found() {
         .of("y")
         .write(3, put("3"), ("c", 1), &[])
         .of("z")
-        // What it was shown rests on what was read two sessions before.
+        // This value depends on a read two sessions earlier.
         .read(4, "d", &["3"], &[("c", 1)])
         .of("z")
         .read(4, "d", &[], &[]);
@@ -129,7 +129,7 @@ fn a_write_counts_from_when_it_began_and_one_without_an_answer_where_it_is_seen(
         .read(2, "b", &[], &[])
         .write(1, put("2"), ("c", 1), &[])
         .of("other")
-        // It knew nothing of the first when it began.
+        // This write began before the first one.
         .that_began_first();
     assert_eq!(script.found(), []);
     let script = self::script()

@@ -1,13 +1,13 @@
-//! Values that nobody wrote, that were refused, replaced, deleted or lost, of every kind of item.
+//! The checks find invented, refused, superseded, deleted and lost values for every kind of item.
 
 use super::*;
 
-/// What is found of a read that shows `shown`, after what `begin` has written and with all of it seen.
+/// Returns the violations of a read that has seen all writes of `begin` and returns `shown`.
 fn read(begin: impl Fn() -> Script, shown: &[&str]) -> Vec<Promise> {
     begin().read(9, "z", shown, &[("a", 9), ("b", 9), ("c", 9)]).found()
 }
 
-/// 1 and 2 at the same time, and 3 on top of 1.
+/// Writes 1 and 2 concurrently, and 3 on top of 1.
 fn three(resolver: ResolverKind) -> Script {
     Script::new(resolver).write(1, put("1"), ("a", 1), &[]).write(2, put("2"), ("b", 1), &[]).write(
         1,
@@ -40,7 +40,7 @@ fn what_was_deleted_does_not_come_back() {
         let begin = || three(resolver).write(2, Asked::Delete, ("b", 2), &[("b", 1), ("a", 2)]);
         assert_eq!(read(begin, &[]), [], "{resolver}");
         assert_eq!(read(begin, &["3"]), [Promise::NothingDeleted], "{resolver}");
-        // Written by who had not seen that.
+        // This write is concurrent with the deletion.
         let again = || begin().write(3, put("4"), ("c", 1), &[]);
         assert_eq!(read(again, &["4"]), [], "{resolver}");
     }
@@ -54,7 +54,7 @@ fn siblings_are_all_shown() {
     assert_eq!(read(begin, &["2", "3"]), []);
     assert_eq!(read(begin, &["3"]), [Promise::NothingLost]);
     assert_eq!(read(begin, &["1", "2", "3"]), [Promise::NothingReplaced]);
-    // On a version just that is replaced, whatever else was seen.
+    // A conditional write replaces only its version, even if it saw more.
     let named = || {
         let script = begin().write(2, put("4"), ("b", 2), &[("a", 2), ("b", 1)]);
         script.but(|last| last.condition = Some(Condition::Version(version(&[("b", 1)]))))
@@ -98,13 +98,13 @@ fn a_counter_is_what_was_acknowledged_and_some_of_what_is_unknown() {
         assert_eq!(read(begin, &[wrong]), [Promise::NothingInvented], "{wrong}");
     }
     assert_eq!(read(begin, &[]), [Promise::NothingLost]);
-    // One that has not arrived does not count.
+    // An increment that has not arrived does not count.
     assert_eq!(begin().read(3, "c", &["5"], &[("a", 1)]).found(), []);
     let unknown = || begin().not_answered(3, "c", Asked::Increment(-2));
     assert_eq!(read(unknown, &["25"]), []);
     assert_eq!(read(unknown, &["23"]), []);
     assert_eq!(read(unknown, &["24"]), [Promise::NothingInvented]);
-    // A deletion takes away what it saw.
+    // A deletion removes the increments that it saw.
     let deleted = || begin().write(1, Asked::Delete, ("a", 2), &[("a", 1)]);
     assert_eq!(read(deleted, &["20"]), []);
     assert_eq!(read(deleted, &["25"]), [Promise::NothingInvented]);
@@ -120,7 +120,7 @@ fn touch(added: &[&str], removed: &[&str]) -> Asked {
 
 #[test]
 fn an_element_is_there_by_the_rule_of_its_set() {
-    // 1 and 2 are added; then one removes 1 while another adds it anew.
+    // Add 1 and 2. Then one client removes 1 while another adds it again.
     let begin = |resolver| {
         Script::new(resolver)
             .write(1, touch(&["1", "2"], &[]), ("a", 1), &[])
@@ -136,7 +136,7 @@ fn an_element_is_there_by_the_rule_of_its_set() {
         assert_eq!(read(begin, &[wrong]), [promise]);
         assert_eq!(read(begin, &["[1,2,3]"]).len(), 1);
         assert_eq!(read(begin, &[]), [Promise::NothingLost]);
-        // What is put takes away what was shown and is not listed.
+        // A put removes the visible elements that it does not list.
         let whole = || begin().write(1, put("[3]"), ("a", 3), &[("a", 2), ("b", 1)]);
         assert_eq!(read(whole, &["[3]"]), []);
         assert_eq!(read(whole, &["[2,3]"]), [Promise::NothingDeleted]);
