@@ -1,19 +1,18 @@
-//! Telling whoever runs a region that its state can no longer be read.
+//! The read alarm reports that a region's state has become unreadable.
 //!
-//! To redb one read that fails is the end until the database is opened anew: from then on it refuses
-//! every page that it does not remember. Most of those who read hold a view and know of nobody whom
-//! to tell, so it is told from where all of them pass.
+//! After one failed read, redb refuses every uncached page until the database is reopened. Most readers hold
+//! only a view and cannot notify the region, so the file that they all read raises the alarm.
 
 use core::fmt;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-/// See the module. Cloning shares it.
+/// A callback for failed reads of the state. Clones share it.
 #[derive(Clone, Default)]
 pub struct Alarm(Arc<OnceLock<Box<dyn Fn() + Send + Sync>>>);
 
 impl Alarm {
-    /// Has `tell` called by whoever meets a read that fails from now on. There is one.
+    /// Registers the callback, which runs on the thread whose read fails. Only the first registration counts.
     pub fn calls(&self, tell: impl Fn() + Send + Sync + 'static) {
         self.0.get_or_init(|| Box::new(tell));
     }

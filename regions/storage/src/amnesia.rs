@@ -5,12 +5,12 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "amnesia";
 
-/// See the module.
+/// The marker of a directory that may have lost acknowledged writes.
 #[derive(Clone, Copy, Debug)]
 pub struct Amnesia;
 
 impl Amnesia {
-    /// Whether the directory is marked.
+    /// Returns true if the directory is marked.
     pub fn is_marked(disk: &dyn Disk) -> Result<bool, StorageError> {
         disk.exists(FILE).map_err(StorageError::Disk)
     }

@@ -1,6 +1,6 @@
-//! When changes were applied: outlives a restart, so that what is kept for a time goes at its time.
+//! This file records when changes were applied, so that retention periods survive a restart.
 //!
-//! A region without the file, as after an upgrade or a restore, counts from its start.
+//! Without the file, as after an upgrade or a restore, a region counts from its start.
 
 use tombolo_protocol::{decode_timeline, encode_timeline};
 use tombolo_replication::Timeline;
@@ -10,7 +10,7 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "applied_at";
 
-/// Reads the timeline; an empty one where there is none.
+/// Reads the timeline. A missing file yields an empty one.
 pub fn read(disk: &dyn Disk) -> Result<Timeline, StorageError> {
     let Some(bytes) = small_file::read(disk, FILE).map_err(StorageError::Disk)? else {
         return Ok(Timeline::default());
@@ -18,7 +18,7 @@ pub fn read(disk: &dyn Disk) -> Result<Timeline, StorageError> {
     decode_timeline(&bytes).map_err(|source| StorageError::Decode { what: "timeline", source })
 }
 
-/// Writes it; durable at return.
+/// Writes the timeline; durable at return.
 pub fn write(disk: &dyn Disk, timeline: &Timeline) -> Result<(), StorageError> {
     small_file::replace(disk, FILE, &encode_timeline(timeline)?).map_err(StorageError::Disk)
 }

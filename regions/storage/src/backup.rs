@@ -1,16 +1,15 @@
-//! Backups: all that one view shows, in a directory of its own.
+//! A backup copies one view into a directory of its own.
 //!
 //! ```text
 //!   View ─ items, answers, tables, position ─▶ state.redb ─▶ synced ─▶ manifest
 //! ```
 //!
-//! A view is immutable, so writes go on meanwhile and the copy is of one moment. It is a state file
-//! like a region's own, written from the beginning, without a journal: what the region was is in the
-//! state, and what came after the view is the peers' to give back. The manifest says what the copy
-//! is of and what its bytes are, and is written last: a directory without one is no backup.
+//! A view is immutable, so the copy is consistent while writes continue. The copy is a fresh state file
+//! without a journal: after a restore, peers supply the later changes. The manifest describes and checksums
+//! the copy. It is written last, so a directory without a manifest is not a backup.
 //!
-//! Deliberately absent: an identity. Whoever goes on from a backup is somebody else, because its
-//! peers may have seen what came after it ([`restore`]).
+//! A backup deliberately has no identity. [`restore`] starts a new incarnation, because peers may have seen
+//! later writes of the old one.
 
 mod existing;
 mod manifest;
@@ -35,36 +34,36 @@ use crate::state::{Begun, FILE, Materialized, Row, State};
 use crate::view::ListingLimits;
 use crate::{KeyRange, StorageError, View};
 
-/// How much is written at a time, about, in bytes; an item that is larger goes alone.
+/// The approximate size of one write transaction. Items are never split.
 const PIECE_BYTES: usize = 4 << 20;
 
-/// Memory for the pages of a state file that is only written once.
+/// The page cache size for a state file that is written only once.
 const CACHE_BYTES: usize = 8 << 20;
 
-/// Answers to named requests that are written at a time.
+/// The limits for one batch of idempotency records.
 const ANSWERS: ListingLimits =
     ListingLimits { items_max: 1_024, bytes_max: PIECE_BYTES, row_bytes_max: usize::MAX };
 
-/// Why a backup was not written. What there is of it has no manifest.
+/// A failure to write a backup. The partial copy has no manifest.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// There is no room for it.
+    /// The destination disk is full.
     #[error("there is no room for the backup")]
     Full,
-    /// The region could not be read, or the backup not be written.
+    /// Reading the region or writing the backup failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// Whoever had it made wants it no more.
+    /// The caller cancelled the backup.
     #[error("the backup was broken off")]
     BrokenOff,
 }
 
-/// Writes a backup of what `view` shows into the empty directory `disk`, as made by `author` at
-/// `taken_at_ms` of the wall clock. Durable at return.
+/// Writes a backup of `view` into the empty directory `disk`; durable at return. The manifest records
+/// `author` and the wall-clock time `taken_at_ms`.
 ///
-/// `goes_on` is asked between two pieces. Reads everything, and blocks: not for a thread that
-/// serves. Where it fails, what it has written stays for the caller to remove.
+/// Calls `should_continue` between chunks. Reads all data and blocks, so it must not run on a serving thread.
+/// After an error the caller must remove the partial copy.
 pub fn back_up(
     view: &View,
     disk: &dyn Disk,
@@ -96,7 +95,7 @@ fn write(
         joined: VersionVector::new(),
         replay_from: None,
     })?;
-    // Closed, it is as it will be read.
+    // Closing writes to the file, so close it before hashing it.
     state.close()?;
     let file = disk.open(FILE).map_err(StorageError::Disk)?;
     file.sync_data().map_err(StorageError::Disk)?;
@@ -116,7 +115,7 @@ fn write(
     Ok(manifest)
 }
 
-/// The tables in the order in which a digest goes through them.
+/// Copies all items, visiting tables in digest order.
 fn copy_items(
     view: &View,
     state: &State,

@@ -1,8 +1,8 @@
-//! That a region catches up by state: outlives a restart, so that nobody is shown what is here without
-//! its causes.
+//! This file records an unfinished state transfer, so that a restarted region does not serve items whose
+//! causes it lacks.
 //!
-//! The file is a line of text, `taking eu-west` or `adopted eu-west`, and behind it the position that
-//! is to be shown, as at the head of a journal segment.
+//! It holds one line, `taking eu-west` or `adopted eu-west`, followed by the target position, encoded as in a
+//! journal segment head.
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::{RegionPosition, decode_position, encode_position};
@@ -13,38 +13,38 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "catching_up";
 
-/// Whether all parts are here, as it is written.
+/// The stored word for each phase: before and after all parts have arrived.
 const ADOPTED: [(bool, &str); 2] = [(false, "taking"), (true, "adopted")];
 
-/// What is under way.
+/// An unfinished state transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CatchingUp {
-    /// Whose state is pulled.
+    /// The donor.
     pub from: RegionId,
-    /// From when on the region may be asked again.
+    /// The position that the region must reach before it serves again.
     pub goal: Goal,
 }
 
 impl CatchingUp {
-    /// A region that is yet to take all that `from` shows.
+    /// Returns a transfer that has yet to receive its first part from `from`.
     pub fn from_the_first_part(from: RegionId) -> Self {
         Self { from, goal: Goal::default() }
     }
 
-    /// The same for a region that lacks what only states tell: also where it had `begun`, and waited for the
-    /// log alone. Nothing where it is on the way to a whole state.
+    /// Returns the transfer for a region that needs a full state, even if the `current` one was only waiting
+    /// for the log. Returns `None` if it is already receiving a full state.
     pub fn taking_first(begun: Option<&Self>, from: RegionId) -> Option<Self> {
         let Some(begun) = begun else { return Some(Self::from_the_first_part(from)) };
         let goal = Goal { is_adopted: false, ..begun.goal.clone() };
         begun.goal.is_adopted.then_some(Self { from, goal })
     }
 
-    /// Whether states are yet to be taken: until then the log would bring back what they no longer tell.
+    /// Returns true until all states have arrived. Before that, the log could resurrect collected removals.
     pub fn awaits_states(&self) -> bool {
         !self.goal.is_adopted
     }
 
-    /// Reads it; nothing where the region does not catch up.
+    /// Reads the record, or returns `None` if no transfer is in progress.
     pub fn read(disk: &dyn Disk) -> Result<Option<Self>, StorageError> {
         let Some(bytes) = small_file::read(disk, FILE).map_err(StorageError::Disk)? else {
             return Ok(None);
@@ -65,7 +65,7 @@ impl CatchingUp {
         Ok(Some(Self { from, goal }))
     }
 
-    /// Writes it; durable at return.
+    /// Writes the record; durable at return.
     pub fn write(&self, disk: &dyn Disk) -> Result<(), StorageError> {
         let Self { from, goal: Goal { seen: Seen { streams, stamp_floor }, is_adopted } } = self;
         let position = RegionPosition { streams: streams.clone(), stamp_floor: *stamp_floor };
@@ -74,7 +74,7 @@ impl CatchingUp {
         small_file::replace(disk, FILE, &bytes).map_err(StorageError::Disk)
     }
 
-    /// Removes it: the region may be asked again. Durable at return.
+    /// Removes the record, so that the region may serve again; durable at return.
     pub fn end(disk: &dyn Disk) -> Result<(), StorageError> {
         small_file::remove(disk, FILE).map_err(StorageError::Disk)
     }
@@ -111,8 +111,8 @@ mod tests {
         assert_eq!(CatchingUp::read(&disk).unwrap(), None);
     }
 
-    /// A copy from while it waited for the log was put back after others had forgotten removals: the log
-    /// alone would bring back what these had removed, and nobody took what the region wrote.
+    /// An old copy may date from the log phase of a transfer. If peers have collected tombstones since, the
+    /// log alone would resurrect deleted items, and no peer would accept the region's writes.
     #[test]
     fn what_only_states_tell_is_taken_first_also_of_who_waited_for_the_log() {
         let [a, b] = ["a", "b"].map(|name| RegionId::new(name).unwrap());

@@ -1,13 +1,13 @@
-//! The disk as storage sees it: one directory, asked through one small seam.
+//! The disk traits give storage access to one directory.
 //!
-//! Journal and state do all their I/O through [`Disk`] and [`DiskFile`], so that a simulated disk
-//! with torn writes, lost syncs and errors can stand in for [`RealDisk`]. The contract is that of
-//! POSIX at its weakest: a write is volatile until [`DiskFile::sync_data`] returns, a new, renamed
-//! or removed name until [`Disk::sync_dir`] of its folder returns, and what was not synced may be
-//! on the disk after a power cut, or not, or in part.
+//! The journal and the state do all I/O through [`Disk`] and [`DiskFile`], so a simulated disk with torn
+//! writes, lost syncs and errors can replace [`RealDisk`]. The contract is the weakest that POSIX allows. A
+//! write is volatile until [`DiskFile::sync_data`] returns. A created, renamed or removed name is volatile
+//! until [`Disk::sync_dir`] returns for its folder. A power cut may keep all, some or none of the volatile
+//! data.
 //!
-//! Names are relative and flat: `file`, or `folder/file` with one folder. Deliberately absent:
-//! permissions, links, memory maps, and anything asynchronous.
+//! Names are relative: `file` or `folder/file`. Deliberately absent: permissions, links, memory maps and
+//! asynchronous I/O.
 
 mod log_file;
 mod private;
@@ -19,67 +19,64 @@ pub(crate) use private::{close_to_others, create_directory};
 pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};
 
-/// How much those for whom nobody waits leave to one sync. The journal's own syncs, for which clients
-/// wait, queue behind whatever was handed to the disk at once.
+/// The most data that background work writes per sync. Clients wait for journal syncs, which queue behind it.
 pub(crate) const SYNC_PART_BYTES: u64 = 256 << 10;
 
 /// A directory that belongs to one process.
 pub trait Disk: Send + Sync + Debug {
-    /// Makes `folder` if it is not there; durable at return.
+    /// Creates `folder` if it is missing; durable at return.
     fn create_folder(&self, folder: &str) -> io::Result<()>;
 
-    /// Makes an empty file; `AlreadyExists` if the name is taken.
+    /// Creates an empty file. Fails with `AlreadyExists` if the name is taken.
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Opens a file for reading and writing; `NotFound` if there is none.
+    /// Opens a file for reading and writing. Fails with `NotFound` if it is missing.
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Opens a file that is written forward, a little at a time, and synced each time: a log. What stands behind
-    /// a write may become zeros, up to the next multiple of 4 KiB.
+    /// Opens a file for small sequential writes, each followed by a sync. A write may zero the bytes after
+    /// it, up to the next multiple of 4 KiB.
     fn open_log(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         self.open(name)
     }
 
-    /// Whether a file of this name is there.
+    /// Returns true if the file exists.
     fn exists(&self, name: &str) -> io::Result<bool>;
 
-    /// The names of the files in `folder` (`""` is the directory itself), without the folder, in
-    /// ascending order.
+    /// Lists the file names in `folder` in ascending order, without the folder prefix. `""` is the root.
     fn list(&self, folder: &str) -> io::Result<Vec<String>>;
 
-    /// Takes a name away. Whoever has the file open can go on reading it.
+    /// Unlinks a file. Open handles can still read it.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Gives a file another name in the same folder, at once for every observer; a file that had
-    /// that name loses it.
+    /// Atomically renames a file within its folder, replacing any file named `to`.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Makes durable which names are in `folder` (`""` is the directory itself).
+    /// Makes the entries of `folder` durable. `""` is the root.
     fn sync_dir(&self, folder: &str) -> io::Result<()>;
 
-    /// Names this start of the machine: another after each power cut. Nothing where that is not known.
+    /// Returns an id that changes whenever the machine boots, or `None` if it is unknown.
     fn boot(&self) -> Option<String>;
 }
 
-/// An open file, to be shared between threads: no call moves a cursor.
+/// An open file. It has no cursor, so threads can share it.
 ///
-/// Calls on ranges that do not overlap may run at the same time. A read that overlaps a write
-/// under way may see any mixture of old and new.
+/// Calls on disjoint ranges may run concurrently. A read that overlaps a write may see any mix of old and new
+/// bytes.
 pub trait DiskFile: Send + Sync + Debug {
-    /// Fills `bytes` from `offset` on; `UnexpectedEof` if the file ends before.
+    /// Fills `bytes` from `offset`. Fails with `UnexpectedEof` if the file is too short.
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
 
-    /// Writes all of `bytes` at `offset`, extending the file where needed; a gap reads as zeros.
-    /// On an error any part may have been written.
+    /// Writes all of `bytes` at `offset`, extending the file if needed. Gaps read as zeros. After an error,
+    /// any part may have been written.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file or extends it with zeros.
     fn set_len(&self, len_bytes: u64) -> io::Result<()>;
 
-    /// How long the file is, in bytes.
+    /// Returns the length of the file.
     fn len_bytes(&self) -> io::Result<u64>;
 
-    /// Makes content and length durable. After an error nothing is known about what was written
-    /// since the last success, and a later success proves nothing about it: never retry.
+    /// Makes the content and the length durable. Never retry after an error: writes since the last success
+    /// may be lost, even if a later sync succeeds.
     fn sync_data(&self) -> io::Result<()>;
 }

@@ -1,4 +1,4 @@
-//! What can go wrong with what a region keeps, and how it is told.
+//! This module defines, classifies and formats storage errors.
 
 use std::error::Error;
 use std::io;
@@ -8,7 +8,7 @@ use tombolo_protocol::{DecodeError, EncodeError};
 use crate::Exhausted;
 use crate::journal::{self, OpenError, ReadError};
 
-/// Why the store could not be opened, read or written.
+/// A failure to open, read or write the store.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StorageError {
@@ -18,7 +18,7 @@ pub enum StorageError {
     /// The journal could not be opened.
     #[error("the journal could not be opened")]
     JournalOpen(#[from] OpenError),
-    /// The state database is damaged beyond what its own checks tell.
+    /// The state database has damage that its own checks missed.
     #[error("the state database is damaged")]
     StateDamaged,
     /// The journal could not be read.
@@ -27,32 +27,31 @@ pub enum StorageError {
     /// The journal could not be written.
     #[error("the journal could not be written")]
     JournalAppend(#[from] journal::AppendError),
-    /// What was stored cannot be understood.
+    /// Stored data cannot be decoded.
     #[error("stored {what} cannot be understood")]
     Decode {
-        /// Which part.
+        /// The kind of data.
         what: &'static str,
-        /// How.
+        /// The underlying error.
         source: DecodeError,
     },
-    /// Something cannot be encoded, so it is not written.
+    /// A value cannot be encoded and was not written.
     #[error("it cannot be encoded")]
     Encode(#[from] EncodeError),
-    /// A replayed change does not follow from the state: the directory's parts are of different
-    /// ages.
+    /// Stored data is inconsistent, for example because the journal and the state date from different times.
     #[error("journal and state do not fit together: {detail}")]
     Mismatched {
-        /// What does not fit.
+        /// A description of the inconsistency.
         detail: String,
     },
-    /// Some of what the directory has had is gone, as what is left of it says: state or journal
-    /// where there is an identity, the identity where there are changes.
+    /// The remaining files prove that a part is missing. An identity implies a state and a journal; changes
+    /// imply an identity.
     #[error("the data directory has lost its {what}")]
     Lost {
-        /// Which part is gone.
+        /// The missing part.
         what: &'static str,
     },
-    /// A restore has not come to its end here.
+    /// A restore into this directory did not finish.
     #[error(
         "the data directory is half restored: remove what is in it, and restore the backup again"
     )]
@@ -60,18 +59,18 @@ pub enum StorageError {
     /// The directory belongs to another region or another cluster.
     #[error("the data directory is that of {found}, not of {expected}")]
     Foreign {
-        /// Whose it is.
+        /// The directory's owner.
         found: String,
-        /// Whose it should be.
+        /// The expected owner.
         expected: String,
     },
     /// The identity file could not be read or written.
     #[error("the identity file failed")]
     Identity(#[source] io::Error),
-    /// The identity file is none.
+    /// The identity file is malformed.
     #[error("the identity file is malformed: {detail}")]
     IdentityMalformed {
-        /// How.
+        /// A description of the defect.
         detail: String,
     },
     /// The identity file has a format of a newer release.
@@ -80,13 +79,13 @@ pub enum StorageError {
         /// The format found.
         format: u32,
     },
-    /// The disk failed otherwise.
+    /// Another disk operation failed.
     #[error("the disk failed")]
     Disk(#[source] io::Error),
 }
 
 impl StorageError {
-    /// The resource that was used up, if nothing is damaged and the same may succeed later.
+    /// Returns the exhausted resource if nothing is damaged and a retry may succeed.
     pub fn exhausted(&self) -> Option<Exhausted> {
         match self {
             Self::Disk(error)
@@ -102,12 +101,12 @@ impl StorageError {
         }
     }
 
-    /// Whether there was no room on a disk for what was to be written.
+    /// Returns true if the disk is full.
     pub fn is_full_disk(&self) -> bool {
         self.exhausted() == Some(Exhausted::Space)
     }
 
-    /// Whether a newer release has written what is stored, in a way that is not known here. It is whole.
+    /// Returns true if the data is intact but uses the unknown format of a newer release.
     pub fn is_newer_release(&self) -> bool {
         match self {
             Self::IdentityNewer { .. } => true,
@@ -121,8 +120,8 @@ impl StorageError {
         }
     }
 
-    /// Whether what is stored is known to be damaged or incomplete. What a disk refuses is not, nor is what a
-    /// newer release has written.
+    /// Returns true if stored data is known to be damaged or incomplete. I/O errors and newer formats do not
+    /// count.
     pub fn is_damage(&self) -> bool {
         match self {
             _ if self.is_newer_release() => false,
@@ -138,13 +137,13 @@ impl StorageError {
         }
     }
 
-    /// Whether the disk has refused something to the state database, which then writes no more.
+    /// Returns true for an I/O error in the state database, after which it refuses all writes.
     pub(crate) fn is_refused_by_disk(&self) -> bool {
         let Self::State(error) = self else { return false };
         matches!(**error, redb::Error::Io(_) | redb::Error::PreviousIo)
     }
 
-    /// Whether the state database is damaged, as far as it tells: what the disk refused is not.
+    /// Returns true if the state database appears damaged. I/O errors do not count.
     pub(crate) fn is_damaged_state(&self) -> bool {
         match self {
             Self::State(_) => !self.is_refused_by_disk(),
@@ -173,7 +172,7 @@ from_redb!(
     redb::SetDurabilityError
 );
 
-/// What went wrong, cause by cause. Errors that pass on another one's words say them once.
+/// Formats an error and its chain of causes, skipping any cause that the message already ends with.
 pub fn with_causes(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -1,24 +1,23 @@
-//! Resources that a system can run out of for a while. A region waits for them instead of ending.
+//! This module recognizes temporary resource exhaustion, which a region waits out.
 //!
-//! A full disk has many names: no free block, no free inode, a quota that is used up. File
-//! descriptors run out for the process or for the whole machine. All of them come back by
-//! themselves or by an operator, and nothing is damaged by the call that was refused.
+//! A disk can run out of blocks, inodes or quota. A process or a machine can run out of file descriptors. The
+//! refused call damages nothing, and the resource returns by itself or with an operator's help.
 
 use std::io;
 
 use rustix::io::Errno;
 
-/// A resource that is used up.
+/// An exhausted resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exhausted {
-    /// Room on the disk.
+    /// Disk space.
     Space,
     /// File descriptors.
     Descriptors,
 }
 
 impl Exhausted {
-    /// The resource that an error says is used up; nothing for any other error.
+    /// Returns the resource that `error` reports as exhausted, if any.
     pub fn by(error: &io::Error) -> Option<Self> {
         if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             return Some(Self::Space);
@@ -38,7 +37,7 @@ impl core::fmt::Display for Exhausted {
     }
 }
 
-/// Whether an error says that there is no room on the disk.
+/// Returns true if `error` reports a full disk.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     Exhausted::by(error) == Some(Exhausted::Space)
 }

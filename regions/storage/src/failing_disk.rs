@@ -1,5 +1,5 @@
-//! A disk that is full after so many calls that change it, so that not even a file can be removed; for good,
-//! or for one call.
+//! This test disk becomes full after a set number of mutating calls, permanently or for one call. While it is
+//! full, even removals fail.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::io;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, DiskFile};
 
-/// See the module.
+/// A disk with a budget of mutating calls.
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     disk: Arc<dyn Disk>,
@@ -22,9 +22,9 @@ struct FailingFile {
 
 #[derive(Debug)]
 struct Room {
-    /// How many calls there is room for.
+    /// The remaining calls.
     calls: AtomicUsize,
-    /// How many there is room for after one that was refused.
+    /// The new budget after a refused call.
     calls_later: usize,
 }
 
@@ -52,7 +52,7 @@ impl FailingDisk {
         Self { disk, room: Arc::new(Room { calls: AtomicUsize::new(calls), calls_later }) }
     }
 
-    /// Allows so many calls from now on.
+    /// Resets the budget to `calls`.
     pub(crate) fn allow(&self, calls: usize) {
         self.room.calls.store(calls, Ordering::Relaxed);
     }

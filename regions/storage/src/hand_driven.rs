@@ -1,4 +1,4 @@
-//! A region's store and leader on a temporary directory, moved one step at a time by unit tests.
+//! This fixture lets unit tests step a store and a leader in a temporary directory.
 
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub(crate) const NEVER_SEALS: OverlayOptions = OverlayOptions {
 pub(crate) const SEALS_EACH_GROUP: OverlayOptions =
     OverlayOptions { seal_bytes: 1, sealed_layers_max: 2, ..NEVER_SEALS };
 
-/// See the module.
+/// A store and a leader that the test drives by hand.
 pub(crate) struct HandDriven {
     pub(crate) overlay: Overlay,
     pub(crate) journal: Journal,
@@ -75,12 +75,11 @@ pub(crate) fn open(
     )
 }
 
-/// The item of that key.
 pub(crate) fn item(table: TableId, key: &str) -> ItemKey {
     ItemKey { table, key: Key::new(key).unwrap() }
 }
 
-/// What an item's state shows: registers hold numbers here.
+/// Returns an item's visible value. Registers hold numbers in these tests.
 pub(crate) fn number(state: &ItemState) -> Option<i64> {
     let kind = ResolverKind::of(state.data_type())[0];
     match kind.resolver().shown(state) {
@@ -91,7 +90,7 @@ pub(crate) fn number(state: &ItemState) -> Option<i64> {
     }
 }
 
-/// What a view shows of an item.
+/// Returns an item's value in `view`.
 pub(crate) fn shown(view: &View, item: &ItemKey) -> Option<i64> {
     view.get(item).unwrap().and_then(|state| number(&state))
 }
@@ -104,14 +103,14 @@ impl HandDriven {
         Self::with(store, disk, directory)
     }
 
-    /// Ends without further ado and opens again.
+    /// Closes the store without materializing the overlay, and reopens it.
     pub(crate) fn reopen(self, overlay: OverlayOptions) -> Self {
         let (disk, directory) = self.close();
         let store = open(&disk, Begun::Before, overlay).unwrap();
         Self::with(store, disk, directory)
     }
 
-    /// Ends, leaves the directory to `meddle`, and tells why it is not opened any more.
+    /// Closes the store, lets `tamper` change the directory, and returns the error from reopening it.
     pub(crate) fn refused(
         self,
         begun: Begun,
@@ -135,12 +134,12 @@ impl HandDriven {
         region
     }
 
-    /// Ends without further ado.
+    /// Closes the store without materializing the overlay.
     pub(crate) fn close(self) -> (Arc<dyn Disk>, TempDir) {
         (self.disk, self.directory)
     }
 
-    /// What a file of it takes on the disk.
+    /// Returns the disk space allocated to a file.
     pub(crate) fn used_bytes(&self, file: &str) -> u64 {
         std::fs::metadata(self.directory.path().join(file)).unwrap().blocks() * 512
     }
@@ -161,13 +160,13 @@ impl HandDriven {
         id
     }
 
-    /// Stages the end of a table.
+    /// Stages the drop of a table.
     pub(crate) fn drop_table(&mut self, name: &str) {
         let change = self.leader.drop_table(1, name).unwrap();
         self.stage(change, None);
     }
 
-    /// Stages that a region of that name is a member, beside this one.
+    /// Stages the addition of a second member.
     pub(crate) fn add_member(&mut self, name: &str) {
         let address = |port| MemberAddress::new(&format!("host:{port}")).unwrap();
         let founding = Membership::founding([(self.leader.replica().region, address(1))]);
@@ -178,7 +177,7 @@ impl HandDriven {
         self.stage(*change, None);
     }
 
-    /// Stages that removals are forgotten up to all that is shown.
+    /// Stages a collection horizon that covers all visible changes.
     pub(crate) fn agree_on_cut(&mut self) {
         let cut = VersionVector::clone(self.view().vector());
         let change = self.leader.decide_cut(1, cut).unwrap().unwrap();
@@ -191,7 +190,7 @@ impl HandDriven {
         self.operate(item, Operation::Put(json))
     }
 
-    /// Stages a write to a register by a named request.
+    /// Stages an idempotent write to a register.
     pub(crate) fn put_named(&mut self, item: &ItemKey, value: i64, request: NamedRequest) {
         let json = JsonText::parse(value.to_string().as_bytes()).unwrap();
         let command = Command::new(item.clone(), Operation::Put(json));
@@ -216,7 +215,7 @@ impl HandDriven {
         sealed
     }
 
-    /// Another region's leader, which knows the tables and has applied nothing.
+    /// Returns another region's leader, which knows the tables but has applied no changes.
     pub(crate) fn other_region(&self, name: &str) -> Leader {
         let catalog = Catalog::clone(self.leader.catalog());
         let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
@@ -231,7 +230,7 @@ impl HandDriven {
         self.take_in(change)
     }
 
-    /// Stages an operation by another region, which knows nothing of the item.
+    /// Stages an operation by another region that has never seen the item.
     pub(crate) fn relay_blind(&mut self, other: &mut Leader, item: &ItemKey, what: Operation) {
         let command = Command::new(item.clone(), what);
         let change = other.decide(1, command, None).unwrap().change;
@@ -247,12 +246,12 @@ impl HandDriven {
         sealed
     }
 
-    /// Closes what is staged as a group.
+    /// Closes the staged group.
     pub(crate) fn group(&mut self) -> Group {
         self.overlay.close_group(self.leader.catalog()).unwrap().unwrap()
     }
 
-    /// Makes a group durable, and shows it.
+    /// Journals and publishes a group.
     pub(crate) fn publish(&mut self, group: &Group) -> Option<SealedLayer> {
         let head = encode_position(group.before()).unwrap();
         self.journal.append(&[&group.payload], || head).unwrap();
@@ -260,13 +259,13 @@ impl HandDriven {
         self.overlay.publish(group, self.journal.end())
     }
 
-    /// Closes, makes durable and shows what is staged.
+    /// Closes, journals and publishes the staged group.
     pub(crate) fn commit(&mut self) -> Option<SealedLayer> {
         let group = self.group();
         self.publish(&group)
     }
 
-    /// Moves a layer into the state.
+    /// Materializes and installs a layer.
     pub(crate) fn install(&mut self, sealed: &SealedLayer) {
         let installed = self.materializer.materialize(sealed).unwrap();
         self.overlay.installed(installed);

@@ -1,8 +1,7 @@
-//! Who a data directory is: a small file beside the state.
+//! The identity file names the cluster and the replica that own a data directory.
 //!
-//! It does not say whether all that the region had written is there: a directory may have been put back
-//! from a copy, however it was left. That is the peers' to know, and the incarnation is used again only
-//! when they confirm it.
+//! It cannot prove that the directory holds all of that replica's writes, because any directory may be an old
+//! copy. The region reuses the incarnation only after its peers confirm this.
 
 use std::io;
 
@@ -16,22 +15,22 @@ use crate::small_file;
 const FILE: &str = "identity";
 const FORMAT: u32 = 1;
 
-/// Who a data directory is.
+/// The owner of a data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The cluster it belongs to.
+    /// The cluster name.
     pub cluster: String,
-    /// The region, and the nonce of the directory's present life.
+    /// The region and the directory's current incarnation.
     pub replica: ReplicaId,
 }
 
-/// The beginning of all formats.
+/// The field that all formats share.
 #[derive(Deserialize)]
 struct Head {
     format: u32,
 }
 
-/// What else earlier versions have written is passed over.
+/// The stored form. Extra fields from earlier releases are ignored.
 #[derive(Serialize, Deserialize)]
 struct File {
     format: u32,
@@ -41,7 +40,7 @@ struct File {
 }
 
 impl Identity {
-    /// Reads the identity of a directory; nothing where it has none yet.
+    /// Reads the identity, or returns `None` if the directory has none yet.
     pub fn read(disk: &dyn Disk) -> Result<Option<Self>, StorageError> {
         let malformed =
             |detail: &str| StorageError::IdentityMalformed { detail: detail.to_owned() };
@@ -64,8 +63,8 @@ impl Identity {
         self.put(|text| small_file::replace(disk, FILE, text))
     }
 
-    /// The same, except that a full disk is no error where the identity is there already. Only for the first
-    /// attempt of a process.
+    /// Writes the identity, but tolerates a full disk if the file already matches. Valid only as a process's
+    /// first attempt.
     pub fn ensure(&self, disk: &dyn Disk) -> Result<(), StorageError> {
         self.put(|text| small_file::ensure(disk, FILE, text))
     }

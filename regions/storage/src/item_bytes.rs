@@ -1,17 +1,16 @@
-//! An item's key as bytes: its table, then its key. Overlay and state order by it.
+//! A stored key consists of a table prefix and the item's key. The overlay and the state sort by it.
 
 use smallvec::SmallVec;
 use tombolo_causality::Dot;
 use tombolo_replication::{ItemKey, TableId};
 
-/// How many bytes of a stored key name the table.
+/// The length of the table prefix.
 pub(crate) const TABLE_BYTES: usize = 8;
 
-/// The bytes under which an item is stored. Most keys have room in place, where comparing them does
-/// not have to follow a pointer.
+/// A stored key. Most keys fit inline, so comparisons follow no pointer.
 pub(crate) type ItemBytes = SmallVec<[u8; 40]>;
 
-/// The bytes under which an item is stored.
+/// Returns the stored key of an item.
 pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
     let key = item.key.as_str().as_bytes();
     let mut bytes = ItemBytes::with_capacity(TABLE_BYTES + key.len());
@@ -20,12 +19,11 @@ pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
     bytes
 }
 
-/// The prefix of a table's items: a hash of its id, so that it is the same in every region and
-/// short in every key. Two of the at most 10,000 tables share one with a chance of 1 in 10¹¹.
+/// Returns a table's key prefix: a hash of its id, short and equal in all regions. At the limit of 10,000
+/// tables, the chance of a collision is 1 in 10¹¹.
 ///
-/// Computed for every item that is looked up, so it is a few multiplications: each word of the id
-/// goes through the finalizer of `SplitMix64` ("Fast splittable pseudorandom number generators",
-/// Steele et al., 2014).
+/// Every lookup computes it, so it only passes each word through the `SplitMix64` finalizer ("Fast splittable
+/// pseudorandom number generators", Steele et al., 2014).
 pub(crate) fn table_bytes(table: &TableId) -> [u8; TABLE_BYTES] {
     let Dot { replica, seq } = table.0;
     let [a, b, c] = replica.region.to_words();
@@ -40,7 +38,7 @@ fn mix(word: u64) -> u64 {
     word ^ (word >> 31)
 }
 
-/// The first key after all those that begin with `prefix`; none where there is no such key.
+/// Returns the first key after all keys that start with `prefix`, if there is one.
 pub(crate) fn after_prefix(prefix: [u8; TABLE_BYTES]) -> Option<[u8; TABLE_BYTES]> {
     u64::from_be_bytes(prefix).checked_add(1).map(u64::to_be_bytes)
 }
@@ -75,6 +73,6 @@ mod tests {
         assert_eq!(u64::from_be_bytes(prefix), PREFIX);
     }
 
-    /// What rows on disk begin with: never to change.
+    /// Stored rows start with this prefix, so it must never change.
     const PREFIX: u64 = 9_346_796_445_747_424_168;
 }

@@ -1,4 +1,4 @@
-//! The journal: an append-only log of opaque payloads in segment files.
+//! The journal stores opaque payloads in append-only segment files.
 //!
 //! ```text
 //!   Journal (one owner)                              JournalReader (many, any thread)
@@ -12,19 +12,18 @@
 //! ```
 //!
 //! Guarantees:
-//! - What [`Journal::sync`] returned for is read back, whole and in order, after any crash, or
-//!   [`Journal::open`] refuses by name what is damaged. Nothing durable is cut off silently.
-//! - Frames that were not synced may be there after a crash or not, but always as a prefix of what
-//!   was appended, and what a recovery has once shown is durable from then on.
-//! - A failed write or sync poisons the journal: every later call fails, nothing is retried.
-//! - A full disk changes nothing. It is met while a segment is prepared, or in a write where the file
-//!   system copies what is overwritten: that frame was never appended.
 //!
-//! One damage cannot be told from a torn tail: the last durable frame, when none was written
-//! after it. The owner knows better: a position it kept elsewhere then lies past the end, and
-//! reading there is refused.
+//! - Frames covered by [`Journal::sync`] survive any crash, intact and in order, or [`Journal::open`] reports
+//!   the damage. Durable data is never truncated silently.
+//! - A crash keeps a prefix of the unsynced frames. Every recovered frame is durable from then on.
+//! - A failed write or sync poisons the journal: all later calls fail, and nothing is retried.
+//! - A full disk changes nothing. It surfaces while a segment is prepared or, on a copy-on-write file system,
+//!   during a write. The frame is then not appended.
 //!
-//! Deliberately absent: what payloads mean, compression, timers, threads, deleting by age.
+//! Damage to the very last durable frame looks like a torn tail. The owner can still detect it: a position
+//! stored elsewhere then lies past the end, and reading it fails.
+//!
+//! Deliberately absent: payload formats, compression, timers, threads and expiry by age.
 
 mod ahead;
 mod error;
@@ -69,7 +68,7 @@ mod tests {
         number.to_le_bytes().repeat(40)
     }
 
-    /// Follows the journal to its last frame; counts what it read and what it came too late for.
+    /// Follows the journal to its last frame. Returns the numbers of frames read and missed.
     fn follow(reader: &JournalReader, synced: &mpsc::Receiver<()>) -> (u64, u64) {
         let (mut position, mut next, mut read) = (reader.first(), 0, 0);
         while next < FRAMES {
@@ -88,8 +87,7 @@ mod tests {
         (read, FRAMES - read)
     }
 
-    /// On a real disk, with housekeeping and readers on threads of their own, and segments written
-    /// over under the readers' eyes.
+    /// The preparer and the readers run on their own threads, so segments are recycled during reads.
     #[test]
     fn readers_get_every_frame_or_are_told_that_it_is_released() {
         let directory = tempfile::tempdir().unwrap();
@@ -119,7 +117,7 @@ mod tests {
                 journal.sync().unwrap();
                 journal.release_before(journal.end().segment.saturating_sub(2));
                 wake.send(()).unwrap();
-                // A follower that has read the last frame is gone.
+                // A follower exits after the last frame, so the send may fail.
                 for tell in &synced {
                     tell.send(()).ok();
                 }

@@ -1,13 +1,12 @@
-//! Which keys of a table a scan visits.
+//! A key range selects the keys that a table scan visits.
 //!
-//! Keys are ordered by the bytes of their UTF-8, which is the order of their characters. Bounds are
-//! texts and need not be keys themselves.
+//! Keys sort by their UTF-8 bytes, which is code point order. Bounds are strings and need not be valid keys.
 
 use core::ops::Bound;
 
 use tombolo_replication::Key;
 
-/// See the module. Every further bound narrows it; the default is all keys.
+/// A range of keys. The default covers all keys, and each bound narrows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyRange {
     prefix: String,
@@ -17,36 +16,36 @@ pub struct KeyRange {
 }
 
 impl KeyRange {
-    /// All keys.
+    /// Returns the range of all keys.
     pub fn all() -> Self {
         Self::default()
     }
 
-    /// Those that begin with `prefix`.
+    /// Keeps the keys that start with `prefix`.
     #[must_use]
     pub fn with_prefix(self, prefix: impl Into<String>) -> Self {
         Self { prefix: prefix.into(), ..self }
     }
 
-    /// Those from `from` on, itself included.
+    /// Keeps the keys at or after `from`.
     #[must_use]
     pub fn starting_at(self, from: impl Into<String>) -> Self {
         Self { from: from.into(), ..self }
     }
 
-    /// Those before `to`.
+    /// Keeps the keys before `to`.
     #[must_use]
     pub fn before(self, to: impl Into<String>) -> Self {
         Self { to: Some(to.into()), ..self }
     }
 
-    /// Those that come after `key`.
+    /// Keeps the keys after `key`.
     #[must_use]
     pub fn after(self, key: Key) -> Self {
         Self { after: Some(key), ..self }
     }
 
-    /// Where it begins.
+    /// Returns the tightest lower bound.
     pub(crate) fn start(&self) -> Bound<&str> {
         let first = self.prefix.as_str().max(&self.from);
         match &self.after {
@@ -55,8 +54,8 @@ impl KeyRange {
         }
     }
 
-    /// Whether `key`, the bytes of one not before its start, is still in it. Of keys in their
-    /// order, all that follow one that is not are not either.
+    /// Returns true if `key`, which must not precede the start, is in the range. A scan can stop at the first
+    /// false.
     pub(crate) fn reaches(&self, key: &[u8]) -> bool {
         key.starts_with(self.prefix.as_bytes())
             && self.to.as_ref().is_none_or(|to| key < to.as_bytes())

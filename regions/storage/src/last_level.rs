@@ -1,5 +1,5 @@
-//! When this region was last level with its peers: outlives a restart, so that during a cut the lag does not
-//! begin anew with each.
+//! This file records when the region was last caught up with each peer, so that a restart during a partition
+//! does not reset the lag.
 
 use std::collections::BTreeMap;
 
@@ -11,28 +11,28 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "last_level";
 
-/// By peer, when all that it had was visible here, in ms since 1970.
+/// The last time at which all of each peer's changes were visible here.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LastLevel {
-    /// The moments.
+    /// The time for each peer, in Unix milliseconds.
     pub at_ms: BTreeMap<RegionId, u64>,
 }
 
 impl LastLevel {
-    /// Reads them; none where nothing was ever noted.
+    /// Reads the times. A missing file yields an empty map.
     pub fn read(disk: &dyn Disk) -> Result<Self, StorageError> {
         let noted = small_file::read_toml(disk, FILE, "the file of when peers were level")?;
         Ok(noted.unwrap_or_default())
     }
 
-    /// Writes them; durable at return.
+    /// Writes the times; durable at return.
     pub fn write(&self, disk: &dyn Disk) -> Result<(), StorageError> {
         small_file::replace_toml(disk, FILE, self)
     }
 
-    /// For how long this region has been behind `peer` at `now_ms`, at most: not at all where nothing is noted,
-    /// or where the clock was put back behind that.
+    /// Returns an upper bound on the lag behind `peer`. Returns zero if no time is recorded or the clock has
+    /// moved back past it.
     pub fn behind_ms(&self, peer: RegionId, now_ms: u64) -> u64 {
         self.at_ms.get(&peer).map_or(0, |at_ms| now_ms.saturating_sub(*at_ms))
     }

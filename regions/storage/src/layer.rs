@@ -1,9 +1,8 @@
-//! One layer of the overlay: what is newer than the state database, by key and commit.
+//! A layer holds item versions that are newer than the state database, by key and commit.
 //!
-//! Every group of changes has a commit number. A version keeps the number of the group that wrote
-//! it, and a reader at commit *c* sees, of each item, the newest version not after *c*. So what is
-//! staged and not yet durable stands in the same place as what is visible, behind a larger number,
-//! and a view is a number, not a copy.
+//! Each version carries the commit number of the group that wrote it. A reader at commit *c* sees each item's
+//! newest version at or before *c*. Staged and visible versions therefore share one structure, and a view
+//! needs only a number, not a copy.
 
 use core::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,28 +18,27 @@ use tombolo_replication::idempotency::KeptRecord;
 use crate::item_bytes::ItemBytes;
 use crate::versions::Versions;
 
-/// See the module. Written by one thread, read by any.
+/// A multi-version map of items, with one writer and any number of readers.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     items: SkipMap<ItemBytes, Arc<Versions>>,
-    /// The keys of items that were contested in some version; they may be so no longer.
+    /// The keys of items that were contested in any version, even if they no longer are.
     contested: SkipSet<Box<[u8]>>,
-    /// The answers to named requests, in the order of their changes, each with its commit.
+    /// The idempotency records and their commits, in change order.
     requests: Mutex<Vec<(u64, KeptRecord)>>,
-    /// The answers, in this layer or below it, that are no longer kept.
+    /// The expired idempotency records, in this layer or below it.
     requests_gone: Mutex<Vec<RequestPlace>>,
     bytes: AtomicUsize,
 }
 
-/// What a key weighs beside its bytes: node, versions.
+/// The memory overhead of a key: its node and its version list.
 const KEY_BYTES: usize = 128;
 
-/// What a version weighs beside its value: links, state, replicas and dots.
+/// The memory overhead of a version: links, state, replicas and dots.
 const VERSION_BYTES: usize = 320;
 
 impl Layer {
-    /// Adds an item's state as of `commit`, and answers where its next one goes:
-    /// [`Self::update`] needs no search for it.
+    /// Adds an item's state at `commit`. Returns its versions, so that [`Self::update`] needs no search.
     pub(crate) fn insert(
         &self,
         key: &[u8],
@@ -63,8 +61,7 @@ impl Layer {
         versions
     }
 
-    /// Adds a state to an item that [`Self::insert`] has added to this layer; drops what no view
-    /// as of `oldest_read` or later shows.
+    /// Adds a state to versions from [`Self::insert`], and drops those invisible at `oldest_read` and later.
     pub(crate) fn update(
         &self,
         key: &[u8],
@@ -77,7 +74,7 @@ impl Layer {
         self.replace(versions, commit, state, oldest_read);
     }
 
-    /// Drops of `items`, which are of this layer, what no view as of `oldest_read` or later shows.
+    /// Drops the versions that are invisible at `oldest_read` and later. `items` must belong to this layer.
     pub(crate) fn forget(&self, items: &[Arc<Versions>], oldest_read: u64) {
         let mut dropped = 0;
         for item in items {
@@ -101,23 +98,22 @@ impl Layer {
         }
     }
 
-    /// Adds the answer to a named request, given as of `commit`.
+    /// Adds an idempotency record at `commit`.
     pub(crate) fn add_request(&self, commit: u64, kept: KeptRecord) {
         self.weigh(VERSION_BYTES);
         self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, kept));
     }
 
-    /// Adds that answers to named requests are no longer kept. They go from the state with this layer.
+    /// Marks idempotency records as expired. Materializing this layer deletes them from the state.
     pub(crate) fn forget_requests(&self, gone: Vec<RequestPlace>) {
         self.requests_gone.lock().unwrap_or_else(PoisonError::into_inner).extend(gone);
     }
 
-    /// The answers that are no longer kept.
     pub(crate) fn requests_gone(&self) -> Vec<RequestPlace> {
         self.requests_gone.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The answers to named requests behind `after`, as of `commit`.
+    /// Returns the idempotency records after `after` that are visible at `commit`.
     pub(crate) fn requests_behind(
         &self,
         after: Option<RequestPlace>,
@@ -128,7 +124,7 @@ impl Layer {
         given.filter(|kept| Some(RequestPlace::of(kept)) > after).cloned().collect()
     }
 
-    /// The keys from `from` on of items that were contested at some time, in order.
+    /// Iterates in order over the keys of items that were ever contested, starting at `from`.
     pub(crate) fn contested(
         self: Arc<Self>,
         from: Bound<Box<[u8]>>,
@@ -141,12 +137,12 @@ impl Layer {
         })
     }
 
-    /// The newest state of an item not after `commit`.
+    /// Returns an item's newest state at or before `commit`.
     pub(crate) fn get(&self, key: &[u8], commit: u64) -> Option<Arc<ItemState>> {
         self.items.get(key)?.value().at(commit)
     }
 
-    /// Every item from `from` on with its newest state, in key order.
+    /// Iterates over the newest item states in key order, starting at `from`.
     pub(crate) fn newest(
         &self,
         from: Bound<&[u8]>,
@@ -158,18 +154,17 @@ impl Layer {
         })
     }
 
-    /// Takes in the weight of a change without items.
+    /// Adds `bytes` to the size estimate.
     pub(crate) fn weigh(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// About how much memory it takes, and the changes without items; zero where there were none
-    /// of either.
+    /// Returns the approximate memory use plus the size of changes without items. Zero means an empty layer.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// The items from `from` on (excluded or included) in key order, each as it was at `commit`.
+    /// Iterates in key order over the items as of `commit`, starting at `from`.
     pub(crate) fn iter(
         self: Arc<Self>,
         from: Bound<Box<[u8]>>,
@@ -190,7 +185,7 @@ impl Layer {
     }
 }
 
-/// About how much memory one version takes.
+/// Estimates the memory use of one version.
 pub(crate) fn weight(state: &ItemState) -> usize {
     VERSION_BYTES + value_weight(state)
 }

@@ -1,4 +1,4 @@
-//! What a region keeps: journal, overlay, state, identity.
+//! This crate stores a region's journal, overlay, state and identity.
 //!
 //! ```text
 //!  leader ─ stage ─▶ Overlay ─ group ─▶ Journal (append, one fdatasync) ─▶ publish ─▶ View
@@ -6,8 +6,8 @@
 //!                       └── Materializer ◀──┘ replay, shipping (LogReader)        every read
 //! ```
 //!
-//! Durable means: written to the journal and fdatasynced. Everything goes through [`disk`], so
-//! that a simulated disk can stand in. redb's types stay inside this crate.
+//! A change is durable once it is journaled and fdatasynced. All I/O goes through [`disk`], so tests can
+//! substitute a simulated disk. redb's types stay inside this crate.
 
 mod alarm;
 mod amnesia;

@@ -1,7 +1,7 @@
-//! Reading changes out of the journal, by stream and sequence.
+//! The log reader finds changes in the journal by stream and sequence.
 //!
-//! Segment heads say where every stream stood, so a place is found by reading heads and at most
-//! one segment; after that a cursor remembers where each stream was left.
+//! Segment heads record every stream's position, so a seek reads heads and at most one segment. A cursor per
+//! stream then makes sequential reads cheap.
 
 mod extent;
 mod retained;
@@ -19,42 +19,42 @@ use crate::journal::{Frame, JournalReader, Position, ReadError};
 /// Consecutive changes of one stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
-    /// The running hash just before the first.
+    /// The running hash before the first change.
     pub hash_before: RunningHash,
     /// The encoded changes.
     pub changes: Vec<Vec<u8>>,
-    /// Their size in bytes.
+    /// The total size of the changes.
     pub bytes: usize,
-    /// The last sequence among them.
+    /// The sequence of the last change.
     pub last: u64,
 }
 
-/// What came of looking for changes.
+/// The result of a log read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// These.
+    /// The requested changes, or a prefix of them.
     Run(Run),
-    /// The journal no longer holds the first of them.
+    /// The journal no longer holds the first requested change.
     Released,
     /// The journal does not reach that far.
     Nothing,
 }
 
-/// Where a stream was left.
+/// The point at which reading a stream resumes.
 #[derive(Clone, Copy, Debug)]
 struct Cursor {
-    /// The frame in which, or after which, the next change stands.
+    /// The next change lies in this frame or a later one.
     position: Position,
-    /// Where the stream stands just before it.
+    /// The stream position before that change.
     at: StreamPosition,
 }
 
-/// See the module. Each reader has its own; reading blocks.
+/// A blocking reader of changes. Each consumer needs its own.
 #[derive(Debug)]
 pub struct LogReader {
     journal: JournalReader,
     cursors: BTreeMap<ReplicaId, Cursor>,
-    /// The last frame read: batches often end within one.
+    /// The last frame read, cached because batches often end inside a frame.
     last: Option<Frame>,
 }
 
@@ -63,8 +63,8 @@ impl LogReader {
         Self { journal, cursors: BTreeMap::new(), last: None }
     }
 
-    /// The changes of `origin` after `after`, up to `up_to`, as many as fit in `bytes_max` (one,
-    /// where the first is larger).
+    /// Reads the changes of `origin` after `after` and through `up_to` that fit in `bytes_max`. An oversized
+    /// first change is returned alone.
     pub fn read(
         &mut self,
         origin: ReplicaId,
@@ -74,8 +74,8 @@ impl LogReader {
     ) -> Result<Found, StorageError> {
         loop {
             match self.try_read(origin, after, up_to, bytes_max) {
-                // What is wanted may stand further on: a stream that was silent has nothing in the
-                // segments that went away. Each turn needs another release.
+                // An idle stream may have had no changes in the released segments, so seek again. The loop
+                // repeats only after another release.
                 Err(StorageError::JournalRead(ReadError::Released { .. })) => {
                     self.cursors.remove(&origin);
                 }
@@ -84,7 +84,7 @@ impl LogReader {
         }
     }
 
-    /// The running hash of `origin` at `seq`, where the journal still tells.
+    /// Returns the running hash of `origin` at `seq` if the journal covers it.
     pub fn hash_at(
         &mut self,
         origin: ReplicaId,
@@ -93,7 +93,7 @@ impl LogReader {
         match self.read(origin, seq, u64::MAX, 0)? {
             Found::Run(run) => Ok(Some(run.hash_before)),
             Found::Released => Ok(None),
-            // The search went through all there is, and remembers where that ends.
+            // The search reached the end of the stream and left the cursor there.
             Found::Nothing => {
                 let end = self.cursors.get(&origin).map(|cursor| cursor.at);
                 Ok(end.filter(|end| end.seq == seq).map(|end| end.hash))
@@ -129,13 +129,13 @@ impl LogReader {
         Ok(search.run.map_or(Found::Nothing, Found::Run))
     }
 
-    /// Where reading of `origin` after `after` begins; nothing where that was released.
+    /// Finds a cursor for reading `origin` after `after`, or returns `None` if that part was released.
     fn locate(&self, origin: ReplicaId, after: u64) -> Result<Option<Cursor>, StorageError> {
         let left = self.cursors.get(&origin).filter(|cursor| cursor.at.seq <= after).copied();
         if left.is_some_and(|cursor| cursor.at.seq == after) {
             return Ok(left);
         }
-        // A stream never goes back, so the last segment that begins early enough is searched for.
+        // Sequences only grow, so binary-search for the last segment that starts early enough.
         let segments = self.journal.segments();
         let (mut early, mut late) = (0, segments.len());
         let mut found = None;
@@ -173,19 +173,19 @@ struct Search {
     run: Option<Run>,
 }
 
-/// What comes after a frame.
+/// The action after scanning a frame.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
-    /// The next one.
+    /// Scan the next frame.
     GoOn,
-    /// Nothing: what would follow is still in this frame.
+    /// Stop, and resume in this frame next time.
     Stop,
-    /// Nothing: what is searched for was never in this journal.
+    /// Stop: this journal never held the requested changes.
     Missing,
 }
 
 impl Search {
-    /// Takes from `frame` what is searched for; `at` is where the stream stands, and moves on.
+    /// Collects the requested changes from `frame` and advances the stream position `at`.
     fn frame(&mut self, frame: &Frame, at: &mut StreamPosition) -> Result<Step, StorageError> {
         let decoded = decode(frame)?;
         if !decoded.starts.iter().any(|start| start.replica == self.origin) {
@@ -201,7 +201,7 @@ impl Search {
                         continue;
                     }
                     if self.after < adopted.seq {
-                        // The region has these by joining states, without the changes.
+                        // A state transfer covered this range, so its changes were never journaled.
                         let has_some = self.run.is_some();
                         return Ok(if has_some { Step::Stop } else { Step::Missing });
                     }
@@ -226,7 +226,7 @@ impl Search {
         Ok(Step::GoOn)
     }
 
-    /// Whether there was room for the change.
+    /// Adds a change to the run. Returns false if it exceeds the size or sequence limit.
     fn take(&mut self, seq: u64, at: StreamPosition, bytes: &[u8]) -> bool {
         let full = self.run.as_ref().is_some_and(|run| run.bytes + bytes.len() > self.bytes_max);
         if full || seq > self.up_to {

@@ -1,5 +1,4 @@
-//! Moving sealed layers into the state database, in the background, and removals that are forgotten
-//! out of it.
+//! The materializer writes sealed layers to the state database and collects tombstones, in the background.
 
 use std::sync::Arc;
 
@@ -10,24 +9,24 @@ use crate::journal::Position;
 use crate::layer::Layer;
 use crate::state::{Materialized, Snapshot, State, Sweep};
 
-/// A layer that is durable in the journal and takes no more entries.
+/// A layer that is durable in the journal and accepts no more entries.
 #[derive(Debug)]
 pub struct SealedLayer {
     pub(crate) layer: Arc<Layer>,
     pub(crate) after: Materialized,
 }
 
-/// What the overlay needs to know of a layer that is in the database.
+/// The result of materializing a layer, for the overlay to install.
 #[derive(Debug)]
 pub struct Installed {
     pub(crate) snapshot: Arc<Snapshot>,
     /// Journal segments before this one are no longer needed for recovery.
     pub replay_from: Option<Position>,
-    /// How many rows are gone because nothing was left of them but removals that are forgotten.
+    /// The number of rows deleted because they held only collected tombstones.
     pub forgotten: u64,
 }
 
-/// See the module. Blocks for as long as the commit takes: not for a thread that serves.
+/// The writer of the state database. It blocks on commits, so it must not run on a serving thread.
 #[derive(Debug)]
 pub struct Materializer {
     state: Arc<State>,
@@ -40,7 +39,7 @@ impl Materializer {
         Self { state, catalog, sweep: Sweep::default() }
     }
 
-    /// Writes a layer in one durable commit. Layers come in the order in which they were sealed.
+    /// Writes a layer in one durable commit. Layers must arrive in sealing order.
     pub fn materialize(&mut self, sealed: &SealedLayer) -> Result<Installed, StorageError> {
         let SealedLayer { layer, after } = sealed;
         let forgotten = self.state.materialize(layer, &self.catalog, after, &mut self.sweep)?;
@@ -49,7 +48,7 @@ impl Materializer {
         Ok(Installed { snapshot, replay_from: after.replay_from, forgotten })
     }
 
-    /// The answers to named requests that the state holds.
+    /// Returns the idempotency records in the state.
     #[cfg(test)]
     pub(crate) fn requests(
         &self,

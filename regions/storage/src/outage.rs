@@ -1,12 +1,11 @@
-//! Whether the machine has stopped under a region that had not.
+//! The run marker distinguishes a machine outage from a killed process.
 //!
-//! What a process had written when it was killed is there for the next, so it can go on at once. After a
-//! power cut it is there only where the disk has kept its word, so the state is looked through before
-//! anything of it is believed. A mark says which of the two it was: it tells on which start of the machine
-//! the region ran, and is gone where it has stopped in good order.
+//! A killed process loses no written data, so its successor can start at once. After a power cut, data
+//! survives only if the disk honoured its syncs, so the state needs an integrity check. The marker holds the
+//! boot id under which the region ran, and a clean shutdown removes it.
 //!
-//! On a full disk a region starts without the mark, writes nothing new, and [marks](mark_running) the directory
-//! once there is room.
+//! On a full disk a region starts without the marker and writes nothing new until it can [mark](mark_running)
+//! the directory.
 
 use std::io;
 use std::sync::Arc;
@@ -17,15 +16,15 @@ use crate::{StorageError, small_file};
 
 const MARK: &str = "running";
 
-/// Whether the machine has stopped, or may have, since somebody ran there who did not stop in good order.
-/// It is so until a region runs again.
+/// Returns true if the machine may have rebooted without a clean shutdown of the region. Stays true until a
+/// region runs again.
 pub(crate) fn has_been(disk: &dyn Disk) -> io::Result<bool> {
     let before = small_file::read(disk, MARK)?;
     let now = disk.boot();
     Ok(before.is_some_and(|before| now.as_deref() != str::from_utf8(&before).ok()))
 }
 
-/// Says in the directory that a region runs there; durable at return.
+/// Writes the run marker; durable at return.
 pub fn mark_running(disk: &dyn Disk) -> Result<(), StorageError> {
     small_file::replace(disk, MARK, &mark(disk)).map_err(StorageError::Disk)
 }
@@ -34,7 +33,7 @@ fn mark(disk: &dyn Disk) -> Vec<u8> {
     disk.boot().unwrap_or_default().into_bytes()
 }
 
-/// A region that runs. Unless it is told that it has stopped, the mark stays.
+/// The marker of a running region. Dropping this value leaves the file in place.
 #[derive(Debug)]
 pub(crate) struct Running {
     disk: Arc<dyn Disk>,
@@ -42,8 +41,7 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Marks the directory, once what an outage may have done to it has been looked for: whoever is killed
-    /// before that has it looked for again.
+    /// Marks the directory. Call it after the integrity check, so that an interrupted check is repeated.
     pub(crate) fn begin(disk: &Arc<dyn Disk>) -> io::Result<Self> {
         let is_marked = match small_file::ensure(&**disk, MARK, &mark(&**disk)) {
             Ok(()) => true,
@@ -53,12 +51,12 @@ impl Running {
         Ok(Self { disk: Arc::clone(disk), is_marked })
     }
 
-    /// Whether there was room for the mark.
+    /// Returns false if the disk was too full for the marker.
     pub(crate) fn is_marked(&self) -> bool {
         self.is_marked
     }
 
-    /// It has stopped in good order, with its state closed: takes the mark away.
+    /// Removes the marker after the state has closed cleanly.
     pub(crate) fn stopped(self) {
         if let Err(error) = small_file::remove(&*self.disk, MARK) {
             tracing::debug!(%error, "the next start looks through the state");

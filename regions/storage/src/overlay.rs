@@ -1,5 +1,4 @@
-//! The overlay's single writer: stages groups, publishes them when they are durable, seals layers
-//! for the materializer.
+//! The overlay stages groups, publishes them once they are durable, and seals layers for the materializer.
 //!
 //! ```text
 //!  stage … stage ─ close_group ─▶ (journal: append, sync) ─▶ publish ─▶ new view
@@ -31,32 +30,31 @@ use crate::state::{Materialized, Snapshot};
 use crate::versions::Versions;
 use crate::{OverlayOptions, StorageError, View};
 
-/// A closed group: what goes to the journal, and what is shown once it is there.
+/// A closed group: a journal payload and the state to publish once it is durable.
 #[derive(Debug)]
 pub struct Group {
     commit: u64,
     /// The payload of the group's journal frame.
     pub payload: Vec<u8>,
-    /// How many changes it holds.
+    /// The number of changes in the group.
     pub changes: usize,
     before: Arc<RegionPosition>,
     position: Arc<RegionPosition>,
     catalog: Arc<Catalog>,
     exceptions: Arc<Exceptions>,
     layer: Arc<Layer>,
-    /// The items that were in that layer before, in another state.
+    /// The items whose earlier versions in `layer` this group supersedes.
     replaced: Vec<Arc<Versions>>,
 }
 
 impl Group {
-    /// Where the region stands before this group: what a journal segment that begins with it says.
+    /// Returns the region's position before this group, for the head of a segment that starts with it.
     pub fn before(&self) -> &Arc<RegionPosition> {
         &self.before
     }
 }
 
-/// A layer that is in the state, and the view that still had it. Dropping it may free a great many
-/// items, one by one.
+/// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
 #[derive(Debug)]
 pub struct Retired {
     _layer: Option<Arc<Layer>>,
@@ -66,44 +64,44 @@ pub struct Retired {
 #[derive(Debug)]
 struct Sealing {
     layer: Arc<Layer>,
-    /// The group it ends with.
+    /// The commit of the layer's last group.
     commit: u64,
-    /// What joined states had seen by then.
+    /// The combined context of the states joined by then.
     joined: VersionVector,
-    /// What the state holds with it, once that group is durable; the materializer has it then.
+    /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
     after: Option<Materialized>,
 }
 
-/// See the module.
+/// The single writer of the in-memory layers above the state database.
 #[derive(Debug)]
 pub struct Overlay {
     options: OverlayOptions,
     view: Arc<ArcSwap<View>>,
     readers: Readers,
-    /// The oldest commit that anybody looks at.
+    /// The oldest commit that any view still reads.
     oldest_read: u64,
     recent: Recent,
     active: Arc<Layer>,
-    /// Counts the layers, so that it is known which one an item was written to.
+    /// The active layer's serial number, which the write cache refers to.
     active_number: u64,
-    /// What the active layer stands for in the journal.
+    /// The journal size of the active layer's records.
     active_journaled_bytes: usize,
-    /// Oldest first.
+    /// The sealed layers, oldest first.
     sealing: VecDeque<Sealing>,
-    /// Whether the oldest of them is on its way into the state.
+    /// True while the oldest sealed layer is being materialized.
     is_materializing: bool,
     snapshot: Arc<Snapshot>,
-    /// The group being staged.
+    /// The commit of the open group.
     commit: u64,
-    /// Where the region stands with everything staged.
+    /// The region's position, including staged changes.
     position: RegionPosition,
-    /// What is set aside, staged changes included.
+    /// The quarantined changes, including staged ones.
     exceptions: Arc<Exceptions>,
-    /// What joined states have seen, for as long as the region has not come that far.
+    /// The combined context of joined states, kept until the region's position covers it.
     joined: VersionVector,
     closed: Arc<RegionPosition>,
     frame: JournalFrameBuilder,
-    /// The items of the active layer that have another state with the group being gathered.
+    /// The items in the active layer whose versions the open group supersedes.
     replaced: Vec<Arc<Versions>>,
     durable_end: Position,
 }
@@ -149,17 +147,17 @@ impl Overlay {
         }
     }
 
-    /// Where views are published.
+    /// Returns the cell in which views are published.
     pub fn views(&self) -> Arc<ArcSwap<View>> {
         Arc::clone(&self.view)
     }
 
-    /// Where the region stands with everything staged.
+    /// Returns the region's position, including staged changes.
     pub fn position(&self) -> &RegionPosition {
         &self.position
     }
 
-    /// The newest state of an item, staged ones included: what the next decision is based on.
+    /// Returns an item's newest state, including staged writes. The leader decides against this state.
     pub fn latest(&self, item: &ItemKey) -> Result<Option<Arc<ItemState>>, StorageError> {
         let key = item_bytes(item);
         if let Some(state) = self.recent.state(&key) {
@@ -175,30 +173,30 @@ impl Overlay {
         }
     }
 
-    /// Whether items have seen more than the region: so it is while it catches up by state, and never else.
+    /// Returns true if items reflect changes beyond the region's position. This is valid only during a state
+    /// transfer.
     pub fn is_ahead(&self) -> bool {
         !self.position.streams.vector().descends(&self.joined)
     }
 
-    /// Whether so much waits for the materializer that nothing more should be taken in.
+    /// Returns true if the materializer is so far behind that writes should wait.
     pub fn is_full(&self) -> bool {
         self.sealing.len() >= self.options.sealed_layers_max
             && (self.active.bytes() >= 2 * self.options.seal_bytes
                 || self.active_journaled_bytes >= 2 * self.options.replay_bytes)
     }
 
-    /// Whether a layer is on its way into the state.
+    /// Returns true while a layer is being materialized.
     pub fn is_materializing(&self) -> bool {
         self.is_materializing
     }
 
-    /// About how much memory all layers take.
+    /// Returns the approximate memory use of all layers.
     pub fn bytes(&self) -> usize {
         self.active.bytes() + self.sealing.iter().map(|s| s.layer.bytes()).sum::<usize>()
     }
 
-    /// Stages a change with what joining it came to: the states that follow from it, or that it was
-    /// set aside.
+    /// Stages a change with the result of applying it: new item states or a quarantine reason.
     pub fn stage_applied(
         &mut self,
         sealed: &SealedChange,
@@ -212,7 +210,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// Stages a change and the states that follow from it, in the group being gathered.
+    /// Stages a change and its resulting item states in the open group.
     pub fn stage(
         &mut self,
         sealed: &SealedChange,
@@ -234,14 +232,13 @@ impl Overlay {
             changes_items = true;
         }
         if !changes_items {
-            // It weighs in the journal only, which the state's position must move past all the same.
+            // Count the change anyway: the state's position must still advance past it.
             self.active.weigh(sealed.bytes.len());
         }
         Ok(())
     }
 
-    /// Takes in that answers to named requests are no longer kept. Nothing of it is journaled: after a
-    /// crash they are found over again.
+    /// Marks idempotency records as expired. This is not journaled, so they reappear after a crash.
     pub fn forget_requests(&mut self, gone: Vec<RequestPlace>) {
         self.active.forget_requests(gone);
     }
@@ -268,17 +265,17 @@ impl Overlay {
         self.recent.replaced(before, after);
     }
 
-    /// How many changes and joined states are staged in the group being gathered.
+    /// Returns the number of records in the open group.
     pub fn staged_records(&self) -> usize {
         self.frame.records()
     }
 
-    /// Their size in the journal, in bytes.
+    /// Returns the journal size of the open group.
     pub fn staged_bytes(&self) -> usize {
         self.frame.bytes()
     }
 
-    /// Closes the group being gathered; nothing where none is.
+    /// Closes the open group, or returns `None` if it is empty.
     pub fn close_group(&mut self, catalog: &Arc<Catalog>) -> Result<Option<Group>, StorageError> {
         if self.frame.records() == 0 {
             return Ok(None);
@@ -306,8 +303,8 @@ impl Overlay {
         }))
     }
 
-    /// Shows a group that is durable; `end` is where the journal ends after it. Groups are
-    /// published in the order in which they were closed. Answers as [`Self::next_layer`] does.
+    /// Makes a durable group visible; `end` is the journal position after it. Groups must be published in
+    /// closing order. Returns the result of [`Self::next_layer`].
     pub fn publish(&mut self, group: &Group, end: Position) -> Option<SealedLayer> {
         let next = View {
             commit: group.commit,
@@ -334,9 +331,10 @@ impl Overlay {
         self.next_layer()
     }
 
-    /// The oldest sealed layer, to be materialized. Nothing where it is not durable yet, or one is on its
-    /// way: until that is installed, and what it replaced dropped, somebody reads the state before it, and
-    /// the next would be written beside the two and not over the older.
+    /// Hands out the oldest sealed layer if it is durable and no other is being materialized.
+    ///
+    /// Until the previous layer is installed and retired, views pin the snapshot before it. Writing the next
+    /// layer would then add a third copy instead of reusing those pages.
     pub fn next_layer(&mut self) -> Option<SealedLayer> {
         if self.is_materializing {
             return None;
@@ -347,8 +345,7 @@ impl Overlay {
         Some(SealedLayer { layer: Arc::clone(&oldest.layer), after })
     }
 
-    /// Takes in that the oldest sealed layer is in the state database. Answers what is no longer
-    /// needed: to be dropped where time does not matter.
+    /// Replaces the oldest sealed layer with the new snapshot. Drop the result off the critical path.
     pub fn installed(&mut self, installed: Installed) -> Retired {
         self.snapshot = installed.snapshot;
         self.is_materializing = false;
@@ -370,8 +367,8 @@ impl Overlay {
         Retired { _layer: layer, _view: view }
     }
 
-    /// The active layer as one to be materialized, at a graceful stop. Nothing where a group is
-    /// not published or a layer sealed before not installed, and where the state has everything.
+    /// Seals the active layer for a graceful stop. Returns `None` if it is empty, a group is unpublished, or
+    /// an earlier layer is not installed.
     pub fn seal_rest(&mut self) -> Option<SealedLayer> {
         let view = self.view.load_full();
         let under_way = self.frame.records() > 0 || view.commit + 1 < self.commit;
@@ -390,8 +387,7 @@ impl Overlay {
         self.next_layer()
     }
 
-    /// Between two groups, so that a layer ends where a group does: with that group durable, the
-    /// layer and the journal's end say the same.
+    /// Seals only between groups, so that each layer ends exactly at a journal position.
     fn seal_if_large(&mut self, commit: u64) {
         let large = self.active.bytes() >= self.options.seal_bytes
             || self.active_journaled_bytes >= self.options.replay_bytes;
@@ -401,7 +397,7 @@ impl Overlay {
         }
     }
 
-    /// What joined states have seen, or nothing where the region has come as far.
+    /// Returns the combined context of joined states, cleared if the region's position covers it.
     fn joined_ahead(&mut self) -> VersionVector {
         if !self.is_ahead() {
             self.joined = VersionVector::new();
@@ -409,7 +405,7 @@ impl Overlay {
         self.joined.clone()
     }
 
-    /// Begins a new active layer, and answers the one before it.
+    /// Starts a new active layer and returns the previous one.
     fn begin_layer(&mut self) -> Arc<Layer> {
         self.active_number += 1;
         self.active_journaled_bytes = 0;

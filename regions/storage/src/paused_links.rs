@@ -1,4 +1,4 @@
-//! Which links an operator has paused: outlives a restart.
+//! This file keeps the links that an operator has paused across restarts.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "paused_links";
 
-/// The peers with which no traffic is wanted.
+/// The peers whose links are paused.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct PausedLinks(pub BTreeSet<RegionId>);
 
@@ -21,13 +21,13 @@ struct File {
 }
 
 impl PausedLinks {
-    /// Reads them; none where nothing was ever paused.
+    /// Reads the paused links. A missing file yields an empty set.
     pub fn read(disk: &dyn Disk) -> Result<Self, StorageError> {
         let file = small_file::read_toml::<File>(disk, FILE, "the file of paused links")?;
         Ok(file.map(|file| Self(file.paused.into_iter().collect())).unwrap_or_default())
     }
 
-    /// Writes them; durable at return.
+    /// Writes the paused links; durable at return.
     pub fn write(&self, disk: &dyn Disk) -> Result<(), StorageError> {
         let file = File { paused: self.0.iter().copied().collect() };
         small_file::replace_toml(disk, FILE, &file)

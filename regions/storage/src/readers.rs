@@ -1,18 +1,17 @@
-//! Which superseded views are still being looked at.
+//! This module tracks the superseded views that readers still hold.
 
 use std::sync::{Arc, Weak};
 
 use crate::View;
 
-/// The views that have been replaced while somebody held them. As many as there are such readers.
+/// The superseded views still in use, with their commits. The number of readers bounds the list.
 #[derive(Debug, Default)]
 pub(crate) struct Readers(Vec<(u64, Weak<View>)>);
 
 impl Readers {
-    /// Takes in that `view` is no longer the present one, and answers the commit of the oldest
-    /// view that is read: no older one can be seen again.
+    /// Records that `view` was superseded, and returns the oldest commit that can still be read.
     ///
-    /// `view` must have been swapped out: then every reader that still has it counts.
+    /// `view` must already be swapped out, so that its reference count includes every reader.
     pub(crate) fn replaced(&mut self, view: &Arc<View>, present_commit: u64) -> u64 {
         self.0.retain(|(_, view)| view.strong_count() > 0);
         if Arc::strong_count(view) > 1 {

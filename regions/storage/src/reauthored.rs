@@ -1,8 +1,8 @@
-//! Changes that a region is still to take in, which no peer will send: what an earlier life of its
-//! directory had written and nobody else has.
+//! This file holds changes that the region must still apply and that no peer has, because an earlier
+//! incarnation wrote them.
 //!
-//! A file of batches, as they travel between regions, in an order in which causes come first. It is
-//! there before the region starts, and goes when the region shows the last of them.
+//! It contains replication batches in causal order. It is written before the region starts, and removed once
+//! all its changes are visible.
 
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::{
@@ -17,15 +17,15 @@ use std::sync::Arc;
 
 const FILE: &str = "reauthored";
 
-/// The size that a batch aims at.
+/// The target size of a batch.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// The longest batch that is read: one change of any size.
+/// The largest batch accepted, enough for any single change.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// Writes the file.
+/// The writer of the file of reauthored changes.
 #[derive(Debug)]
 pub struct ReauthoredWriter {
     file: Arc<dyn DiskFile>,
@@ -35,7 +35,7 @@ pub struct ReauthoredWriter {
     bytes: usize,
 }
 
-/// Reads the file.
+/// The reader of the file of reauthored changes.
 #[derive(Debug)]
 pub struct Reauthored {
     file: Arc<dyn DiskFile>,
@@ -44,13 +44,13 @@ pub struct Reauthored {
 }
 
 impl ReauthoredWriter {
-    /// Begins the file, which is not there.
+    /// Creates the file, which must not exist.
     pub fn begin(disk: &dyn Disk) -> Result<Self, StorageError> {
         let file = disk.create(FILE).map_err(StorageError::Disk)?;
         Ok(Self { file, end: 0, origin: None, changes: Vec::new(), bytes: 0 })
     }
 
-    /// Adds the change `bytes` of `origin`, whose stream stands at `before`.
+    /// Adds an encoded change that follows position `before` in the stream of `origin`.
     pub fn add(
         &mut self,
         origin: ReplicaId,
@@ -79,7 +79,7 @@ impl ReauthoredWriter {
         Ok(())
     }
 
-    /// Ends it; durable at return.
+    /// Completes the file; durable at return.
     pub fn end(mut self, disk: &dyn Disk) -> Result<(), StorageError> {
         self.flush()?;
         self.file.sync_data().map_err(StorageError::Disk)?;
@@ -88,7 +88,7 @@ impl ReauthoredWriter {
 }
 
 impl Reauthored {
-    /// Opens it, where it is there.
+    /// Opens the file if it exists.
     pub fn open(disk: &dyn Disk) -> Result<Option<Self>, StorageError> {
         if !disk.exists(FILE).map_err(StorageError::Disk)? {
             return Ok(None);
@@ -98,7 +98,7 @@ impl Reauthored {
         Ok(Some(Self { file, at: 0, length }))
     }
 
-    /// The next batch; nothing at the end.
+    /// Reads the next batch, or returns `None` at the end.
     pub fn read_batch(&mut self) -> Result<Option<Batch>, StorageError> {
         if self.at == self.length {
             return Ok(None);
@@ -119,7 +119,7 @@ impl Reauthored {
         batch.unpack(BATCH_BYTES_MAX).map(Some).map_err(|_| damaged())
     }
 
-    /// Removes it: all of it is shown. Durable at return.
+    /// Removes the file; durable at return. All its changes must be visible first.
     pub fn remove(disk: &dyn Disk) -> Result<(), StorageError> {
         small_file::remove(disk, FILE).map_err(StorageError::Disk)
     }

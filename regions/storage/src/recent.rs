@@ -1,9 +1,8 @@
-//! The items that were written last, and where their next versions go: what the leader decides on,
-//! found by one hash instead of by searches through every layer and the state.
+//! The write cache finds recently written items with one hash lookup instead of a search through every layer
+//! and the state.
 //!
-//! Belongs to the overlay's writer; readers have no part in it. Bounded in bytes: what was written
-//! longest ago goes first, and is then found where everyone finds it. That is known roughly: an item
-//! that is written again stays in its place, and has a second chance when its turn comes.
+//! Only the overlay's writer uses it. It is bounded in bytes and uses second-chance eviction: the oldest
+//! entry goes first, unless it was rewritten since it was last considered.
 
 use std::hash::RandomState;
 use std::sync::Arc;
@@ -15,20 +14,19 @@ use crate::item_bytes::ItemBytes;
 use crate::layer::weight;
 use crate::versions::Versions;
 
-/// One item.
 #[derive(Debug)]
 pub(crate) struct RecentItem {
-    /// Its newest state.
+    /// The newest state.
     pub(crate) state: Arc<ItemState>,
-    /// Its versions in the layer of that number.
+    /// The item's versions in `layer`.
     pub(crate) versions: Arc<Versions>,
-    /// Which layer that is.
+    /// The serial number of the layer last written to.
     pub(crate) layer: u64,
-    /// Whether it was written again since its turn last came.
+    /// True if the item was rewritten since eviction last considered it.
     pub(crate) is_used: bool,
 }
 
-/// See the module.
+/// A bounded cache of recently written items.
 #[derive(Debug)]
 pub(crate) struct Recent {
     items: LruCache<ItemBytes, RecentItem, RandomState>,
@@ -36,34 +34,34 @@ pub(crate) struct Recent {
     bytes_max: usize,
 }
 
-/// What an item weighs here beside key and state.
+/// The memory overhead of an entry, besides its key and state.
 const ITEM_BYTES: usize = 160;
 
 impl Recent {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        // Keys come from outside: the hash is keyed by chance.
+        // Clients choose the keys, so seed the hash randomly.
         Self { items: LruCache::unbounded_with_hasher(RandomState::new()), bytes: 0, bytes_max }
     }
 
-    /// The newest state of an item, where it is here.
+    /// Returns an item's newest state if it is cached.
     pub(crate) fn state(&self, key: &[u8]) -> Option<&Arc<ItemState>> {
         self.items.peek(key).map(|item| &item.state)
     }
 
-    /// An item that is written again.
+    /// Returns an entry for rewriting, and marks it as used.
     pub(crate) fn get_mut(&mut self, key: &[u8]) -> Option<&mut RecentItem> {
         let item = self.items.peek_mut(key)?;
         item.is_used = true;
         Some(item)
     }
 
-    /// Takes in that an item that is here has another state.
+    /// Accounts for a cached state whose size changed.
     pub(crate) fn replaced(&mut self, before: usize, after: usize) {
         self.bytes = self.bytes + after - before;
         self.shrink();
     }
 
-    /// Takes an item in.
+    /// Adds an item, evicting others if needed.
     pub(crate) fn insert(&mut self, key: &[u8], item: RecentItem) {
         self.bytes += ITEM_BYTES + key.len() + weight(&item.state);
         if let Some(before) = self.items.put(key.into(), item) {

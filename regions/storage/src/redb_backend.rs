@@ -1,17 +1,14 @@
-//! redb over a [`DiskFile`], so that the state runs on real and simulated disks alike.
+//! This backend runs redb on a [`DiskFile`], real or simulated.
 //!
-//! redb writes pages in the order of a hash of their places. To a disk that is each time another place, which
-//! takes four times as long as what lies side by side. So pages are [gathered](Gathering) here, as many as redb
-//! holds back itself, and written in the order of the file; by a thread of its own, where that is wished, so that
-//! redb need not wait for the disk.
+//! redb writes pages in hash order, which takes four times as long as sequential writes. The backend
+//! [buffers](Gathering) as many pages as redb itself does, and writes them in file order. An optional thread
+//! does the writing, so that redb need not wait.
 //!
-//! redb writes some pages before they are asked for, and passes over an error there. A write or sync that
-//! fails may have lost what others had handed over, and the next would say nothing of it: so from then on all
-//! writes and syncs fail.
+//! redb flushes some pages early and ignores errors when it does. A failed write or sync may have lost data
+//! that later calls would not report, so all later writes and syncs fail too.
 //!
-//! Guarantees nothing else beyond the file's own contract; redb brings its own. It takes no locks: the
-//! data directory belongs to one process already (see [`RealDisk`](crate::disk::RealDisk)), and
-//! within it one database is opened once.
+//! The backend adds no other guarantees and takes no file lock: one process owns the directory (see
+//! [`RealDisk`](crate::disk::RealDisk)) and opens the database once.
 
 mod gathered;
 mod pages;
@@ -26,37 +23,36 @@ use self::pages::Pages;
 use crate::disk::DiskFile;
 use crate::yielding::yield_to_others;
 
-/// How pages are gathered.
+/// The configuration of the page write buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Gathering {
-    /// About how many bytes of what redb writes are kept in memory until it syncs.
+    /// The approximate amount of written data held in memory between syncs.
     pub room_bytes: usize,
-    /// Whether a thread writes them while redb goes on. Without one everything happens in one order.
+    /// True if a background thread writes the pages. Without it, the order of I/O is deterministic.
     pub has_thread: bool,
 }
 
-/// Access to a database's pages for its owner, beside redb.
+/// A handle that lets the database's owner control the write buffer.
 #[derive(Clone, Debug)]
 pub(crate) struct PagesHandle(Arc<Pages>);
 
 impl PagesHandle {
-    /// Does `work`, which opens a database or looks through it, also on a full disk, where even what is
-    /// overwritten may take new room.
+    /// Runs `work`, which opens or checks a database, even on a full copy-on-write disk.
     ///
-    /// To open one, redb writes to its file that it is open, and no more. A crash may undo that: the file is
-    /// then as its last commit left it.
+    /// Opening only writes a flag to the file. If a crash loses that write, the file stays as its last commit
+    /// left it.
     pub(crate) fn without_room<T>(&self, work: impl FnOnce() -> T) -> T {
         self.0.without_room(work)
     }
 
-    /// Waits until the disk has taken what was written before. To be called before each transaction: within
-    /// one a full disk is not waited for, as readers would wait too.
+    /// Waits until the buffer is within its capacity. Call it before each transaction: waiting inside one
+    /// would block readers too.
     pub(crate) fn make_room(&self) -> io::Result<()> {
         self.0.make_room()
     }
 }
 
-/// One file as redb's storage.
+/// A redb storage backend over one file.
 #[derive(Debug)]
 pub struct RedbBackend {
     pages: Arc<Pages>,
@@ -64,7 +60,7 @@ pub struct RedbBackend {
 }
 
 impl RedbBackend {
-    /// redb's storage in `file`, which must not be used otherwise meanwhile.
+    /// Creates a backend that needs exclusive use of `file`.
     pub fn new(file: Arc<dyn DiskFile>, gathering: Gathering) -> io::Result<Self> {
         let pages = Arc::new(Pages::new(file, gathering));
         let begin = || {
@@ -80,14 +76,14 @@ impl RedbBackend {
         Ok(Self { pages, writer })
     }
 
-    /// For whoever opens the database.
+    /// Returns a handle for the database's owner.
     pub(crate) fn pages(&self) -> PagesHandle {
         PagesHandle(Arc::clone(&self.pages))
     }
 }
 
 impl Drop for RedbBackend {
-    /// The file is let go of before this returns.
+    /// Joins the writer thread, so that it no longer holds the file.
     fn drop(&mut self) {
         self.pages.end();
         if let Some(writer) = self.writer.take() {
@@ -113,7 +109,7 @@ impl StorageBackend for RedbBackend {
         self.pages.sync()
     }
 
-    /// Within the file: redb makes it longer before.
+    /// Never writes past the end: redb extends the file first.
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.pages.write(offset, data)
     }
@@ -133,7 +129,7 @@ mod tests {
 
     const TABLE: TableDefinition<u64, u64> = TableDefinition::new("t");
 
-    /// Its next sync fails, and no other.
+    /// A file whose first sync fails.
     #[derive(Debug, Default)]
     struct Failing(AtomicBool);
 
@@ -163,7 +159,7 @@ mod tests {
         }
     }
 
-    /// redb passes over the first error where it only makes room, and would commit.
+    /// redb ignores an error during cache eviction and would otherwise commit.
     #[test]
     fn after_a_failed_sync_nothing_is_written_or_synced_any_more_for_the_same_reason() {
         let gathering = Gathering { room_bytes: 0, has_thread: false };
@@ -174,7 +170,7 @@ mod tests {
         }
     }
 
-    /// Writes nothing until the sender is dropped.
+    /// A file whose writes block until the sender is dropped.
     #[derive(Debug)]
     struct Stuck(Mutex<Receiver<()>>);
 
@@ -202,7 +198,7 @@ mod tests {
         }
     }
 
-    /// redb's readers wait for whoever writes.
+    /// A blocked write inside a transaction would block redb's readers.
     #[test]
     fn a_disk_that_takes_nothing_is_waited_for_between_transactions_and_not_within() {
         const PAGE: usize = 4 << 10;
@@ -228,7 +224,7 @@ mod tests {
         backend.sync_data().unwrap();
     }
 
-    /// More than there is room for, with and without a thread; and nobody has the directory any more when it is closed.
+    /// Overflows the buffer, with and without a thread. Closing must also release the directory lock.
     #[test]
     fn a_committed_transaction_is_there_when_the_file_is_opened_again() {
         for has_thread in [false, true] {

@@ -1,4 +1,4 @@
-//! That a region was told of its removal: outlives a restart.
+//! This file records that the region was removed from its cluster, so that a restart does not forget it.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::RegionId;
@@ -8,21 +8,21 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "removed";
 
-/// The region whose directory this is was removed from its cluster.
+/// The notice that this directory's region was removed from its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Removal {
-    /// The member that said so.
+    /// The member that reported the removal.
     pub told_by: RegionId,
 }
 
 impl Removal {
-    /// Reads it; nothing where nobody has said so.
+    /// Reads the notice, or returns `None` if there is none.
     pub fn read(disk: &dyn Disk) -> Result<Option<Self>, StorageError> {
         small_file::read_toml(disk, FILE, "the file that says that the region was removed")
     }
 
-    /// Writes it; durable at return.
+    /// Writes the notice; durable at return.
     pub fn write(&self, disk: &dyn Disk) -> Result<(), StorageError> {
         small_file::replace_toml(disk, FILE, self)
     }

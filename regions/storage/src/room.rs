@@ -1,16 +1,17 @@
-//! Waiting for room on a full disk, instead of failing.
+//! This module makes writes wait for disk space instead of failing.
 //!
 //! ```text
 //!  state file ── write ──▶ no room ──▶ waits and writes again ──▶ goes on
 //!  journal ─── prepare ──▶ no room ──▶ holds a Shortage, tries again
 //!                                          └──▶ is_short: nothing new is taken in
 //! ```
-//! To redb a write that fails is the end until the database is opened anew, so its writes wait
-//! here: a write of the same bytes at the same place may be repeated, a sync may not and is not.
-//! What cannot wait, because the region starts or stops, gets the error. A read that fails is the end
-//! too, and waits for nothing: it raises the [`Alarm`]. File descriptors are waited for in the same way.
 //!
-//! Deliberately absent: looking at how much is left. Whoever writes finds out.
+//! One failed write disables redb until it is reopened, so its writes retry here. Repeating a write is safe;
+//! a sync is never repeated. While the region starts or stops, writes fail instead of waiting. A shortage of
+//! file descriptors is handled in the same way. A failed read also disables redb, and raises the [`Alarm`] at
+//! once.
+//!
+//! Deliberately absent: measuring free space. Writers discover a shortage by failing.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use core::time::Duration;
@@ -20,22 +21,22 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use crate::disk::{Disk, DiskFile};
 use crate::{Alarm, Exhausted};
 
-/// How long after finding no room it is looked for again.
+/// The delay between attempts on a full disk.
 pub const ROOM_SOUGHT_EVERY: Duration = Duration::from_millis(500);
 
-/// What all who write to one disk know of its room.
+/// The shortage state that all writers of one disk share.
 #[derive(Debug, Default)]
 pub struct Room {
-    /// How many wait, for room or for descriptors.
+    /// The number of writers waiting for space or descriptors.
     short: AtomicUsize,
-    /// How many of them wait for room.
+    /// The number of writers waiting for space.
     short_of_space: AtomicUsize,
-    /// Whether it may be waited for.
+    /// True if writers may wait.
     waits: Mutex<bool>,
     changed: Condvar,
 }
 
-/// Says for as long as it lives that something is used up.
+/// A guard that reports a resource as exhausted until it is dropped.
 #[derive(Debug)]
 pub struct Shortage {
     room: Arc<Room>,
@@ -43,12 +44,12 @@ pub struct Shortage {
 }
 
 impl Room {
-    /// Whether somebody waits for room, so that nothing more should be taken in.
+    /// Returns true if a writer is waiting, so that new writes should be refused.
     pub fn is_short(&self) -> bool {
         self.short.load(Ordering::Acquire) > 0
     }
 
-    /// The resource that is waited for; room if several are used up.
+    /// Returns the resource that writers are waiting for. Space takes precedence.
     pub fn exhausted(&self) -> Option<Exhausted> {
         if !self.is_short() {
             None
@@ -59,23 +60,23 @@ impl Room {
         }
     }
 
-    /// From now on a full disk is waited for. Before, it is an error.
+    /// Makes writers wait on a full disk. Until this call they fail.
     pub fn wait_from_now_on(&self) {
         *self.lock() = true;
     }
 
-    /// Ends every wait with the error that it waits about, and from now on there is none.
+    /// Makes current and future writers fail instead of waiting.
     pub fn give_up(&self) {
         *self.lock() = false;
         self.changed.notify_all();
     }
 
-    /// Whether a full disk is waited for.
+    /// Returns true if writers wait on a full disk.
     pub fn waits(&self) -> bool {
         *self.lock()
     }
 
-    /// Says what is used up, until what is returned is dropped.
+    /// Reports a resource as exhausted until the returned guard is dropped.
     pub fn shortage(self: &Arc<Self>, of: Exhausted) -> Shortage {
         if of == Exhausted::Space {
             self.short_of_space.fetch_add(1, Ordering::AcqRel);
@@ -86,7 +87,7 @@ impl Room {
         Shortage { room: Arc::clone(self), of }
     }
 
-    /// Tries until there is room. Blocks.
+    /// Retries `attempt` while a resource is exhausted and waiting is enabled. Blocks.
     fn until_there_is<T>(
         self: &Arc<Self>,
         mut attempt: impl FnMut() -> io::Result<T>,
@@ -125,7 +126,7 @@ impl Drop for Shortage {
     }
 }
 
-/// The disk as the state file has it: growing waits for room, and a read that fails is told.
+/// The state file's disk: writes wait for space, and failed reads raise the alarm.
 #[derive(Debug)]
 pub(crate) struct WaitingDisk {
     pub(crate) disk: Arc<dyn Disk>,
@@ -250,7 +251,7 @@ mod tests {
         assert_eq!(room.exhausted(), None);
     }
 
-    /// Has room from the third write and the third growth on.
+    /// A file that is full for its first two writes, its first two resizes and every sync.
     #[derive(Debug, Default)]
     struct Scarce {
         writes: AtomicUsize,

@@ -1,4 +1,4 @@
-//! Small files that are read whole and replaced whole: old or new, never between.
+//! These functions read small files whole and replace them atomically.
 
 use std::io;
 
@@ -8,15 +8,15 @@ use crate::StorageError;
 use crate::disk::Disk;
 use crate::exhausted::is_full;
 
-/// The longest that is read.
+/// The default size limit for reads.
 const BYTES_MAX: u64 = 64 << 10;
 
-/// The content of a file; nothing where there is none.
+/// Reads a file, or returns `None` if it is missing.
 pub(crate) fn read(disk: &dyn Disk, name: &str) -> io::Result<Option<Vec<u8>>> {
     read_up_to(disk, name, BYTES_MAX)
 }
 
-/// The same with another bound.
+/// Reads a file of at most `bytes_max`, or returns `None` if it is missing.
 pub(crate) fn read_up_to(
     disk: &dyn Disk,
     name: &str,
@@ -35,17 +35,16 @@ pub(crate) fn read_up_to(
     Ok(Some(bytes))
 }
 
-/// Replaces a file through a rename; durable at return. After an error the file may say the new already
-/// without being durable; to call this again writes it anew.
+/// Replaces a file through a rename; durable at return. After an error the new content may be visible but not
+/// durable; a retry rewrites it.
 pub(crate) fn replace(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
     let next = vacant(disk, name)?;
     rename_over(disk, &next, name, bytes)?;
     disk.sync_dir("")
 }
 
-/// The same, except that a full disk is no error where the file says the same already. Only for what a
-/// process has not tried to write before: were its name still to be synced after a failed sync, nobody
-/// could tell here.
+/// Replaces a file, but tolerates a full disk if the content already matches. Valid only as a process's first
+/// attempt, because it cannot detect an earlier failed directory sync.
 pub(crate) fn ensure(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
     let next = vacant(disk, name)?;
     match rename_over(disk, &next, name, bytes) {
@@ -58,8 +57,8 @@ pub(crate) fn ensure(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()
     disk.sync_dir("")
 }
 
-/// The name of a file's successor, which is free. What a crash left half written there is gone for good:
-/// else another crash might give it, and not the new one, the name that counts.
+/// Returns the temporary name for a file, after durably removing any leftover. Otherwise a second crash could
+/// give the final name to the half-written leftover.
 fn vacant(disk: &dyn Disk, name: &str) -> io::Result<String> {
     let next = format!("{name}.next");
     remove(disk, &next)?;
@@ -73,7 +72,7 @@ fn rename_over(disk: &dyn Disk, next: &str, name: &str, bytes: &[u8]) -> io::Res
     disk.rename(next, name)
 }
 
-/// What a file of TOML says; nothing where there is none. `what` is the file's name in errors.
+/// Parses a TOML file, or returns `None` if it is missing. `what` describes the file in errors.
 pub(crate) fn read_toml<T: DeserializeOwned>(
     disk: &dyn Disk,
     name: &str,
@@ -85,7 +84,7 @@ pub(crate) fn read_toml<T: DeserializeOwned>(
     toml::from_str(text).map(Some).map_err(|error| malformed(error.message()))
 }
 
-/// Replaces a file by one of TOML; durable at return.
+/// Replaces a file with `value` as TOML; durable at return.
 pub(crate) fn replace_toml(
     disk: &dyn Disk,
     name: &str,
@@ -96,7 +95,7 @@ pub(crate) fn replace_toml(
     replace(disk, name, text.as_bytes()).map_err(StorageError::Disk)
 }
 
-/// Removes a file, where it is there; durable at return.
+/// Removes a file if it exists; durable at return.
 pub(crate) fn remove(disk: &dyn Disk, name: &str) -> io::Result<()> {
     if disk.exists(name)? {
         disk.remove(name)?;
@@ -115,7 +114,8 @@ mod tests {
 
     const NAME: &str = "file";
 
-    /// Of the calls that change the disk the one after so many finds no room, and no other.
+    /// Runs `write` on a disk that is full for one call after `calls` mutating calls. Returns true on
+    /// success.
     fn with_room_but_after(calls: usize, write: impl FnOnce(&dyn Disk) -> io::Result<()>) -> bool {
         let directory = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn a_file_that_says_the_same_needs_no_room_and_its_name_a_sync_that_has_not_failed() {
         let ensure_same = |disk: &dyn Disk| ensure(disk, NAME, b"same");
-        // Create, write, sync, rename, and sync of the name.
+        // The calls are: create, write, sync, rename and directory sync.
         let found = [0, 1, 2, 3, 4].map(|calls| with_room_but_after(calls, ensure_same));
         assert_eq!(found, [true, true, true, true, false]);
         assert!(!with_room_but_after(0, |disk| ensure(disk, NAME, b"other")));

@@ -1,8 +1,7 @@
-//! The materialized state: a redb database with every item as of some journal position.
+//! The state database holds every item as of one journal position, in redb.
 //!
-//! Written layer by layer in key order, each made durable by one two-phase commit that also records
-//! the journal position from which a restart replays, and which pages are free, so that a start after
-//! a crash need not walk through all of them. Read through snapshots.
+//! Each layer is written in key order and made durable by one two-phase commit. The commit also records the
+//! replay position and the free pages, so crash recovery need not walk the file. Readers use snapshots.
 
 mod copying;
 mod moving;
@@ -48,37 +47,36 @@ const REPLAY_FROM: &str = "replay_from";
 const CATALOG: &str = "catalog";
 const EXCEPTIONS: &str = "exceptions";
 const JOINED: &str = "joined";
-/// Its file.
 pub(crate) const FILE: &str = "state.redb";
 
-/// Whether a directory has held a store before.
+/// The choice between opening an existing store and creating one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begun {
-    /// It has an identity, so there is one.
+    /// The directory has an identity, so its store must exist.
     Before,
-    /// It has none: one is begun.
+    /// The directory has no identity, so a store is created.
     Now,
 }
 
-/// See the module.
+/// The redb database of materialized items.
 #[derive(Debug)]
 pub(crate) struct State {
     database: OpenDatabase,
     pages: PagesHandle,
-    /// What redb may keep of it in memory.
+    /// The size of redb's page cache.
     cache_bytes: usize,
 }
 
-/// Up to where the state has come.
+/// The position and the metadata of the materialized state.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Materialized {
     pub(crate) position: RegionPosition,
     pub(crate) catalog: Catalog,
-    /// What was set aside.
+    /// The quarantined changes.
     pub(crate) exceptions: Arc<Exceptions>,
-    /// What states that were joined have seen, where that may be more than there is: while a region catches up.
+    /// The combined context of joined states, if a state transfer has put it ahead of `position`.
     pub(crate) joined: VersionVector,
-    /// Where replay begins; nothing where nothing was ever materialized.
+    /// The start of replay, or `None` if no layer was ever materialized.
     pub(crate) replay_from: Option<Position>,
 }
 
@@ -88,8 +86,8 @@ struct ReplayFrom {
     offset: u64,
 }
 
-/// Does what reads a file whose disk may have lied: there redb may meet what it takes to be impossible,
-/// and panic. Nobody goes on with what is left behind.
+/// Runs `work` and reports a panic as damage, because redb may panic on a corrupt file. The caller must not
+/// reuse anything that `work` left half done.
 pub(crate) fn guarded<T>(
     work: impl FnOnce() -> Result<T, StorageError>,
 ) -> Result<T, StorageError> {
@@ -109,7 +107,7 @@ impl State {
         };
         let mut builder = Database::builder();
         builder.set_cache_size(cache_bytes);
-        // As much as redb holds back itself before it writes.
+        // Match the size of redb's own write buffer.
         let gathering = Gathering { room_bytes: cache_bytes / 2, has_thread };
         let backend = RedbBackend::new(file, gathering).map_err(StorageError::Disk)?;
         let pages = backend.pages();
@@ -122,27 +120,26 @@ impl State {
         Ok(Self { database, pages, cache_bytes })
     }
 
-    /// The same after the machine may have stopped, which takes as long as reading all of it: a disk that
-    /// has not kept its word is found out.
+    /// Reads the whole file to detect writes that the disk lost in an outage.
     pub(crate) fn look_through(&mut self) -> Result<(), StorageError> {
         let Self { database, pages, .. } = self;
         let looked = pages.without_room(|| guarded(|| Ok(database.check_integrity()?)));
         looked.inspect_err(|error| self.leave_damaged(error)).map(drop)
     }
 
-    /// Closes it, which writes to its file once more.
+    /// Closes the database, which writes to its file once more.
     pub(crate) fn close(self) -> Result<(), StorageError> {
         self.database.close()
     }
 
-    /// Leaves the file as it is where `error` says that something in it is damaged.
+    /// Abandons the file unchanged if `error` reports damage in it.
     pub(crate) fn leave_damaged(&self, error: &StorageError) {
         if error.is_damaged_state() {
             self.database.leave();
         }
     }
 
-    /// Says that a region runs on it until it is closed.
+    /// Attaches the run marker, which a clean close removes.
     pub(crate) fn runs(mut self, running: Running) -> Self {
         self.database.runs(running);
         self
@@ -158,8 +155,8 @@ impl State {
         if is_empty { Err(lost) } else { Ok(file) }
     }
 
-    /// A new file: one that a crash left half made holds nothing, since the directory has no
-    /// identity yet.
+    /// Creates the file, replacing any leftover from a crash. Without an identity, the leftover holds no
+    /// data.
     fn created(disk: &dyn Disk) -> io::Result<Arc<dyn DiskFile>> {
         if disk.exists(FILE)? {
             disk.remove(FILE)?;
@@ -170,7 +167,7 @@ impl State {
         Ok(file)
     }
 
-    /// Up to where the state has come.
+    /// Reads the stored checkpoint.
     pub(crate) fn materialized(&self) -> Result<Materialized, StorageError> {
         let transaction = self.database.begin_read()?;
         let meta = match transaction.open_table(META) {
@@ -203,12 +200,12 @@ impl State {
         Ok(materialized)
     }
 
-    /// The answers to named requests, the earliest first.
+    /// Returns the idempotency records, oldest first.
     pub(crate) fn requests(&self) -> Result<Vec<KeptRecord>, StorageError> {
         requests::read(&self.database.begin_read()?)
     }
 
-    /// What the database holds now, for as long as the snapshot lives.
+    /// Takes a snapshot of the database.
     pub(crate) fn snapshot(&self) -> Result<Snapshot, StorageError> {
         let transaction = self.database.begin_read()?;
         match transaction.open_table(ITEMS) {
@@ -224,7 +221,7 @@ impl State {
     }
 }
 
-/// Says where the state has come to, and what it is made of.
+/// Writes the checkpoint `after`. Skips the catalog if it equals `before`.
 fn write_meta(
     transaction: &WriteTransaction,
     before: &Catalog,
@@ -237,7 +234,7 @@ fn write_meta(
         let catalog = encode_catalog(&after.catalog)?;
         meta.insert(CATALOG, &*catalog)?;
     }
-    // They are few, and only grow.
+    // Exceptions are few and never removed, so rewrite them all.
     if !after.exceptions.is_empty() {
         meta.insert(EXCEPTIONS, &*encode_exceptions(&after.exceptions)?)?;
     }
@@ -256,10 +253,10 @@ fn write_meta(
     Ok(())
 }
 
-/// An item under its key.
+/// A stored key and its item state.
 pub(crate) type Entry = Result<(Box<[u8]>, Arc<ItemState>), StorageError>;
 
-/// An immutable state of the database.
+/// An immutable snapshot of the database.
 pub(crate) struct Snapshot(Option<Tables>);
 
 struct Tables {
@@ -276,7 +273,7 @@ impl core::fmt::Debug for Snapshot {
 }
 
 impl Snapshot {
-    /// The state of an item.
+    /// Returns the state of an item.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.0 else { return Ok(None) };
         guarded(|| {
@@ -285,7 +282,7 @@ impl Snapshot {
         })
     }
 
-    /// The items from `from` on, in key order.
+    /// Iterates over the items in key order, starting at `from`.
     pub(crate) fn scan(
         &self,
         from: Bound<&[u8]>,
@@ -301,7 +298,7 @@ impl Snapshot {
         Ok(Some(entries).into_iter().flatten())
     }
 
-    /// The answers to named requests behind `after`, the earliest first.
+    /// Iterates over the idempotency records after `after`, oldest first.
     pub(crate) fn requests(
         &self,
         after: Option<RequestPlace>,
@@ -311,7 +308,7 @@ impl Snapshot {
         Ok(found.into_iter().flatten())
     }
 
-    /// The keys from `from` on of items whose rows are contested, in order.
+    /// Iterates in order over the keys of contested items, starting at `from`.
     pub(crate) fn contested(
         &self,
         from: Bound<&[u8]>,

@@ -1,8 +1,8 @@
-//! Taking in what other regions show of whole items: joined by the region's machine and staged in its
-//! overlay, beside the changes of the group being gathered.
+//! The state importer joins item states from other regions through the leader, and stages the results in the
+//! overlay's open group.
 //!
-//! Nothing of it is durable before that group is. Where an error is answered, what was staged before
-//! it stays staged: it is as good as it was.
+//! The results become durable with that group. After an error, records that were already staged remain staged
+//! and valid.
 
 mod outlived;
 
@@ -17,7 +17,7 @@ use tombolo_replication::{Catalog, Collected, ItemKey, Key, StreamPosition, Stre
 
 use crate::{Overlay, StorageError};
 
-/// Why something was not taken in.
+/// A failure to import a peer's state.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotTaken {
@@ -27,21 +27,22 @@ pub enum NotTaken {
     /// The streams of a peer cannot be adopted.
     #[error(transparent)]
     Adopting(#[from] NotAdopted),
-    /// There would be more streams than there may be.
+    /// The import would exceed the stream limit.
     #[error("there would be more streams than there may be")]
     TooManyStreams,
-    /// What is here cannot be read, or what comes of it not be written.
+    /// Reading the local state or staging the result failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
 
 impl NotTaken {
-    /// Whether no region could have sent it.
+    /// Returns true if no correct region could have sent the data.
     pub fn is_refused(&self) -> bool {
         matches!(self, Self::Joining(error) if error.is_refused())
     }
 
-    /// Whether the log may bring what makes it possible: each side knows tables that the other does not.
+    /// Returns true if more of the log may resolve the error, as when each side knows tables that the other
+    /// lacks.
     pub fn wants_the_log(&self) -> bool {
         match self {
             Self::Adopting(error) => !matches!(error, NotAdopted::BeforeTheAddition { .. }),
@@ -51,27 +52,27 @@ impl NotTaken {
     }
 }
 
-/// What came of repairing items.
+/// The result of a repair.
 #[derive(Debug, Default)]
 pub struct Repaired {
-    /// Items whose state is another one now.
+    /// The number of items that changed.
     pub changed: u64,
-    /// Why items were left as they are, for each of them.
+    /// One error for each skipped item.
     pub left_over: Vec<NotTaken>,
 }
 
-/// Where states are taken in.
+/// The importer of peers' states into a leader and its overlay.
 #[derive(Debug)]
 pub struct States<'a> {
-    /// Who decides.
+    /// The state machine that joins states.
     pub machine: &'a mut Leader,
-    /// What is staged and shown.
+    /// The overlay that stages the results.
     pub overlay: &'a mut Overlay,
 }
 
 impl States<'_> {
-    /// Joins a peer's states of items that differ, each of another item. Nothing is staged where one
-    /// of them is refused.
+    /// Joins a peer's states of divergent items, whose keys must be distinct. Stages nothing if any state is
+    /// refused.
     pub fn repair(
         &mut self,
         table: TableId,
@@ -98,8 +99,7 @@ impl States<'_> {
         Ok(repaired)
     }
 
-    /// Takes a part of what `giver` shows, for a region that catches up by it; answers how many items
-    /// are others now that it has shown.
+    /// Imports one part of a state transfer from `donor`. Returns the number of listed items that changed.
     pub fn take(&mut self, part: Content, giver: &Giver) -> Result<u64, NotTaken> {
         match part {
             Content::Head(head) => {
@@ -107,7 +107,8 @@ impl States<'_> {
                 head.check_addition(self.machine.replica().region, ours)?;
                 let mut catalog = self.tables_with(&head);
                 if catalog.members().is_some_and(|members| !members.contains(giver.region)) {
-                    // With its removal the link would end, and all else that it shows is still to come.
+                    // Applying the donor's removal now would close the link before the remaining parts
+                    // arrive.
                     catalog = catalog.with_members_of(self.machine.catalog());
                 }
                 self.take_catalog(catalog)?;
@@ -151,10 +152,10 @@ impl States<'_> {
             if let Some(cut) = unheard {
                 Arc::make_mut(&mut theirs).give_up(ours.as_deref(), cut);
             }
-            // What it has replaced goes with what stands there instead, or not at all.
+            // Discard superseded writes only together with joining their replacements.
             let left = ours.clone().map(|ours| self.left_of(ours, Some(&theirs), &voices.cut));
-            // Also where the table has been dropped meanwhile it is an error: what the log and the peer
-            // tell of it may be of different moments, and nothing may be left out.
+            // A missing table is an error even if it was dropped: the log and the donor may reflect different
+            // moments, and no item may be skipped.
             let joined =
                 self.machine.join(&item, left.as_deref(), &theirs, voices, Reach::Ahead)?;
             let next = joined.map(Arc::new).or(left);
@@ -166,19 +167,19 @@ impl States<'_> {
         Ok(changed)
     }
 
-    /// Takes in that the streams of `head` have come so far, now that all states of that moment are
-    /// here; answers those that were behind it.
+    /// Adopts the stream positions of `head` after all its states have arrived. Returns the streams that
+    /// advanced.
     pub fn adopt(&mut self, head: &Head) -> Result<Streams, NotTaken> {
         let ours = &self.overlay.position().streams;
         let own = self.machine.replica();
         let set_aside = self.machine.exceptions();
         let adopted = head.adoptable(own, (ours, set_aside))?;
         let new = adopted.streams.iter().filter(|(origin, _)| ours.get(origin).seq == 0).count();
-        // One is left for what this replica writes itself.
+        // Reserve one stream for this replica's own writes.
         if ours.iter().len() + new >= STREAMS_MAX {
             return Err(NotTaken::TooManyStreams);
         }
-        // Again: an older definition may have come by the log since.
+        // Merge the catalogs again: the log may have delivered an older definition since.
         let mut catalog = self.tables_with(head);
         if let Some(collected) =
             head.catalog.collected().filter(|theirs| !catalog.cut().descends(&theirs.cut))
@@ -194,8 +195,8 @@ impl States<'_> {
         Ok(adopted.streams)
     }
 
-    /// Takes in that streams have ended here: of what `seen` names beyond what is here, nobody has any
-    /// more than what was taken of it; answers those that were behind it.
+    /// Advances streams to `seen` when no region holds more of the missing changes than was already imported.
+    /// Returns the streams that advanced.
     pub fn give_up(&mut self, seen: &Seen) -> Result<Streams, NotTaken> {
         let ours = &self.overlay.position().streams;
         let is_behind = |(origin, at): &(ReplicaId, StreamPosition)| ours.get(origin).seq < at.seq;
@@ -206,7 +207,7 @@ impl States<'_> {
         Ok(adopted.streams)
     }
 
-    /// The tables and members that are here, with those that `head` tells of.
+    /// Merges the local tables and members with those of `head`.
     fn tables_with(&self, head: &Head) -> Catalog {
         let ours = &self.overlay.position().streams;
         self.machine.catalog().joined(ours, &head.catalog, &head.streams)
@@ -230,7 +231,7 @@ mod tests {
     use super::*;
     use crate::hand_driven::{HandDriven, NEVER_SEALS};
 
-    /// It has ordered its own removal, and nobody else has all that it has.
+    /// The donor has sequenced its own removal, and no other region has all its data.
     #[test]
     fn who_shows_its_own_removal_stays_a_member_until_all_is_taken() {
         let mut region = HandDriven::begin(NEVER_SEALS);
@@ -272,7 +273,7 @@ mod tests {
             let streams = [(by, at)].into_iter().collect();
             heads.push(Head { streams, catalog: Arc::new(catalog), ..Head::default() });
         }
-        // What the first has shown is taken, and it ends before its streams can be adopted.
+        // The first donor fails after sending its head, before its streams are adopted.
         let HandDriven { leader: machine, overlay, .. } = &mut region;
         let mut states = States { machine, overlay };
         for head in heads.into_iter().rev() {

@@ -1,4 +1,4 @@
-//! Opening what a region keeps: state, then the journal from where the state ends.
+//! The store opens a region's state and replays the journal from the state's checkpoint.
 
 use std::sync::Arc;
 
@@ -24,81 +24,80 @@ use crate::state::{Begun, Materialized, State, guarded};
 use crate::suspect::{MarkedDisk, renew};
 use crate::{Alarm, CatchingUp, StorageError};
 
-/// How large the overlay may grow.
+/// The size limits of the overlay.
 #[derive(Clone, Copy, Debug)]
 pub struct OverlayOptions {
     /// The size at which a layer is sealed and handed to the materializer.
     pub seal_bytes: usize,
-    /// How many sealed layers may wait. Past them, and with the active layer at twice its size,
-    /// the overlay is full.
+    /// The most sealed layers that may wait. At this limit, the overlay is full once the active layer reaches
+    /// twice its sealing size.
     pub sealed_layers_max: usize,
-    /// What a layer may stand for in the journal before it is sealed: what a restart reads again.
+    /// The journal size at which a layer is sealed. It bounds replay after a restart.
     pub replay_bytes: usize,
-    /// Memory for the states of the items that were written last.
+    /// The memory limit for the cache of recently written items.
     pub recent_bytes_max: usize,
 }
 
-/// How a store is opened.
+/// The configuration of a store.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// The journal's.
+    /// The journal options.
     pub journal: JournalOptions,
-    /// The overlay's.
+    /// The overlay limits.
     pub overlay: OverlayOptions,
-    /// redb's cache.
+    /// The size of redb's page cache.
     pub cache_bytes: usize,
-    /// Whether the state is written by a thread of its own; see [`Gathering`](crate::Gathering).
+    /// True if a background thread writes the state; see [`Gathering`](crate::Gathering).
     pub has_state_thread: bool,
-    /// What is remembered of named requests.
+    /// The limits of the idempotency ledger.
     pub requests: LedgerLimits,
 }
 
-/// An open store, in the parts that different threads own.
+/// An open store, split into parts for different threads.
 #[derive(Debug)]
 pub struct Store {
-    /// For the leader.
+    /// The overlay, owned by the leader.
     pub overlay: Overlay,
-    /// For the leader, who appends to it.
+    /// The journal, to which the leader appends.
     pub journal: Journal,
-    /// For the materializer's thread.
+    /// The materializer, for a background thread.
     pub materializer: Materializer,
-    /// What it is to begin with, where the journal held a full layer.
+    /// The first layer to materialize, if replay sealed one.
     pub sealed: Option<SealedLayer>,
-    /// For whoever ships.
+    /// The journal reader for shippers.
     pub reader: JournalReader,
-    /// What the leader resumes from.
+    /// The state from which the leader resumes.
     pub recovered: Applier,
-    /// Where replay would begin: segments before it are in the state.
+    /// The start of replay. Earlier segments are fully materialized.
     pub materialized: Option<Position>,
-    /// Whether there is room on the disk. It is not waited for until somebody says so.
+    /// The disk's shortage state. Waiting is initially disabled.
     pub room: Arc<Room>,
-    /// Raised when the state cannot be read any more.
+    /// Raised when the state becomes unreadable.
     pub alarm: Alarm,
-    /// Whether a sync had failed, and everything was written anew before it was believed.
+    /// True if all files were rewritten because a sync had failed.
     pub was_suspect: bool,
-    /// Whether the machine had stopped under whoever ran there, and the whole state was looked through.
+    /// True if the whole state was checked because of a machine outage.
     pub was_looked_through: bool,
-    /// Whether the directory says that a region runs there. Where there was no room for that, nothing new
-    /// may be written before [`mark_running`](crate::mark_running) has said it.
+    /// False if the disk was too full for the run marker. New writes must then wait until
+    /// [`mark_running`](crate::mark_running) succeeds.
     pub is_marked: bool,
 }
 
-/// What a replay does with more layers than may wait for the materializer.
+/// The action that replay takes when the overlay is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Excess {
-    /// Moves them into the state at once.
+    /// Materialize layers at once.
     Materialize,
-    /// Keeps them in memory: the disk is full. There are no more than the region had when it ended.
+    /// Keep layers in memory because the disk is full. The region held as much before it stopped.
     Keep,
 }
 
 impl Store {
-    /// Opens the store of a directory, or begins it where `begun` says that there is none.
+    /// Opens or creates the store of a directory, according to `mode`.
     ///
-    /// Everything that was acknowledged is there at return, and nothing that was not begun. The
-    /// identity file is written after the store was begun and before the first change: where it
-    /// exists, so must the rest, and where it does not, there can be no changes. A directory that
-    /// has lost one of its parts is refused, and what is left of it stays as it is.
+    /// Recovers every acknowledged write, and none that was never attempted. The identity file is written
+    /// after the store is created and before the first change. So an identity implies a store, and changes
+    /// imply an identity. A directory that has lost a part is refused and left unchanged.
     pub fn open(
         disk: &Arc<dyn Disk>,
         begun: Begun,
@@ -110,12 +109,12 @@ impl Store {
         Self::open_store(disk, begun, options)
     }
 
-    /// Whether the directory was restored from a backup, and nothing was written there since.
+    /// Returns true if the directory was restored from a backup and has no later writes.
     pub fn is_restored(&self) -> bool {
         !has_changes(&self.reader) && !self.overlay.position().streams.vector().is_empty()
     }
 
-    /// The same as [`Self::open`] for one that is being restored, to see what it holds.
+    /// Works like [`Self::open`] but ignores the restore marker, so that a restore can verify its result.
     pub(crate) fn open_restored(
         disk: &Arc<dyn Disk>,
         options: &StoreOptions,
@@ -150,7 +149,7 @@ impl Store {
         }
         let was_suspect =
             begun == Begun::Before && renew(&*disk, &["", FOLDER]).map_err(StorageError::Disk)?;
-        // A journal that is there already keeps the heads it has.
+        // An existing journal ignores this head.
         let head = encode_position(&RegionPosition::default())?;
         let (journal, reader) = Journal::open(Arc::clone(&disk), &options.journal, || head)?;
         if begun == Begun::Now && has_changes(&reader) {
@@ -172,7 +171,7 @@ impl Store {
         let replayed = guarded(|| Replay::of(&state, &reader, options, excess));
         let Replay { applier: recovered, overlay, materializer, sealed, materialized, .. } =
             replayed.inspect_err(|error| state.leave_damaged(error))?;
-        // The disk has not kept what it had said to have: items would be shown without their causes.
+        // The disk lost synced data: items would be visible without their causes.
         if overlay.is_ahead() && CatchingUp::read(&*disk)?.is_none() {
             return Err(StorageError::Lost { what: "newest changes" });
         }
@@ -194,13 +193,13 @@ impl Store {
 }
 
 impl JournalReader {
-    /// A reader of changes over this journal.
+    /// Creates a reader of the changes in this journal.
     pub fn log(&self) -> LogReader {
         LogReader::new(self.clone())
     }
 }
 
-/// Whether anything was ever journaled: nothing is, before there is an identity.
+/// Returns true if a frame was ever appended, which happens only after the identity exists.
 fn has_changes(reader: &JournalReader) -> bool {
     let first = reader.first();
     first.segment > 1 || first < reader.end()
@@ -218,7 +217,7 @@ fn replay_from(
 ) -> Result<Position, StorageError> {
     let (first, end) = (reader.first(), reader.end());
     match materialized.replay_from {
-        // Nothing was ever materialized: the journal must begin at the beginning.
+        // Without a checkpoint, the journal must still have its first segment.
         None if first.segment > 1 => Err(StorageError::Lost { what: "state" }),
         None => Ok(first),
         Some(from) if from > end => Err(StorageError::Lost { what: "journal" }),
@@ -234,8 +233,8 @@ fn malformed(source: DecodeError) -> StorageError {
     StorageError::Decode { what: "journal frame", source }
 }
 
-/// Applies the journal to the overlay as the leader did. Full layers wait for the materializer, as they do
-/// then: a region is there sooner. Only what is more than may wait is materialized at once.
+/// Replay applies the journal to the overlay as the leader did. To start sooner, it leaves sealed layers to
+/// the materializer unless the overlay is full.
 struct Replay {
     applier: Applier,
     overlay: Overlay,
@@ -247,7 +246,7 @@ struct Replay {
 }
 
 impl Replay {
-    /// The journal from where the state ends.
+    /// Replays the journal from the state's checkpoint.
     fn of(
         state: &Arc<State>,
         reader: &JournalReader,
@@ -352,7 +351,7 @@ impl Replay {
         Ok(())
     }
 
-    /// A state that was joined: what came of it, whatever was joined with what.
+    /// Replays a joined item. The record holds the result, so the join is not repeated.
     fn joined(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         let JoinedItem { item, state } = decode_joined_item(bytes).map_err(malformed)?;
         if self.applier.catalog().by_id(&item.table).is_some() {

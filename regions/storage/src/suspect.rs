@@ -1,12 +1,10 @@
-//! After a failed sync a file is not what it seems.
+//! This module rewrites a directory's files after a failed sync.
 //!
-//! The system may then hold for clean what it has not written: whoever reads the file finds it
-//! whole, no later sync writes it, and the next power cut takes it away ("Can Applications Recover
-//! from fsync Failures?", Rebello et al., 2020). A process that starts again would build on it. So
-//! a directory in which a sync has failed is marked, and whoever opens it next writes every file
-//! anew before anything of it is believed.
+//! The kernel may mark unwritten pages as clean. Reads then succeed, later syncs skip the pages, and the next
+//! power cut loses them ("Can Applications Recover from fsync Failures?", Rebello et al., 2020). So a failed
+//! sync marks the directory, and the next process rewrites every file before trusting it.
 //!
-//! The mark itself is never synced: the power cut that takes it away takes away what it warns of.
+//! The marker needs no sync: a power cut that loses it also clears the page cache.
 
 use std::io;
 use std::sync::Arc;
@@ -15,11 +13,11 @@ use crate::disk::{Disk, DiskFile};
 
 const MARK: &str = "suspect";
 
-/// How much is written anew at a time.
+/// The size of one read and rewrite.
 const PIECE_BYTES: u64 = 1 << 20;
 
-/// Writes all files of `folders` anew where a sync has failed since they were last opened; answers
-/// whether that was so. On an error the mark stays.
+/// Rewrites all files in `folders` if the directory is marked, and returns true if it was. The marker stays
+/// on error.
 pub(crate) fn renew(disk: &dyn Disk, folders: &[&str]) -> io::Result<bool> {
     if !disk.exists(MARK)? {
         return Ok(false);
@@ -52,7 +50,7 @@ fn rewrite(file: &dyn DiskFile) -> io::Result<()> {
     Ok(())
 }
 
-/// A disk that is marked when a sync of one of its files fails.
+/// A disk that marks its directory as suspect when a file sync fails.
 #[derive(Clone, Debug)]
 pub(crate) struct MarkedDisk(pub(crate) Arc<dyn Disk>);
 

@@ -1,23 +1,23 @@
-//! The versions of one item in one layer: its newest state, and the older ones that readers may
-//! still be looking at.
+//! A version chain holds an item's newest state in one layer, and the older states that readers may still
+//! need.
 //!
-//! Written by one thread, read by any. A reader at commit *c* sees the newest version not after
-//! *c*. What no reader can see any more is dropped as the next version is shown, or else as another
-//! is added, so an item that is written again and again takes the room of one.
+//! One thread writes and any may read. A reader at commit *c* sees the newest version at or before *c*.
+//! Unreachable versions are dropped when a later one is published or added, so rewriting an item does not
+//! grow the layer.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use smallvec::SmallVec;
 use tombolo_datatypes::ItemState;
 
-/// See the module.
+/// The versions of one item in one layer.
 ///
-/// Behind a lock that is held for a few comparisons and that one writer and rarely a reader of the
-/// same item take: cheaper than what goes without locks, which allocates for each version.
+/// The lock is brief and rarely contended. It is cheaper than a lock-free list, which allocates for each
+/// version.
 #[derive(Debug)]
 pub(crate) struct Versions(Mutex<Chain>);
 
-/// By commit, oldest first; mostly what is shown and what is staged.
+/// Versions by ascending commit: usually one visible and one staged.
 type Chain = SmallVec<[(u64, Arc<ItemState>); 2]>;
 
 impl Versions {
@@ -25,7 +25,7 @@ impl Versions {
         Self(Mutex::new(smallvec::smallvec![(commit, state)]))
     }
 
-    /// The newest state not after `commit`.
+    /// Returns the newest state at or before `commit`.
     pub(crate) fn at(&self, commit: u64) -> Option<Arc<ItemState>> {
         let chain = self.chain();
         let seen = match chain.last() {
@@ -35,8 +35,8 @@ impl Versions {
         Some(Arc::clone(&chain.get(seen.checked_sub(1)?)?.1))
     }
 
-    /// Adds a version, not before the newest, and drops those that no reader at `oldest_read` or
-    /// after it can see. Tells `dropped` of each.
+    /// Appends a version; `commit` must not decrease. Drops the versions invisible at `oldest_read` and
+    /// later, and calls `dropped` for each.
     pub(crate) fn push(
         &self,
         commit: u64,
@@ -45,7 +45,7 @@ impl Versions {
         mut dropped: impl FnMut(&ItemState),
     ) {
         let mut chain = self.chain();
-        // Of two writes in one group nobody sees the first.
+        // No reader can see the first of two writes in one group.
         if chain.last().is_some_and(|(newest, _)| *newest == commit)
             && let Some((_, between)) = chain.pop()
         {
@@ -55,7 +55,7 @@ impl Versions {
         chain.push((commit, state));
     }
 
-    /// Drops the versions that no reader at `oldest_read` or after it can see. Tells `dropped` of each.
+    /// Drops the versions invisible at `oldest_read` and later, and calls `dropped` for each.
     pub(crate) fn forget(&self, oldest_read: u64, dropped: impl FnMut(&ItemState)) {
         forget(&mut self.chain(), oldest_read, dropped);
     }
@@ -108,7 +108,7 @@ mod tests {
         assert!(Arc::ptr_eq(&versions.at(2).unwrap(), &states[1]));
         assert!(Arc::ptr_eq(&versions.at(3).unwrap(), &states[2]));
         assert_eq!(Arc::strong_count(&states[0]), 1);
-        // The last is shown, and nobody reads what it has replaced.
+        // The last version is published, and no reader needs the earlier ones.
         versions.forget(4, |_| dropped += 1);
         assert_eq!(dropped, 3);
         assert!(versions.at(3).is_none());

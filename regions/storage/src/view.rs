@@ -1,7 +1,7 @@
-//! The immutable view from which every read, scan, token and digest is served.
+//! An immutable view serves every read, scan, token and digest.
 //!
-//! (overlay layers, redb snapshot, vector, tables), made anew by each group of changes when it is
-//! durable and swapped in at once. Whoever holds a view sees one state, however long it looks.
+//! It combines overlay layers, a redb snapshot, a vector and a catalog. Each durable group publishes a new
+//! view atomically. A reader sees one consistent state for as long as it holds a view.
 
 mod answering;
 mod contested;
@@ -23,11 +23,11 @@ use crate::layer::Layer;
 use crate::state::{Entry, Snapshot};
 use crate::{KeyRange, StorageError};
 
-/// See the module.
+/// A consistent snapshot of a region's durable data.
 #[derive(Debug)]
 pub struct View {
     pub(crate) commit: u64,
-    /// Newest first.
+    /// The overlay layers, newest first.
     pub(crate) layers: Vec<Arc<Layer>>,
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) position: Arc<RegionPosition>,
@@ -37,47 +37,47 @@ pub struct View {
 }
 
 impl View {
-    /// The tables.
+    /// Returns the catalog.
     pub fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog
     }
 
-    /// What is shown, [`Self::exceptions`] aside: all of it is durable.
+    /// Returns the vector of durable changes. All but [`Self::exceptions`] are visible.
     pub fn vector(&self) -> &Arc<VersionVector> {
         &self.vector
     }
 
-    /// Which changes of the vector are not shown, because they could not be applied.
+    /// Returns the quarantined changes, which the vector covers although they were not applied.
     pub fn exceptions(&self) -> &Arc<Exceptions> {
         &self.exceptions
     }
 
-    /// Whether it shows what the change `dot` did.
+    /// Returns true if the change `dot` is applied in this view.
     pub fn shows(&self, dot: &Dot) -> bool {
         self.vector.contains(dot) && !self.exceptions.contains(dot)
     }
 
-    /// How far every stream has come, with its running hash.
+    /// Returns each stream's sequence and running hash.
     pub fn position(&self) -> &Arc<RegionPosition> {
         &self.position
     }
 
-    /// About how much memory the overlay takes that is shown here, in bytes.
+    /// Returns the approximate memory use of this view's layers.
     pub fn overlay_bytes(&self) -> usize {
         self.layers.iter().map(|layer| layer.bytes()).sum()
     }
 
-    /// Of how many layers it consists, the one that is written to included.
+    /// Returns the number of layers, including the active one.
     pub fn overlay_layers(&self) -> usize {
         self.layers.len()
     }
 
-    /// The largest stamp among what is shown.
+    /// Returns the highest stamp in this view.
     pub fn stamp_floor(&self) -> HybridTimestamp {
         self.position.stamp_floor
     }
 
-    /// The state of one item; nothing where it was never heard of.
+    /// Returns the state of an item, or `None` if it is unknown.
     pub fn get(&self, item: &ItemKey) -> Result<Option<Arc<ItemState>>, StorageError> {
         self.get_bytes(&item_bytes(item), self.commit)
     }
@@ -93,8 +93,7 @@ impl View {
         }
     }
 
-    /// The items of a table within `range`, in key order, deleted ones included. Reads as it goes:
-    /// who stops early has not paid for the rest.
+    /// Lazily iterates in key order over a table's items within `range`, including deleted ones.
     pub fn scan(
         &self,
         table: &TableId,
@@ -117,8 +116,7 @@ impl View {
         }))
     }
 
-    /// The digest of a table, or of all of them in the order of their ids, and how many items it
-    /// covers. Walks everything.
+    /// Returns the digest and the item count of one table, or of all tables in id order. Reads every item.
     pub fn digest(&self, table: Option<&TableId>) -> Result<(Digest, u64), StorageError> {
         let mut digester = Digester::default();
         let mut tables: Vec<_> = self.catalog.iter().map(|definition| definition.id).collect();
@@ -137,7 +135,7 @@ impl View {
         Ok((digester.finish(), digester.items()))
     }
 
-    /// All entries from `from` on in key order: of each item the newest that this view shows.
+    /// Iterates in key order over each item's newest visible state, starting at `from`.
     fn entries(
         &self,
         from: &Bound<Box<[u8]>>,
@@ -153,14 +151,14 @@ impl View {
     }
 }
 
-/// The key of a stored item.
+/// Extracts the item's key from a stored key.
 fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
     let text = bytes.get(TABLE_BYTES..).and_then(|bytes| core::str::from_utf8(bytes).ok());
     let key = text.and_then(|text| Key::new(text).ok());
     key.ok_or_else(|| StorageError::Mismatched { detail: "a stored key is none".to_owned() })
 }
 
-/// The smallest key among the sources; where several have it, the first (newest) one's entry.
+/// Pops the smallest key from all sources. On a tie, the first (newest) source wins.
 fn next_of(sources: &mut [core::iter::Peekable<Box<dyn Iterator<Item = Entry>>>]) -> Option<Entry> {
     let mut smallest: Option<(usize, Box<[u8]>)> = None;
     for (at, source) in sources.iter_mut().enumerate() {

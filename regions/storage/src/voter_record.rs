@@ -1,6 +1,6 @@
-//! A voter's record: its id, term, vote and log, in one file that is replaced whole.
+//! One atomically replaced file stores a voter's id, term, vote and log.
 //!
-//! Backups leave it out, so a restored directory never votes under its old id.
+//! Backups omit it, so a restored directory never votes under its old id.
 
 use tombolo_agreement::{PACKET_BYTES_MAX, Stored};
 use tombolo_protocol::{decode_voter_record, encode_voter_record};
@@ -10,7 +10,7 @@ use crate::{StorageError, small_file};
 
 const FILE: &str = "agreement";
 
-/// Reads the record; an empty one if the directory has never taken part.
+/// Reads the record. A missing file yields an empty one.
 pub fn read(disk: &dyn Disk) -> Result<Stored, StorageError> {
     let bytes = small_file::read_up_to(disk, FILE, PACKET_BYTES_MAX as u64);
     let Some(bytes) = bytes.map_err(StorageError::Disk)? else { return Ok(Stored::default()) };

@@ -1,9 +1,9 @@
-//! Threads for whose work nobody waits.
+//! Background threads run at a lower priority than requests.
 
-/// How much they yield to others, in steps of niceness.
+/// The nice value of background threads.
 const NICENESS: i32 = 10;
 
-/// Lets this thread have what the others leave. `who` it is stands in the log where that cannot be.
+/// Lowers this thread's priority. On failure, logs a warning that names the thread as `who`.
 pub fn yield_to_others(who: &str) {
     let thread = rustix::thread::gettid();
     if let Err(error) = rustix::process::setpriority_process(Some(thread), NICENESS) {

@@ -1,7 +1,7 @@
-//! The backups that are there already: only their owner can read them from now on.
+//! This module restricts existing backups to their owner.
 //!
-//! Earlier versions have made them with the rights that the umask left. The directory for backups is the
-//! operator's, and so is all else in it: that keeps its rights.
+//! Earlier releases left their permissions to the umask. The backup root and everything else in it belong to
+//! the operator and keep their permissions.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -10,10 +10,10 @@ use super::manifest;
 use crate::disk::close_to_others;
 use crate::state;
 
-/// How many directories are looked at, so that no directory is too large to be named for backups.
+/// The most directories visited, which bounds the cost of a very large backup root.
 const DIRECTORIES_MAX: usize = 10_000;
 
-/// Takes the rights of everybody else from the backups below `root`. Blocks.
+/// Removes group and other permissions from the backups below `root`. Blocks.
 pub fn close_backups_to_others(root: &Path) {
     let mut found = Vec::from([root.to_owned()]);
     for _ in 0..DIRECTORIES_MAX {
@@ -38,7 +38,7 @@ fn is_backup(directory: &Path) -> bool {
     [manifest::FILE, state::FILE].iter().all(|name| directory.join(name).is_file())
 }
 
-/// Without those that a link leads to.
+/// Lists subdirectories without following symbolic links.
 fn directories_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut directories = Vec::new();
     for entry in fs::read_dir(directory)? {

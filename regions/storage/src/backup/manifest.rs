@@ -1,6 +1,6 @@
-//! What a backup says of itself: a small text whose last line is the hash of the rest.
+//! The manifest describes a backup in a short text whose last line is the hash of the rest.
 //!
-//! Where the last line is not that hash, or the state file not what it says, there is no backup.
+//! A backup is invalid if that hash is wrong or if the state file does not match the manifest.
 
 use std::io;
 
@@ -13,54 +13,53 @@ use super::BackupError;
 use crate::disk::{Disk, DiskFile};
 use crate::small_file;
 
-/// Its file.
 pub(super) const FILE: &str = "manifest";
 const FORMAT: u32 = 1;
 
-/// What comes before the hash.
+/// The start of the last line, before the hash.
 const SEAL: &str = "# blake3 ";
 
-/// How much is hashed at a time.
+/// The size of one read while hashing.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// What a backup is of, and what its bytes are.
+/// The origin, content and checksum of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Manifest {
     /// The cluster of the region.
     pub cluster: String,
-    /// The region, and the incarnation under which it then wrote.
+    /// The region and its incarnation at the time of the backup.
     pub author: ReplicaId,
-    /// When it was begun, in ms since 1970 by that region's wall clock.
+    /// The start of the backup, in Unix milliseconds on that region's wall clock.
     pub taken_at_ms: u64,
-    /// What it shows, what is set aside included.
+    /// The changes that the backup covers, including quarantined ones.
     pub vector: VersionVector,
-    /// The items of its digest.
+    /// The number of items in the digest.
     pub items: u64,
-    /// The digest of what it shows.
+    /// The digest of all items.
     pub digest: Digest,
-    /// The length of its state file.
+    /// The length of the state file.
     pub state_bytes: u64,
-    /// The BLAKE3 hash of its state file.
+    /// The BLAKE3 hash of the state file.
     pub state_hash: [u8; 32],
 }
 
-/// Why a text is no manifest.
+/// A failure to parse a manifest.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ManifestError {
-    /// Its last line is not the hash of the rest.
+    /// The last line is not the hash of the rest.
     #[error("it is damaged or cut off")]
     Damaged,
-    /// A later version has written it.
+    /// A newer release wrote the manifest.
     #[error("its format {format} is not known to this version")]
     Format {
-        /// The number of the format.
+        /// The format number.
         format: u32,
     },
-    /// It does not say what it must.
+    /// A field is missing or invalid.
     #[error("it is malformed: {detail}")]
     Malformed {
-        /// How.
+        /// A description of the defect.
         detail: String,
     },
 }
@@ -78,7 +77,7 @@ struct Text {
     region: RegionId,
     incarnation: String,
     taken_at_ms: u64,
-    /// As in a version: short, and with numbers of 64 bits.
+    /// Encoded like an item version, which is compact and holds full 64-bit numbers.
     vector: String,
     items: u64,
     digest: String,
@@ -87,7 +86,7 @@ struct Text {
 }
 
 impl Manifest {
-    /// Writes it; durable at return.
+    /// Writes the manifest; durable at return.
     pub(super) fn write(&self, disk: &dyn Disk) -> io::Result<()> {
         small_file::replace(disk, FILE, self.to_text()?.as_bytes())
     }
@@ -110,7 +109,7 @@ impl Manifest {
         Ok(format!("{text}{SEAL}{}\n", hash.to_hex()))
     }
 
-    /// Reads one.
+    /// Verifies and parses a manifest.
     pub fn parse(bytes: &[u8]) -> Result<Self, ManifestError> {
         let text = sealed(bytes).ok_or(ManifestError::Damaged)?;
         let malformed = |detail: &str| ManifestError::Malformed { detail: detail.to_owned() };
@@ -138,14 +137,14 @@ impl Manifest {
     }
 }
 
-/// What stands before the hash, where that is right.
+/// Returns the text before the last line if its hash matches.
 fn sealed(bytes: &[u8]) -> Option<&str> {
     let text = core::str::from_utf8(bytes).ok()?;
     let (body, hash) = text.strip_suffix('\n')?.rsplit_once(SEAL)?;
     (blake3::hash(body.as_bytes()).to_hex().as_str() == hash).then_some(body)
 }
 
-/// How long a file is, and its hash.
+/// Returns the length and the hash of a file.
 pub(super) fn hash(
     file: &dyn DiskFile,
     go_on: &dyn Fn() -> Result<(), BackupError>,
@@ -180,7 +179,7 @@ mod tests {
         }
     }
 
-    /// If this test fails, backups that were taken can no longer be read: raise the format.
+    /// If this test fails, existing backups have become unreadable: raise the format number.
     #[test]
     fn the_text_of_a_manifest_is_this() {
         let text = manifest().to_text().unwrap();

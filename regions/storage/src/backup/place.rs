@@ -1,10 +1,10 @@
-//! Where a backup may be written: below one directory that the operator has set apart for it.
+//! This module confines backups to the root directory that the operator has configured.
 //!
-//! Whoever asks for a backup names a path, and must not reach anything else by it: not by `..`, not
-//! by a link, not over what is there already. Directories on the way are made, and taken away again
-//! with a backup that did not come to be.
+//! A requested path must not escape through `..` or a symbolic link, and must not overwrite existing files.
+//! Missing parent directories are created, and removed again if the backup fails.
 //!
-//! Who can make links in that directory while a backup begins is trusted: it is the operator.
+//! The check does not defend against links created while a backup starts: write access to the root is
+//! trusted.
 
 use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
@@ -15,53 +15,53 @@ use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, create_directory, sync_par
 use crate::exhausted::is_full;
 use crate::state;
 
-/// A new or empty directory, with the directories that were made for it.
+/// A new or empty directory for one backup.
 #[derive(Debug)]
 pub struct Place {
     directory: PathBuf,
-    /// Outermost first.
+    /// The directories created for it, outermost first.
     made: Vec<PathBuf>,
 }
 
-/// Why a backup cannot be written there.
+/// The reason that a path cannot hold a backup.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlaceError {
-    /// It is not below the directory for backups, or leads out of it.
+    /// The path is outside the backup root, or escapes from it.
     #[error("{} is not a path below {}: {detail}", path.display(), root.display())]
     Outside {
-        /// The path.
+        /// The requested path.
         path: PathBuf,
-        /// The directory for backups.
+        /// The backup root.
         root: PathBuf,
-        /// Why not.
+        /// The rule that the path breaks.
         detail: &'static str,
     },
-    /// Something is there already.
+    /// The directory exists and is not empty.
     #[error("{} is there already, and not empty", path.display())]
     Taken {
-        /// The path.
+        /// The requested path.
         path: PathBuf,
     },
-    /// The file system refused.
+    /// A file system call failed.
     #[error("{} cannot be made: {source}", path.display())]
     Io {
-        /// What.
+        /// The affected path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
 impl PlaceError {
-    /// Whether there was no room for it.
+    /// Returns true if the disk is full.
     pub fn is_full_disk(&self) -> bool {
         matches!(self, Self::Io { source, .. } if is_full(source))
     }
 }
 
 impl Place {
-    /// Makes the directory `path` below `root`, which is there; durable at return.
+    /// Creates the directory `path` below the existing `root`; durable at return.
     pub fn make(root: &Path, path: &Path) -> Result<Self, PlaceError> {
         let outside =
             |detail| PlaceError::Outside { path: path.to_owned(), root: root.to_owned(), detail };
@@ -100,7 +100,7 @@ impl Place {
         }
     }
 
-    /// Makes the directory that has been come to, or finds it; false where it is something else.
+    /// Creates the current directory if it is missing. Returns false if the path is not a directory.
     fn enter(&mut self) -> io::Result<bool> {
         match fs::symlink_metadata(&self.directory) {
             Ok(found) => Ok(found.is_dir()),
@@ -114,7 +114,7 @@ impl Place {
         }
     }
 
-    /// A lock is left by whoever had the directory.
+    /// Ignores a lock file left by a previous owner.
     fn is_empty(&self) -> io::Result<bool> {
         for entry in fs::read_dir(&self.directory)? {
             if entry?.file_name() != LOCK_NAME {
@@ -124,12 +124,12 @@ impl Place {
         Ok(true)
     }
 
-    /// The directory, locked. Where somebody else has it, what is in it is theirs and stays.
+    /// Opens and locks the directory. If another process holds the lock, its files stay untouched.
     pub fn open(&self) -> Result<RealDisk, DiskOpenError> {
         RealDisk::open(&self.directory).inspect_err(|_| self.unmake())
     }
 
-    /// Takes away what was written since it was opened, and what was made, as far as it can be.
+    /// Removes the backup's files and the directories created for it, as far as possible.
     pub fn remove(&self) {
         let next = format!("{}.next", manifest::FILE);
         for name in [manifest::FILE, &next, state::FILE, LOCK_NAME] {
@@ -144,7 +144,7 @@ impl Place {
 
     fn unmake(&self) {
         for made in self.made.iter().rev() {
-            // Another may have been made beside it meanwhile.
+            // Another backup may have been created in this directory meanwhile.
             if fs::remove_dir(made).is_err() {
                 break;
             }
@@ -152,7 +152,7 @@ impl Place {
     }
 }
 
-/// A component that leads down.
+/// Returns the name of a normal path component.
 fn plain(component: Component<'_>) -> Option<&OsStr> {
     match component {
         Component::Normal(name) => Some(name),

@@ -1,16 +1,15 @@
-//! Restoring: a data directory that goes on from a backup.
+//! A restore builds a data directory from a backup.
 //!
 //! ```text
 //!   verified ─▶ marked ─▶ state.redb ─▶ journal ─▶ identity ─▶ opened and compared ─▶ unmarked
 //! ```
 //!
-//! Nothing is written before every byte of the backup has been found to be what its manifest says.
-//! While the directory is marked no region starts on it, so what a crash leaves half restored is
-//! refused and not taken for less than there was. The mark goes when the directory opens and shows
-//! exactly what the backup's region showed.
+//! The whole backup is verified against its manifest before the first write. A marker keeps regions from
+//! starting on the directory, so a crash cannot leave a partial restore that passes for a complete one. The
+//! marker is removed once the store opens and matches the manifest exactly.
 //!
-//! The region goes on under a new incarnation. Peers may have seen what its old one wrote after the
-//! backup; that is now a stream like any other, and is pulled back from them.
+//! The region continues under a new incarnation. Peers may hold writes that the old incarnation made after
+//! the backup; the region pulls them back like any other stream.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -27,76 +26,75 @@ use crate::journal::{Journal, OpenError};
 use crate::state::{Begun, FILE, State};
 use crate::{Identity, StorageError, Store, StoreOptions, small_file};
 
-/// What marks a directory that is being restored.
+/// The marker file of an unfinished restore.
 const MARK: &str = "restoring";
 
-/// The longest manifest that is read.
 const MANIFEST_BYTES_MAX: u64 = 64 << 10;
 
-/// How much is copied at a time.
+/// The size of one read while copying.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// As whom the region goes on.
+/// The identity and the store options of a restored region.
 #[derive(Clone, Debug)]
 pub struct Restoring {
-    /// The cluster and the region; those of the backup where none are named.
+    /// The cluster and the region. `None` uses those of the backup.
     pub region: Option<(String, RegionId)>,
-    /// Whether the backup may be another region's, or of another cluster.
+    /// True if the backup may come from another region or cluster.
     pub takes_foreign: bool,
-    /// The incarnation that begins.
+    /// The new incarnation.
     pub incarnation: Incarnation,
-    /// How the directory is opened.
+    /// The options for opening the restored store.
     pub store: StoreOptions,
 }
 
-/// Why a directory was not restored.
+/// A failure to restore a backup.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RestoreError {
-    /// There is no manifest, so no backup, or it cannot be read.
+    /// The manifest is missing or unreadable.
     #[error("{} is no backup: its manifest cannot be read: {source}", path.display())]
     NoBackup {
-        /// The directory.
+        /// The backup directory.
         path: PathBuf,
-        /// Why not.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The manifest is none.
+    /// The manifest is invalid.
     #[error("the backup's manifest is not to be relied on: {0}")]
     Manifest(#[from] ManifestError),
     /// The state file cannot be read.
     #[error("the backup's state file cannot be read: {0}")]
     Unreadable(#[source] io::Error),
-    /// The state file is not what the manifest says.
+    /// The state file does not match the manifest.
     #[error("the backup's state file is not what its manifest says: it is damaged")]
     Damaged,
-    /// The backup is of another region or cluster.
+    /// The backup belongs to another region or cluster.
     #[error("the backup is of {found}, not of {expected}")]
     Foreign {
-        /// Whose it is.
+        /// The backup's region and cluster.
         found: String,
-        /// Whose it should be.
+        /// The requested region and cluster.
         expected: String,
     },
-    /// The data directory has something in it.
+    /// The data directory is not empty.
     #[error("the data directory {} is not empty: it is left as it is", path.display())]
     NotEmpty {
         /// The directory.
         path: PathBuf,
     },
-    /// The data directory could not be opened, or a process has it.
+    /// The data directory could not be opened, or another process holds its lock.
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
     /// The data directory could not be written; it is marked as half restored.
     #[error("the data directory could not be written, and is to be removed: {0}")]
     Storage(#[from] StorageError),
-    /// The directory opens, and shows something else than the backup's region did.
+    /// The restored store opens, but its content does not match the manifest.
     #[error("what was restored shows something else than the backup says")]
     Different,
 }
 
 impl Manifest {
-    /// Reads that of the backup in `from`.
+    /// Reads the manifest of the backup in `from`.
     pub fn read(from: &Path) -> Result<Self, RestoreError> {
         let no_backup = |source| RestoreError::NoBackup { path: from.to_owned(), source };
         let mut text = Vec::new();
@@ -106,13 +104,13 @@ impl Manifest {
     }
 }
 
-/// Whether a directory was left half restored.
+/// Returns true if a restore into this directory did not finish.
 pub(crate) fn is_half_restored(disk: &dyn Disk) -> io::Result<bool> {
     disk.exists(MARK)
 }
 
-/// Makes `to`, which is empty or not there, a data directory that goes on from the backup in `from`.
-/// Durable at return. Blocks, and reads everything twice.
+/// Restores the backup in `from` into `to`, which must be empty or missing; durable at return. Blocks, and
+/// reads the backup twice.
 pub fn restore(
     from: &Path,
     to: &Path,
@@ -130,7 +128,7 @@ pub fn restore(
     Ok((manifest, identity))
 }
 
-/// The same from one disk to another, which is empty, whatever these are.
+/// Restores a backup from any disk to any empty disk.
 pub fn restore_disk(
     from: &dyn Disk,
     to: &Arc<dyn Disk>,
@@ -149,7 +147,7 @@ pub fn restore_disk(
     Ok((manifest, identity))
 }
 
-/// A state file, wherever it is.
+/// A readable state file.
 pub(super) trait Source {
     fn len_bytes(&self) -> io::Result<u64>;
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
@@ -188,7 +186,7 @@ fn identity(manifest: &Manifest, restoring: &Restoring) -> Result<Identity, Rest
     Ok(Identity { cluster, replica: ReplicaId::new(region, restoring.incarnation) })
 }
 
-/// A lock is left by whoever had the directory, and a file system of its own has `lost+found`.
+/// Ignores a previous owner's lock file and a mount point's `lost+found`.
 fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
     let failed = |source| DiskOpenError::Io { directory: directory.to_owned(), source };
     let entries = match fs::read_dir(directory) {
@@ -204,7 +202,7 @@ fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
     Ok(true)
 }
 
-/// Hands the state file on piece by piece, and finds out whether it is what the manifest says.
+/// Passes the state file to a callback in chunks, and verifies it against the manifest.
 fn copy(
     state: &dyn Source,
     manifest: &Manifest,
@@ -242,7 +240,7 @@ pub(super) fn put(
     disk.sync_dir("").map_err(failed)?;
     begin_journal(disk, options, identity.cluster != manifest.cluster)?;
     identity.write(&**disk)?;
-    // As a region opens it.
+    // Verify the result by opening it as a region would.
     let store = Store::open_restored(disk, options)?;
     let view = store.overlay.views().load_full();
     let (digest, items) = view.digest(None)?;
@@ -254,8 +252,8 @@ pub(super) fn put(
     Ok(())
 }
 
-/// A journal that begins where the state ends: whoever asks for what came before is told that it is
-/// gone. In another cluster the members are those that its settings name.
+/// Creates a journal that starts at the end of the state, so earlier changes count as released. A restore
+/// into another cluster also clears the members, so that the settings define them.
 fn begin_journal(
     disk: &Arc<dyn Disk>,
     options: &StoreOptions,

@@ -1,4 +1,4 @@
-//! What is backed up, and what comes back.
+//! These tests back up a region and restore it.
 
 use std::fs;
 use std::path::Path;
@@ -38,7 +38,7 @@ fn as_it_was() -> Restoring {
     Restoring { region: None, takes_foreign: false, incarnation, store: options() }
 }
 
-/// A region with something of everything, one half in its state file and one half in its overlay.
+/// Builds a region with every kind of data, half in the state file and half in the overlay.
 fn region_with_everything() -> HandDriven {
     let mut region = HandDriven::begin(NEVER_SEALS);
     let notes = region.define("notes", DataType::Register);
@@ -52,12 +52,12 @@ fn region_with_everything() -> HandDriven {
         let name = RequestName(if half == "state" { [1; 16] } else { [2; 16] });
         let request = NamedRequest { name, hash: RequestHash([3; 16]) };
         region.put_named(&item(notes, &format!("{half} named")), 5, request);
-        // A write that nobody here has seen: one of both is lost.
+        // Two writes are concurrent, so one of them loses.
         let contested = item(notes, &format!("{half} contested"));
         region.put(&contested, 1);
         region.relay_blind(&mut other, &contested, Operation::Put(JsonText::from(2)));
         region.operate(&item(hits, half), Operation::Increment(3));
-        // Of a region that cannot have seen what it names: it is set aside.
+        // This change refers to a write that its author cannot have seen, so it is quarantined.
         region.relay(&mut other, &item(hits, half), 4);
         region.operate(&item(notes, &format!("{half}0")), Operation::Delete);
         region.commit();
@@ -75,7 +75,7 @@ fn back_up_into(view: &View, directory: &Path) -> Manifest {
     back_up(view, &disk, (CLUSTER, author(), TAKEN_AT_MS), &|| true).unwrap()
 }
 
-/// A backup of that region, and what it is of.
+/// Backs up that region. Returns the directory, the manifest and the copied view.
 fn backup() -> (TempDir, Manifest, Arc<View>) {
     let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
     let view = region.view();
@@ -113,7 +113,7 @@ fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
     let (mut region, directories) = (region_with_everything(), tempfile::tempdir().unwrap());
     let (from, to) = (directories.path().join("from"), directories.path().join("to"));
     let before = region.view();
-    // What is written meanwhile is no part of it.
+    // Later writes are not part of the backup.
     let notes = before.catalog().by_name("notes").unwrap().id;
     region.put(&item(notes, "later"), 1);
     region.put(&item(notes, "state1"), 99);
@@ -140,7 +140,7 @@ fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
             let rows = view.scan(&table.id, &KeyRange::all()).unwrap();
             rows.collect::<Result<Vec<_>, _>>().unwrap()
         };
-        // States whole: what is only remembered, what is lost, what was decided about it.
+        // Whole states match, including tombstones, losing writes and settlements.
         assert_eq!(rows(&after), rows(&before));
     }
     assert_eq!(after.requests(None, ANSWERS).unwrap(), before.requests(None, ANSWERS).unwrap());
@@ -150,7 +150,7 @@ fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
         found.unwrap().into_iter().map(|found| found.item).collect::<Vec<_>>()
     };
     assert_eq!((contested(&after), contested(&before).len()), (contested(&before), 2));
-    // Of what came before there is no log, and whoever asks is told.
+    // The log reports changes from before the backup as released.
     let mut log = store.reader.log();
     let last = before.vector().get(&author());
     assert_eq!(log.read(author(), 0, last, 1).unwrap(), Found::Released);
@@ -189,7 +189,7 @@ fn what_is_damaged_is_found_before_anything_is_written() {
     assert!(!to.exists());
 }
 
-/// A state file whose disk fails.
+/// A state file whose reads fail.
 struct Failing {
     len_bytes: u64,
 }
@@ -246,7 +246,7 @@ fn of_another_region_or_cluster_only_where_it_is_told_so() {
     }
 }
 
-/// Restoring is broken off after each call that changes the directory.
+/// Interrupts the restore after each mutating disk call in turn.
 #[test]
 fn what_is_half_restored_does_not_open() {
     let (backup, manifest, _) = backup();
@@ -274,7 +274,7 @@ fn what_is_half_restored_does_not_open() {
     assert!(half > 10, "{half}");
 }
 
-/// The disk is full after each call that changes it.
+/// Fills the disk after each mutating call in turn.
 #[test]
 fn without_room_there_is_no_manifest_and_nothing_stays() {
     let (region, root) = (region_with_everything(), tempfile::tempdir().unwrap());

@@ -1,12 +1,11 @@
-//! A log's file, written past the page cache.
+//! A log file uses direct I/O for small sequential writes.
 //!
-//! A log is written forward, a little at a time, and synced each time. Such a write need not be copied into the
-//! page cache to be written back from there a moment later: without that, a write and sync of 300 bytes
-//! takes an eighth less time.
+//! A log syncs after each write, so the page cache only adds a copy. Bypassing it saves an eighth of the time
+//! to write and sync 300 bytes.
 //!
-//! The disk takes whole blocks, from memory that is aligned as they are. So the last block, which is rarely
-//! full, is kept here and written again with what comes next. What is long, or does not follow on what was
-//! written last, goes through the page cache; so does everything where the file system knows no other way.
+//! Direct I/O needs whole blocks in aligned memory, so the last partial block stays buffered and is rewritten
+//! with the next append. Large or non-sequential writes use the page cache, as do all writes on a file system
+//! without direct I/O.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -18,35 +17,35 @@ use super::DiskFile;
 use super::real::RealFile;
 use crate::exhausted::is_full;
 
-/// Enough for every disk, whose own blocks are of 512 bytes or 4 KiB.
+/// The alignment for direct I/O. Disk blocks are 512 bytes or 4 KiB.
 const BLOCK_BYTES: usize = 4 << 10;
-/// What is longer goes through the page cache.
+/// The size of the aligned buffer. Larger writes use the page cache.
 const ROOM_BYTES: usize = 1 << 20;
 
-/// See the module.
+/// A file that bypasses the page cache for sequential writes.
 #[derive(Debug)]
 pub(super) struct LogFile {
     file: RealFile,
-    /// Nothing where the file system has no such way.
+    /// `None` if direct I/O is unavailable.
     direct: Mutex<Option<Direct>>,
 }
 
-/// The way past the page cache.
+/// A direct I/O handle and its aligned buffer.
 struct Direct {
     file: File,
-    /// Of it `ROOM_BYTES` from `first` on are used, which are aligned.
+    /// The allocation. The buffer is the `ROOM_BYTES` that start at the aligned index `first`.
     memory: Vec<u8>,
     first: usize,
-    /// Where in the file they stand: at a block's beginning.
+    /// The block-aligned file offset of the buffer.
     at: u64,
-    /// How many of them are written. Behind them are zeros.
+    /// The number of buffered bytes. The rest of the buffer is zero.
     length: usize,
-    /// How long the file is: it is never made longer by what fills up its last block.
+    /// The file length. Block padding must never extend the file.
     file_bytes: u64,
 }
 
 impl LogFile {
-    /// The file at `path`, which is `file`.
+    /// Wraps `file`, which must be the file at `path`.
     pub(super) fn open(path: &Path, file: RealFile) -> io::Result<Self> {
         let file_bytes = file.len_bytes()?;
         let direct = past_the_page_cache(path).map(|file| Direct::new(file, file_bytes));
@@ -93,8 +92,8 @@ impl DiskFile for LogFile {
             }
             Err(_) => {}
         }
-        // Whether the file system refuses this way or the disk has failed, the next sync tells. What was
-        // written before is in these blocks as well, and then in the page cache.
+        // Either the file system refuses direct I/O or the disk has failed; the next sync will show which.
+        // Write whole blocks, so that their earlier bytes reach the page cache too.
         self.file.write_all_at(way.blocks(), way.at)?;
         *direct = None;
         Ok(())
@@ -122,7 +121,7 @@ impl Direct {
         Self { file, memory, first, at: 0, length: 0, file_bytes }
     }
 
-    /// Whether `bytes` follow on what was written, and there is room for them here and in the file.
+    /// Returns true if `bytes` continue the last write and fit both the buffer and the file.
     fn takes(&self, bytes: &[u8], offset: u64) -> bool {
         let blocks_bytes = (self.length + bytes.len()).next_multiple_of(BLOCK_BYTES);
         offset == self.at + self.length as u64
@@ -130,25 +129,25 @@ impl Direct {
             && self.at + blocks_bytes as u64 <= self.file_bytes
     }
 
-    /// Adds what [`Self::takes`] has let pass.
+    /// Buffers bytes that passed [`Self::takes`].
     fn add(&mut self, bytes: &[u8]) {
         self.memory[self.first + self.length..][..bytes.len()].copy_from_slice(bytes);
         self.length += bytes.len();
     }
 
-    /// Forgets the last `length` bytes that were added: they are to be written again.
+    /// Discards the last `length` buffered bytes, so that their write can be retried.
     fn take_back(&mut self, length: usize) {
         let end = self.length;
         self.length -= length;
         self.memory[self.first..][self.length..end].fill(0);
     }
 
-    /// All blocks in which something stands that may not be in the file yet.
+    /// Returns the blocks that may hold unwritten data.
     fn blocks(&self) -> &[u8] {
         &self.memory[self.first..][..self.length.next_multiple_of(BLOCK_BYTES)]
     }
 
-    /// All is written: keeps the last block if it is not full.
+    /// Drops the full blocks after a successful write.
     fn keep_last(&mut self) {
         let room = &mut self.memory[self.first..];
         let (written, full) = (self.length, self.length - self.length % BLOCK_BYTES);
@@ -158,7 +157,7 @@ impl Direct {
         self.at += full as u64;
     }
 
-    /// What comes next is expected at `end`, up to which the file was written through the page cache.
+    /// Positions the buffer at `end`, after the file was changed through the page cache.
     fn go_on_at(&mut self, end: u64, file: &RealFile) -> io::Result<()> {
         let room = &mut self.memory[self.first..];
         room[..self.length].fill(0);
@@ -190,7 +189,7 @@ mod tests {
         disk.open_log("log").unwrap()
     }
 
-    /// Short ones and long ones, forward and not, up to the end of a file that ends within a block.
+    /// Covers small, large and non-sequential writes, up to the end of a file with a partial last block.
     #[test]
     fn what_is_written_is_what_stands_there_whatever_way_it_takes() {
         let directory = tempfile::tempdir().unwrap();
@@ -216,7 +215,7 @@ mod tests {
             file.sync_data().unwrap();
             expected[offset..offset + length].copy_from_slice(&bytes);
             end = offset + length;
-            // What stood behind it in the last block may be gone.
+            // The rest of the last block may have been zeroed.
             let block_end = end.next_multiple_of(BLOCK_BYTES).min(FILE_BYTES);
             let mut read = vec![0; FILE_BYTES];
             file.read_exact_at(&mut read, 0).unwrap();

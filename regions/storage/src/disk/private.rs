@@ -1,11 +1,10 @@
-//! Directories and files that only their owner can read.
+//! This module restricts Tombolo's files and directories to their owner.
 //!
-//! New ones are made that way, whatever the umask is. Earlier releases made them with the rights that the
-//! umask left: those lose the rights of everybody else when their directory is opened. Where the system
-//! does not permit that, the log says so and the region goes on.
+//! New ones are private regardless of the umask. Those from earlier releases lose their group and other
+//! permissions when the directory is opened. If that fails, the region logs a warning and continues.
 //!
-//! All other files in a data directory are the user's and keep their rights. So does the data directory
-//! itself, unless it is made here: it may be a home directory, or hold the program.
+//! All other files belong to the user and keep their permissions. So does an existing data directory, which
+//! may be a home directory or hold the program.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io;
@@ -16,7 +15,7 @@ const OWNER_OF_DIRECTORY: u32 = 0o700;
 const OWNER_OF_FILE: u32 = 0o600;
 const OTHERS: u32 = 0o077;
 
-/// Names that earlier releases made in a data directory. Complete: all that is newer is private from the start.
+/// The names that earlier releases created with the umask. The list is final: newer files start out private.
 const MADE_BEFORE: [&str; 12] = [
     ".lock",
     "applied_at",
@@ -32,31 +31,30 @@ const MADE_BEFORE: [&str; 12] = [
     "suspect",
 ];
 
-/// Makes a directory.
+/// Creates a private directory.
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(OWNER_OF_DIRECTORY).create(path)
 }
 
-/// Makes a directory and those above it that are missing.
+/// Creates a private directory and its missing parents.
 pub(super) fn create_directories(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(OWNER_OF_DIRECTORY).create(path)
 }
 
-/// How a file is opened that may have to be made.
+/// Returns options that make a newly created file private.
 pub(super) fn file_options() -> OpenOptions {
     let mut options = File::options();
     options.write(true).mode(OWNER_OF_FILE);
     options
 }
 
-/// Takes the rights of everybody else from what earlier releases made in a data directory, as far as the
-/// system permits.
+/// Restricts the files of earlier releases to their owner, as far as the system permits.
 pub(super) fn close_data_to_others(directory: &Path) {
     close_to_others(MADE_BEFORE.iter().map(|name| directory.join(name)));
 }
 
-/// Takes the rights of everybody else from files and directories that Tombolo has made. Passes over those
-/// that are not there, and over links. Goes on after an error, and logs the last one.
+/// Removes group and other permissions from paths that Tombolo created. Skips missing paths and symbolic
+/// links. Continues after errors and logs the last one.
 pub(crate) fn close_to_others(paths: impl IntoIterator<Item = impl AsRef<Path>>) {
     let mut failed = None;
     for path in paths {
@@ -109,7 +107,7 @@ mod tests {
         }
     }
 
-    /// The data directory is the one in which the user keeps the program, too.
+    /// The user also keeps the program in the data directory.
     #[test]
     fn what_earlier_releases_made_is_closed_and_what_is_the_users_keeps_its_rights() {
         let directory = tempfile::tempdir().unwrap();

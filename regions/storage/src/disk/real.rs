@@ -1,10 +1,9 @@
-//! The file system's directory, held by one process at a time.
+//! A real disk gives one process exclusive use of a file system directory.
 //!
-//! The lock is the operating system's (`flock`), so it ends with the process, however that ends.
-//! It is held until the disk and every file opened through it are dropped.
+//! It holds an `flock` until the disk and all its files are dropped, or until the process exits for any
+//! reason.
 //!
-//! Directories stay open once they are needed: a process that has run out of file descriptors can then
-//! still make names durable.
+//! Directory handles stay open after first use, so a process without free descriptors can still sync them.
 
 use std::{
     collections::BTreeMap,
@@ -22,48 +21,48 @@ use super::private::{close_data_to_others, create_directories, create_directory,
 use super::{Disk, DiskFile};
 use crate::Exhausted;
 
-/// Begins with a dot, which no name that passes [`RealDisk::path`] does.
+/// The lock file. [`RealDisk::path`] refuses a leading dot, so no other file can have this name.
 pub(crate) const LOCK_NAME: &str = ".lock";
 
-/// A directory of the file system, locked.
+/// A locked file system directory.
 #[derive(Debug)]
 pub struct RealDisk {
     directory: PathBuf,
     lock: Arc<File>,
-    /// The open directories, by name; the directory itself is `""`.
+    /// The open directories by name. `""` is the root.
     folders: Mutex<BTreeMap<String, Arc<File>>>,
 }
 
-/// Why a directory could not be had.
+/// A failure to open a data directory.
 #[derive(Debug, Error)]
 pub enum DiskOpenError {
-    /// Another process has it.
+    /// Another process holds the lock.
     #[error("the data directory {} is in use by another process", directory.display())]
     Locked {
-        /// Which directory.
+        /// The data directory.
         directory: PathBuf,
     },
-    /// Nothing can be written there.
+    /// The file system is read-only.
     #[error(
         "the data directory {} is on a read-only file system; mount that for writing, and start again",
         directory.display()
     )]
     ReadOnly {
-        /// Which directory.
+        /// The data directory.
         directory: PathBuf,
     },
-    /// The operating system refused to make, open or lock it.
+    /// Creating, opening or locking the directory failed.
     #[error("the data directory {} cannot be opened", directory.display())]
     Io {
-        /// Which directory.
+        /// The data directory.
         directory: PathBuf,
-        /// What the operating system said.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
 impl DiskOpenError {
-    /// The resource that was used up, if the same opening may succeed later.
+    /// Returns the exhausted resource if a retry may succeed.
     pub fn exhausted(&self) -> Option<Exhausted> {
         match self {
             Self::Io { source, .. } => Exhausted::by(source),
@@ -73,7 +72,8 @@ impl DiskOpenError {
 }
 
 impl RealDisk {
-    /// Makes the directory if it is not there, and locks it. What Tombolo makes there is its owner's alone.
+    /// Creates the directory if it is missing, and locks it. Only the owner can access the files created in
+    /// it.
     pub fn open(directory: impl Into<PathBuf>) -> Result<Self, DiskOpenError> {
         let directory = directory.into();
         let lock = match Self::lock_file(&directory) {
@@ -102,7 +102,7 @@ impl RealDisk {
         file_options().create(true).truncate(false).open(directory.join(LOCK_NAME))
     }
 
-    /// A directory, which stays open.
+    /// Returns the cached handle of a directory, opening it on first use.
     fn folder(&self, name: &str) -> io::Result<Arc<File>> {
         let mut folders = self.folders.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(folder) = folders.get(name) {
@@ -113,8 +113,8 @@ impl RealDisk {
         Ok(folder)
     }
 
-    /// Where a name lies. Names come from our own code, yet one that could climb out of the
-    /// directory is refused here, once for all.
+    /// Resolves a name. Names come from our own code, but any that could escape the directory is still
+    /// refused.
     fn path(&self, name: &str) -> io::Result<PathBuf> {
         if name.split('/').count() > 2 || !name.split('/').all(is_plain) {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("bad name {name:?}")));
@@ -194,13 +194,13 @@ impl Disk for RealDisk {
 #[derive(Debug)]
 pub(super) struct RealFile {
     file: File,
-    /// The directory stays ours for as long as a file of it is open.
+    /// Keeps the directory locked while the file is open.
     _lock: Arc<File>,
 }
 
 #[cfg(test)]
 impl RealFile {
-    /// A file of a directory that nobody else has.
+    /// Wraps a file without locking its directory.
     pub(super) fn unlocked(file: File) -> Self {
         Self { _lock: Arc::new(file.try_clone().unwrap()), file }
     }
@@ -234,7 +234,7 @@ fn is_plain(part: &str) -> bool {
         && part.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_'))
 }
 
-/// Makes durable that `path` is there under its name.
+/// Makes the directory entry of `path` durable.
 pub fn sync_parent(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => File::open(parent)?.sync_all(),

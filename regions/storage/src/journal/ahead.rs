@@ -1,21 +1,21 @@
-//! Reading a segment forward in pieces, so that many small frames cost one call to the disk.
+//! Read-ahead fetches many small frames with one disk call.
 
 use std::io;
 
 use super::probe::ReadAt;
 use crate::disk::DiskFile;
 
-/// How much is read at once, at most.
+/// The size limit of the buffer.
 const PIECE_BYTES: u64 = 64 << 10;
 
-/// What was read last of a file.
+/// The most recently read range of a file.
 #[derive(Debug, Default)]
 pub(super) struct Piece {
     at: u64,
     bytes: Vec<u8>,
 }
 
-/// A file of which nothing changes any more before `limit`.
+/// A buffered reader of a file that is immutable before `limit`.
 pub(super) struct Ahead<'a> {
     pub(super) file: &'a dyn DiskFile,
     pub(super) limit: u64,
@@ -30,7 +30,7 @@ impl ReadAt for &mut Ahead<'_> {
         }
         match self.piece.holds(offset, bytes.len()) {
             Some(held) => bytes.copy_from_slice(held),
-            // It is too long, or something ahead cannot be read, which need not concern this.
+            // The range is too large to buffer, or read-ahead failed, perhaps beyond this range.
             None => self.file.read_exact_at(bytes, offset)?,
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! What can go wrong: opening, appending, reading.
+//! The journal has separate errors for opening, appending and reading.
 
 use std::io;
 
@@ -7,31 +7,30 @@ use thiserror::Error;
 use super::{Position, frame::PAYLOAD_BYTES_MAX, options::SEGMENT_BYTES_MIN};
 use crate::Exhausted;
 
-/// Why a journal was not opened. Nothing that was durable has been changed.
+/// A failure to open a journal. Durable data is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// A segment between two others is gone, or all are while spares are left.
+    /// The segment numbers have a gap, or only spares remain.
     #[error("journal segment {segment} is missing: durable data is lost")]
     SegmentMissing {
-        /// Which one.
+        /// The segment number.
         segment: u64,
     },
-    /// A segment that had begun does not begin with a whole head frame.
+    /// A started segment has no intact head frame.
     #[error("the head of journal segment {segment} is damaged: durable data is lost")]
     HeadDamaged {
-        /// Which one.
+        /// The segment number.
         segment: u64,
     },
-    /// A frame is damaged although a later one says it was durable. A torn tail has no such
-    /// witness, so this is never the trace of a mere power cut.
+    /// A frame is damaged, and a later frame proves that it was durable. A power cut alone cannot cause this.
     #[error(
         "frame {number} at {position} is damaged, yet frame {witness} was written after it was durable"
     )]
     FrameDamaged {
-        /// Where the damaged frame begins.
+        /// The start of the damaged frame.
         position: Position,
-        /// Its number.
+        /// The number of the damaged frame.
         number: u64,
         /// The number of the later frame.
         witness: u64,
@@ -41,23 +40,23 @@ pub enum OpenError {
         "journal segment {segment} has format version {version}, newer than this program knows"
     )]
     VersionUnknown {
-        /// Which segment.
+        /// The segment number.
         segment: u64,
-        /// The version it names.
+        /// The segment's format version.
         version: u8,
     },
-    /// The options ask for segments of an impossible size.
+    /// The configured segment size is invalid.
     #[error(
         "segment_bytes is {segment_bytes}, but must be a multiple of 8 and at least {SEGMENT_BYTES_MIN}"
     )]
     SegmentBytes {
-        /// What was asked for.
+        /// The configured size.
         segment_bytes: u64,
     },
     /// The head for the first segment is larger than a segment.
     #[error("the segment head takes {head_bytes} bytes, more than a segment has")]
     HeadTooLarge {
-        /// How large it is.
+        /// The size of the head.
         head_bytes: usize,
     },
     /// The disk failed.
@@ -65,51 +64,49 @@ pub enum OpenError {
     Io {
         /// The file or folder.
         name: String,
-        /// What the disk said.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
-/// Why something was not appended, synced or prepared.
+/// A failure to append, sync or prepare.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AppendError {
-    /// There is no room for the next segment, or for what was to be written to this one. Nothing was
-    /// appended, and what is there stays readable; the same call succeeds once there is room.
+    /// The disk has no space for the next segment or for this write. Nothing was appended, and existing
+    /// frames stay readable. Retry once space is available.
     #[error("the disk is full: there is no room for journal segment {segment}")]
     DiskFull {
-        /// The segment.
+        /// The segment number.
         segment: u64,
     },
-    /// There is no file descriptor for the next segment. Nothing was appended; the same call succeeds
-    /// once there is one.
+    /// No file descriptor is free for the next segment. Nothing was appended. Retry once one is available.
     #[error("no file descriptor is left for journal segment {segment}")]
     OutOfDescriptors {
-        /// The segment that was to be.
+        /// The number of the next segment.
         segment: u64,
     },
     /// The payload, or a segment's head, is too large for any frame. Nothing was appended.
     #[error("a payload of {payload_bytes} bytes is larger than {PAYLOAD_BYTES_MAX}")]
     PayloadTooLarge {
-        /// How large it is.
+        /// The size of the payload.
         payload_bytes: usize,
     },
-    /// The next segment could not be prepared, for another reason than room. Nothing was
-    /// appended.
+    /// Preparing the next segment failed for a reason other than exhaustion. Nothing was appended.
     #[error("journal file {name} could not be prepared")]
     Prepare {
         /// The file or folder.
         name: String,
-        /// What the disk said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// A write or a sync failed just now. Whether what was not yet synced survives is unknown;
-    /// the journal is poisoned and only opening it anew tells.
+    /// A write or a sync failed and poisoned the journal. Only reopening reveals which unsynced frames
+    /// survived.
     #[error("journal file {name} failed; what was being made durable may or may not be")]
     Failed {
         /// The file or folder.
         name: String,
-        /// What the disk said.
+        /// The underlying error.
         source: io::Error,
     },
     /// A write or a sync failed earlier. Nothing was done.
@@ -118,7 +115,7 @@ pub enum AppendError {
 }
 
 impl AppendError {
-    /// Says of an error that harmed nothing durable what it kept `segment` from.
+    /// Classifies an error in preparing `segment` that left durable data intact.
     pub(super) fn harmless(name: &str, segment: u64, source: io::Error) -> Self {
         match Exhausted::by(&source) {
             Some(Exhausted::Space) => Self::DiskFull { segment },
@@ -127,7 +124,7 @@ impl AppendError {
         }
     }
 
-    /// The resource that was used up, if the same call may succeed later.
+    /// Returns the exhausted resource if a retry may succeed.
     pub fn exhausted(&self) -> Option<Exhausted> {
         match self {
             Self::DiskFull { .. } => Some(Exhausted::Space),
@@ -137,40 +134,39 @@ impl AppendError {
     }
 }
 
-/// Why a frame was not read.
+/// A failure to read a frame.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ReadError {
-    /// The segment is no longer kept: whoever needs it needs a snapshot instead.
+    /// The segment was released. The reader needs a snapshot instead.
     #[error("position {position} is no longer kept; the journal begins at {first}")]
     Released {
-        /// What was asked for.
+        /// The requested position.
         position: Position,
-        /// Where the journal begins now.
+        /// The oldest retained position.
         first: Position,
     },
-    /// The position lies past everything durable. One that was kept from an earlier run proves
-    /// that the journal has lost durable data.
+    /// The position lies past the durable end. If an earlier run stored it, the journal has lost durable
+    /// data.
     #[error("position {position} is past the durable end {end}")]
     PastEnd {
-        /// What was asked for.
+        /// The requested position.
         position: Position,
         /// The durable end.
         end: Position,
     },
-    /// No whole frame begins there, though one should: the disk lost it, or the position was
-    /// never a frame's.
+    /// No intact frame starts here. Either the disk lost it or the position is not a frame boundary.
     #[error("no whole frame begins at {position}")]
     FrameDamaged {
-        /// What was asked for.
+        /// The requested position.
         position: Position,
     },
     /// The disk failed.
     #[error("journal segment {segment} cannot be read")]
     Io {
-        /// Which segment.
+        /// The segment number.
         segment: u64,
-        /// What the disk said.
+        /// The underlying error.
         source: io::Error,
     },
 }

@@ -1,4 +1,4 @@
-//! The bytes of one frame. This is a format on disk: the golden test below pins it.
+//! This module defines the on-disk frame format, which a golden test pins.
 //!
 //! ```text
 //! at  bytes
@@ -13,15 +13,16 @@
 //! 32      8  the journal's nonce
 //! 40      …  payload, then zeros up to a multiple of 8
 //! ```
-//! All numbers are little-endian. A stale frame of a recycled file differs in segment and number;
-//! payload bytes that imitate a frame lack the nonce; `behind` tells which frames a later one
-//! proves durable, which is what separates damage from a torn tail.
+//!
+//! All numbers are little-endian. The segment and frame numbers expose stale frames in a recycled file. The
+//! nonce exposes payloads that imitate a frame. `behind` proves which earlier frames were durable, which
+//! distinguishes damage from a torn tail.
 
 /// The largest payload of one frame: 1 GiB.
 pub const PAYLOAD_BYTES_MAX: usize = 1 << 30;
 
-/// The last number of a frame or a segment: what claims a later one is none. At a million frames a
-/// second it is reached in 146,000 years, and counting on from it does not overflow.
+/// The highest valid frame or segment number, low enough that increments cannot overflow. A million frames
+/// per second reach it in 146,000 years.
 pub(super) const NUMBER_MAX: u64 = 1 << 62;
 
 pub(super) const MAGIC: [u8; 4] = *b"TmbJ";
@@ -32,16 +33,15 @@ pub(super) const ALIGN_BYTES: usize = 8;
 
 const CRC_AT: usize = 12;
 
-/// What a frame carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// What the owner appended.
+    /// A payload appended by the owner.
     Payload,
-    /// What stands first in a segment.
+    /// The first frame of a segment.
     Head,
 }
 
-/// What names a frame.
+/// The header fields that identify a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
     pub(super) kind: Kind,
@@ -52,13 +52,13 @@ pub(super) struct Stamp {
 }
 
 impl Stamp {
-    /// Every frame with a number below this was durable when this one was written.
+    /// Returns the number below which all frames were durable when this one was written.
     pub(super) fn durable_before(&self) -> u64 {
         self.number.saturating_sub(u64::from(self.behind))
     }
 }
 
-/// The first 40 bytes.
+/// The first 40 bytes of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) stamp: Stamp,
@@ -67,8 +67,8 @@ pub(super) struct Header {
 }
 
 impl Header {
-    /// Reads a header. `None` says that no frame of this version begins here; that it is whole
-    /// only the checksum tells.
+    /// Decodes a header, or returns `None` if no frame of this version starts here. Does not verify the
+    /// checksum.
     pub(super) fn decode(bytes: &[u8; HEADER_BYTES]) -> Option<Self> {
         if bytes[..4] != MAGIC || bytes[4] != FORMAT_VERSION {
             return None;
@@ -106,30 +106,29 @@ impl Header {
         bytes
     }
 
-    /// The checksum of the header alone; the payload's bytes are to be appended to it.
+    /// Returns the checksum of the header alone. The caller extends it over the payload.
     pub(super) fn header_crc(&self) -> u32 {
         let bytes = self.encode();
         crc32c::crc32c_append(crc32c::crc32c(&bytes[..CRC_AT]), &bytes[CRC_AT + 4..])
     }
 
-    /// How much room the frame takes, padding included.
+    /// Returns the frame size, including padding.
     pub(super) fn frame_bytes(&self) -> u64 {
         frame_bytes(self.payload_bytes)
     }
 }
 
-/// The version named by something that begins like a frame of a later format. Zero does not count:
-/// it is a torn write over zeros.
+/// Returns the version if the bytes start a frame of a newer format. Version zero is a torn write over zeros.
 pub(super) fn newer_version(bytes: &[u8; HEADER_BYTES]) -> Option<u8> {
     (bytes[..4] == MAGIC && bytes[4] > FORMAT_VERSION).then_some(bytes[4])
 }
 
-/// How much room a frame with this payload takes.
+/// Returns the frame size for a payload, including padding.
 pub(super) fn frame_bytes(payload_bytes: u32) -> u64 {
     (HEADER_BYTES as u64 + u64::from(payload_bytes)).next_multiple_of(ALIGN_BYTES as u64)
 }
 
-/// How long the pieces are together; `Err` with that length if it is more than a frame holds.
+/// Returns the total length of the pieces, as `Err` if it exceeds the payload limit.
 pub(super) fn measure(pieces: &[&[u8]]) -> Result<u32, usize> {
     let total = pieces.iter().fold(0_usize, |sum, piece| sum.saturating_add(piece.len()));
     if total > PAYLOAD_BYTES_MAX {
@@ -138,7 +137,7 @@ pub(super) fn measure(pieces: &[&[u8]]) -> Result<u32, usize> {
     u32::try_from(total).map_err(|_| total)
 }
 
-/// Adds a frame to `buffer`. `payload_bytes` is what [`measure`] said of the pieces.
+/// Appends a frame to `buffer`. `payload_bytes` must come from [`measure`].
 pub(super) fn encode(buffer: &mut Vec<u8>, stamp: Stamp, payload_bytes: u32, pieces: &[&[u8]]) {
     let mut header = Header { stamp, payload_bytes, crc: 0 };
     header.crc =
@@ -170,7 +169,7 @@ mod tests {
         }
     }
 
-    /// If this test fails, journals already written can no longer be read: raise the version.
+    /// If this test fails, existing journals have become unreadable: raise the version.
     #[test]
     fn the_bytes_of_a_frame_are_these() {
         let mut buffer = Vec::new();

@@ -1,14 +1,14 @@
-//! The newest frames, in memory, for readers who follow close behind.
+//! The frame cache keeps the newest frames in memory for readers near the end.
 //!
-//! What was just appended is what peers are shipped next. From here it costs no call to the disk, where it
-//! was written past the page cache ([`Disk::open_log`](crate::disk::Disk::open_log)) and would have to be read back.
+//! Shippers read frames right after they are appended. Appends bypass the page cache
+//! ([`Disk::open_log`](crate::disk::Disk::open_log)), so these reads would otherwise go to the disk.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Frame, Position};
 
-/// Frames that are not durable yet are among them: readers ask for none of those.
+/// A bounded cache of the newest frames. It includes unsynced frames, which readers never request.
 #[derive(Debug)]
 pub(super) struct Newest {
     bytes_max: usize,
@@ -17,7 +17,7 @@ pub(super) struct Newest {
 
 #[derive(Debug, Default)]
 struct Kept {
-    /// In the order of the journal.
+    /// The frames in journal order.
     frames: VecDeque<Arc<Frame>>,
     bytes: usize,
 }
@@ -27,7 +27,7 @@ impl Newest {
         Self { bytes_max, kept: Mutex::default() }
     }
 
-    /// Keeps the frame that follows on all others, and lets go of the oldest for it.
+    /// Caches the newest frame and evicts the oldest ones to fit it.
     pub(super) fn push(&self, position: Position, next: Position, pieces: &[&[u8]]) {
         let bytes = pieces.iter().map(|piece| piece.len()).sum::<usize>() + size_of::<Frame>();
         if bytes > self.bytes_max {
@@ -44,13 +44,13 @@ impl Newest {
         }
     }
 
-    /// The frame that begins at `position`, if it is kept.
+    /// Returns the frame at `position` if it is cached.
     pub(super) fn at(&self, position: Position) -> Option<Frame> {
         let kept = self.lock();
         let index = kept.frames.partition_point(|frame| frame.position < position);
         let frame = kept.frames.get(index).filter(|frame| frame.position == position).cloned();
         drop(kept);
-        // Copied while nobody waits for it.
+        // Copy the payload outside the lock.
         frame.map(Arc::unwrap_or_clone)
     }
 

@@ -1,37 +1,36 @@
-//! What the owner of a journal may choose.
+//! These options set a journal's segment size, spares and cache.
 
 use super::error::OpenError;
 
-/// 16 MiB: a new segment every few hundred milliseconds at full load, and a restart scans one.
+/// The default segment size. Full load fills one in a few hundred milliseconds, and a restart scans one.
 pub const SEGMENT_BYTES_DEFAULT: u64 = 16 << 20;
 
-/// Two: one to become the next segment, one for a burst.
+/// The default number of spares: one for the next segment and one for a burst.
 pub const SPARES_MAX_DEFAULT: usize = 2;
 
-/// 4 MiB: half a second of writes at full load.
+/// The default frame cache size: half a second of writes at full load.
 pub const NEWEST_BYTES_DEFAULT: usize = 4 << 20;
 
-/// Below this a segment would hold little besides its head.
+/// The smallest segment size. A smaller segment would hold little besides its head.
 pub const SEGMENT_BYTES_MIN: u64 = 4096;
 
-/// How a journal lays out its files.
+/// The configuration of a journal.
 #[derive(Clone, Debug)]
 pub struct JournalOptions {
-    /// How large a segment is made, a multiple of 8. Segments of another size, from earlier
-    /// settings, remain readable. A payload that does not fit gets a larger segment of its own.
+    /// The size of new segments, a multiple of 8. Existing segments of other sizes stay readable. An
+    /// oversized payload gets a larger segment of its own.
     pub segment_bytes: u64,
-    /// How many released segments are kept to be written over again.
+    /// The most released segments kept for reuse.
     pub spares_max: usize,
-    /// How much memory the newest frames may take, in bytes. Readers have those from there.
+    /// The memory limit for the cache of the newest frames.
     pub newest_bytes_max: usize,
-    /// A random number that nobody outside can know. A new journal stamps it on every frame for
-    /// all its life, so that no payload, however crafted, can pass for a frame; an existing
-    /// journal keeps the one it has.
+    /// A secret random number. A new journal writes it into every frame, so that no crafted payload can pass
+    /// for a frame. An existing journal keeps its original nonce.
     pub nonce: u64,
 }
 
 impl JournalOptions {
-    /// The defaults, with this nonce.
+    /// Returns the defaults with this nonce.
     pub fn new(nonce: u64) -> Self {
         Self {
             segment_bytes: SEGMENT_BYTES_DEFAULT,

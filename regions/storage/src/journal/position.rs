@@ -1,14 +1,13 @@
-//! Where in the journal a frame begins.
+//! A position locates a frame in the journal.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A place between two frames, ordered as the journal is. Stays valid, and names the same frame,
-/// for as long as its segment is retained.
+/// A frame boundary, in journal order. It identifies the same frame for as long as its segment is retained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
-    /// The segment's number; segments count from 1 and are never numbered twice.
+    /// The segment number. Numbers start at 1 and are never reused.
     pub segment: u64,
     /// Bytes from the start of the segment.
     pub offset: u64,

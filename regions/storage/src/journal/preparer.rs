@@ -1,19 +1,22 @@
-//! Readies the next segment and puts released ones away, off the path of appends.
+//! The preparer creates the next segment and retires released ones, off the append path.
 //!
 //! ```text
 //!   released n.log ──▶ n.spare ──▶ (next).log ready      or, without a spare, a new file of zeros
 //!          └─ too many spares, or of another size ──▶ removed
 //! ```
-//! Work is cut into steps, one file each. Whoever needs a segment at once (an append that finds
-//! none ready) waits for one step under way at most, then takes steps itself.
 //!
-//! Orders that recovery relies on: the next segment's name and zeros are durable before it is
-//! handed out; no segment is readied before the one ahead of it has durably begun; released
-//! segments lose their names oldest first, each durably before the next, so that a crash leaves no
-//! gap. A release that a crash undoes merely keeps a segment longer.
+//! Each step handles one file. An append that finds no segment ready waits for at most one running step, then
+//! runs steps itself.
 //!
-//! Where a file system copies what is overwritten, a full disk is met in the middle of a segment too.
-//! What is ready then makes room for what has to be written now.
+//! Recovery relies on this order:
+//!
+//! - A segment's name and zeros are durable before it is handed out.
+//! - A segment is prepared only after its predecessor has durably started.
+//! - Released segments are retired oldest first, each durably, so a crash leaves no gap. A crash that undoes
+//!   a release only retains the segment longer.
+//!
+//! A copy-on-write file system can also fill up in the middle of a segment. Prepared and spare files are then
+//! removed to free space for the current write.
 
 use std::{
     collections::VecDeque,
@@ -31,10 +34,10 @@ use super::{
 use crate::disk::{Disk, DiskFile, SYNC_PART_BYTES};
 use crate::exhausted::is_full;
 
-/// The room that stays free beside a new segment where overwriting takes new room.
+/// The space kept free beside a new segment on a copy-on-write file system.
 const ROOM_SPARED_BYTES: u64 = 1 << 20;
 
-/// A handle on the journal's housekeeping, for a thread of the owner's choosing.
+/// A handle that prepares and retires segments on any thread.
 #[derive(Clone, Debug)]
 pub struct Preparer {
     yard: Arc<Yard>,
@@ -45,22 +48,21 @@ impl Preparer {
         Self { yard }
     }
 
-    /// Whether [`Self::prepare`] would find something to do. Cheap; to be asked after appends,
-    /// syncs and releases.
+    /// Returns true if [`Self::prepare`] has work. Cheap enough to call after every append, sync and release.
     pub fn has_work(&self) -> bool {
         let orders = lock(&self.yard.orders);
         orders.ready.is_none() || !orders.released.is_empty()
     }
 
-    /// Does what there is to do. After an error that is not the journal's end (something is
-    /// [used up](AppendError::exhausted), or [`AppendError::Prepare`]) it may be called again.
+    /// Runs all pending steps. May be retried after [exhaustion](AppendError::exhausted) or
+    /// [`AppendError::Prepare`].
     pub fn prepare(&self) -> Result<(), AppendError> {
         while self.yard.step()? {}
         Ok(())
     }
 }
 
-/// A segment that can begin at any moment: of full size, durable, and without a frame of its own.
+/// A durable, full-size segment file without frames of its own.
 #[derive(Clone, Debug)]
 pub(super) struct Ready {
     pub(super) number: u64,
@@ -68,28 +70,28 @@ pub(super) struct Ready {
     pub(super) file_bytes: u64,
 }
 
-/// What journal and preparer share.
+/// The segment files that the journal and the preparer share.
 #[derive(Debug)]
 pub(super) struct Yard {
     disk: Arc<dyn Disk>,
     segment_bytes: u64,
     spares_max: usize,
-    /// Set by any failed write or sync; never unset.
+    /// Set by any failed write or sync, and never cleared.
     poisoned: AtomicBool,
-    /// Whether a write into a segment has found no room: what is overwritten takes new room here.
+    /// True once a write inside a segment has hit a full disk, which implies copy-on-write.
     copies_on_write: AtomicBool,
-    /// Held for one step of disk work. Locked before `orders`, never while holding it.
+    /// Held for one step of disk work. Lock it before `queue`, never after.
     spares: Mutex<VecDeque<u64>>,
-    /// Held for moments only.
+    /// Held only briefly.
     orders: Mutex<Orders>,
 }
 
 #[derive(Debug)]
 struct Orders {
-    /// The segment to ready, or readied.
+    /// The number of the next segment, prepared or not.
     next: u64,
     ready: Option<Ready>,
-    /// Segments to put away, oldest first: number and size.
+    /// The number and size of each segment to retire, oldest first.
     released: VecDeque<(u64, u64)>,
 }
 
@@ -112,7 +114,8 @@ impl Yard {
         }
     }
 
-    /// The next segment, readied now if it was not. Stays on offer until it has [begun](Self::begun).
+    /// Returns the next segment, preparing it if needed. Returns the same one until it has
+    /// [started](Self::begun).
     pub(super) fn next(&self) -> Result<Ready, AppendError> {
         loop {
             if let Some(ready) = lock(&self.orders).ready.clone() {
@@ -122,20 +125,20 @@ impl Yard {
         }
     }
 
-    /// The segment on offer has durably begun: the one after it may be readied.
+    /// Records that a segment has durably started, so that its successor may be prepared.
     pub(super) fn begun(&self, number: u64) {
         let mut orders = lock(&self.orders);
         orders.ready = None;
         orders.next = number + 1;
     }
 
-    /// Takes released segments over; no reader is led to them any more.
+    /// Queues segments for retirement. Readers must no longer be able to locate them.
     pub(super) fn release(&self, segments: impl IntoIterator<Item = (u64, u64)>) {
         lock(&self.orders).released.extend(segments);
     }
 
-    /// Removes a file that waits to be written over, to make room on the disk. False where none is left
-    /// but that of segment `wanted`.
+    /// Frees disk space by removing one prepared or spare file other than segment `wanted`. Returns false if
+    /// none is left.
     pub(super) fn make_room(&self, wanted: u64) -> Result<bool, AppendError> {
         self.copies_on_write.store(true, Ordering::Relaxed);
         let mut spares = lock(&self.spares);
@@ -161,16 +164,16 @@ impl Yard {
         if self.poisoned.load(Ordering::Acquire) { Err(AppendError::Poisoned) } else { Ok(()) }
     }
 
-    /// Ends the journal: a write or a sync of `name` failed.
+    /// Poisons the journal after a failed write or sync of `name`.
     pub(super) fn poison(&self, name: String, source: io::Error) -> AppendError {
         self.poisoned.store(true, Ordering::Release);
         AppendError::Failed { name, source }
     }
 
-    /// Does one file's worth of work; false if there was none.
+    /// Prepares or retires one file. Returns false if there was no work.
     ///
-    /// The next segment goes before putting away, since an append may be waiting for it; unless what
-    /// is put away can become the next, or has to make room for it.
+    /// Preparing comes first because an append may be waiting, unless a released segment can be reused or
+    /// must free space.
     fn step(&self) -> Result<bool, AppendError> {
         let mut spares = lock(&self.spares);
         self.check()?;
@@ -188,7 +191,7 @@ impl Yard {
             if matches!(reused, Err(AppendError::OutOfDescriptors { .. })) {
                 spares.push_front(spare);
             }
-            // Given up if it fails otherwise: an unusable spare must not stand in the way for ever.
+            // Any other failure abandons the spare, so that an unusable file cannot block progress.
             Some(reused?)
         } else if keeps {
             None
@@ -240,18 +243,18 @@ impl Yard {
         };
         let file = self.try_on(&name, file)?;
         if let Err(error) = self.fill(&name, &*file, number) {
-            // Gives the room back. Where that fails too, the next attempt removes the file.
+            // Free the space. If this fails too, the next attempt removes the file.
             drop(self.disk.remove(&name));
             return Err(error);
         }
         self.sync_folder()?;
-        // A segment that is there is not given up for want of a quicker way to write it.
+        // Direct I/O is only an optimization: fall back to the ordinary handle.
         let file = self.disk.open_log(&name).unwrap_or(file);
         Ok(Ready { number, file, file_bytes: self.segment_bytes })
     }
 
-    /// Removes what an earlier attempt has left of a segment. Some file systems need room even for that, so
-    /// a failure counts as a shortage.
+    /// Removes a segment left by a failed attempt. Some file systems need space even for that, so a failure
+    /// counts as a full disk.
     fn remove_unbegun(&self, name: &str, number: u64) -> Result<(), AppendError> {
         self.disk.remove(name).map_err(|error| {
             tracing::warn!(%error, name, "an unfinished journal segment cannot be removed yet");
@@ -268,7 +271,7 @@ impl Yard {
             at = end;
         }
         if self.copies_on_write.load(Ordering::Relaxed) {
-            // The last room must not go to what is ready: the next write would have it removed again.
+            // Check for headroom. If this segment took the last space, the next write would remove it again.
             let spared = self.segment_bytes.min(ROOM_SPARED_BYTES);
             self.try_on(name, fill_zeros(file, 0, spared))?;
             self.sync_filled(name, file, number)?;
@@ -276,8 +279,8 @@ impl Yard {
         Ok(())
     }
 
-    /// Some file systems find room only when they write back; for zeros in a file that is thrown
-    /// away then, that is a full disk and not a loss.
+    /// Syncs the zeros. Some file systems allocate only on writeback. A full disk then loses no data, because
+    /// the file is discarded.
     fn sync_filled(&self, name: &str, file: &dyn DiskFile, number: u64) -> Result<(), AppendError> {
         file.sync_data().map_err(|source| {
             if is_full(&source) {
@@ -296,13 +299,13 @@ impl Yard {
         result.map_err(|source| self.failed(name, source))
     }
 
-    /// The error for something that failed without harm to what is durable.
+    /// Classifies a failure that left durable data intact.
     fn failed(&self, name: &str, source: io::Error) -> AppendError {
         AppendError::harmless(name, lock(&self.orders).next, source)
     }
 }
 
-/// No state here is left half-changed by a panic, so a poisoned lock is as good as any.
+/// Ignores lock poisoning: no panic leaves this state half updated.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -313,13 +316,13 @@ mod tests {
     use crate::disk::RealDisk;
     use crate::failing_disk::FailingDisk;
 
-    /// As ZFS does on a full pool.
+    /// ZFS refuses removals on a full pool.
     #[test]
     fn a_half_made_segment_that_cannot_be_removed_is_a_shortage_until_it_can() {
         let directory = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
         disk.create_folder(FOLDER).unwrap();
-        // There is room for the name, and for none of the zeros.
+        // Creating the file succeeds, but filling it fails.
         let full = Arc::new(FailingDisk::after(disk, 1));
         let yard = Yard::new(full.clone(), (4096, 1), 2, Vec::new());
         for attempt in 0..3 {

@@ -1,7 +1,6 @@
-//! Looks for a frame at one place in a file.
+//! These functions look for a frame at a given file offset.
 //!
-//! Reads no further than the file's known end and allocates no more than is there, whatever the
-//! bytes claim.
+//! The file's known length bounds every read and allocation, whatever a header claims.
 
 use std::io;
 
@@ -10,9 +9,9 @@ use crate::disk::DiskFile;
 
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// What frames are read from.
+/// A source of frame bytes.
 pub(super) trait ReadAt {
-    /// Fills `bytes` from `offset` on; `UnexpectedEof` where it ends before.
+    /// Fills `bytes` from `offset`. Fails with `UnexpectedEof` if the source is too short.
     fn read_exact_at(&mut self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
 }
 
@@ -22,7 +21,7 @@ impl ReadAt for &dyn DiskFile {
     }
 }
 
-/// The first bytes at `offset`, or `None` where `limit` leaves no room for a header.
+/// Reads the header bytes at `offset`, or returns `None` if they would cross `limit`.
 pub(super) fn header_bytes(
     mut file: impl ReadAt,
     offset: u64,
@@ -36,13 +35,13 @@ pub(super) fn header_bytes(
     Ok(Some(bytes))
 }
 
-/// The header at `offset`, if the frame it announces ends by `limit`. Not yet checked.
+/// Returns the header at `offset` if its frame ends by `limit`. Does not verify the checksum.
 pub(super) fn header(file: impl ReadAt, offset: u64, limit: u64) -> io::Result<Option<Header>> {
     let header = header_bytes(file, offset, limit)?.and_then(|bytes| Header::decode(&bytes));
     Ok(header.filter(|header| header.frame_bytes() <= limit - offset))
 }
 
-/// The payload of the frame at `offset`, if the checksum agrees.
+/// Returns the payload of the frame at `offset` if its checksum matches.
 pub(super) fn payload(
     mut file: impl ReadAt,
     offset: u64,
@@ -54,7 +53,7 @@ pub(super) fn payload(
     Ok((crc == header.crc).then_some(payload))
 }
 
-/// Whether the checksum of the frame at `offset` agrees, in bounded memory.
+/// Verifies the checksum of the frame at `offset` in bounded memory.
 pub(super) fn is_whole(file: &dyn DiskFile, offset: u64, header: &Header) -> io::Result<bool> {
     let mut chunk = vec![0; CHUNK_BYTES.min(header.payload_bytes as usize)];
     let mut crc = header.header_crc();

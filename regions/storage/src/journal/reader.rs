@@ -1,8 +1,7 @@
-//! Reads frames, from any thread, while the journal is appended to.
+//! The reader returns durable frames on any thread, concurrently with appends.
 //!
-//! Guarantees that nothing past the durable end is ever returned, and that a segment which is
-//! released and written over during a read yields [`ReadError::Released`], never other bytes: each
-//! frame names its segment. Reads of one clone take turns; give each thread its own.
+//! Each frame names its segment, so a segment that is recycled during a read yields [`ReadError::Released`],
+//! never wrong bytes. Reads through one clone are serialized: give each thread its own.
 
 use std::{
     io,
@@ -22,14 +21,14 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile};
 
-/// A frame as it was appended.
+/// A payload and its position in the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
-    /// Where it begins.
+    /// The start of this frame.
     pub position: Position,
-    /// Where the next one begins, or will.
+    /// The start of the next frame, which may not exist yet.
     pub next: Position,
-    /// What was appended.
+    /// The appended bytes.
     pub payload: Vec<u8>,
 }
 
@@ -40,8 +39,7 @@ pub struct JournalReader {
     view: Arc<ArcSwap<View>>,
     newest: Arc<Newest>,
     nonce: u64,
-    /// The segment read last. Most readers go forward, so one is enough; the number of open files
-    /// does not grow with the journal.
+    /// The most recently read segment. Most readers are sequential, so one open file is enough.
     open: Mutex<Option<Open>>,
 }
 
@@ -69,29 +67,29 @@ impl JournalReader {
         Self { disk, view, newest, nonce, open: Mutex::new(None) }
     }
 
-    /// The oldest position that can be read.
+    /// Returns the oldest readable position.
     pub fn first(&self) -> Position {
         self.view.load().first()
     }
 
-    /// Past the last durable frame. Only moves forward.
+    /// Returns the position after the last durable frame. It never decreases.
     pub fn end(&self) -> Position {
         self.view.load().end
     }
 
-    /// The retained segments, oldest first; never empty.
+    /// Returns the retained segments, oldest first. There is at least one.
     pub fn segments(&self) -> Vec<SegmentInfo> {
         self.view.load().durable().collect()
     }
 
-    /// What the retained segments take on the disk, unused room included. Spares and the segment
-    /// readied ahead come on top: at most `spares_max` + 1 more.
+    /// Returns the total file size of the retained segments. Spares and the prepared segment add at most
+    /// `spares_max` + 1 files.
     pub fn retained_bytes(&self) -> u64 {
         self.view.load().durable().map(|segment| segment.file_bytes).sum()
     }
 
-    /// The durable frame at `position`, or `None` at the durable end. The end of one segment and
-    /// the start of the next are the same place.
+    /// Returns the frame at `position`, or `None` at the durable end. The end of one segment is equivalent to
+    /// the start of the next.
     pub fn read_at(&self, position: Position) -> Result<Option<Frame>, ReadError> {
         let Some(place) = self.view.load().locate(position)? else { return Ok(None) };
         if let Some(frame) = self.newest.at(place.position) {
@@ -110,8 +108,7 @@ impl JournalReader {
         }
     }
 
-    /// The durable frames from `position` on, up to the end as it is when reached. Ends after an
-    /// error.
+    /// Iterates from `position` until it reaches the current durable end or an error.
     pub fn frames(&self, position: Position) -> Frames<'_> {
         Frames { reader: self, next: Some(position) }
     }
@@ -137,7 +134,7 @@ impl JournalReader {
             None => None,
         };
         if frame.is_none() {
-            // Whoever tries again is to see what the disk says then.
+            // Drop the buffer, so that a retry reads the disk again.
             *open = None;
         }
         Ok(frame)
@@ -148,7 +145,7 @@ impl JournalReader {
         Ok(Open { segment, file, piece: Piece::default() })
     }
 
-    /// A read that failed because its segment went away meanwhile is not a failure of the disk.
+    /// Attributes a failed read to a concurrent release if the segment is gone.
     fn released_or(
         &self,
         position: Position,
@@ -163,7 +160,7 @@ impl JournalReader {
     }
 }
 
-/// Durable frames in order; made by [`JournalReader::frames`].
+/// The iterator returned by [`JournalReader::frames`].
 #[derive(Debug)]
 pub struct Frames<'a> {
     reader: &'a JournalReader,

@@ -1,21 +1,18 @@
-//! Finds out what a journal holds after whatever happened to it.
+//! Recovery finds the end of a journal and makes it safe to append to.
 //!
-//! Reads the heads of all segments and the frames of the last one; the rest is left to whoever
-//! replays. What it may find, and what it does:
+//! It reads every segment head and the frames of the last segment. Replay checks the other frames.
 //!
-//! | found | done |
-//! |---|---|
-//! | nothing | a first segment, made under another name and renamed when whole |
-//! | a last segment without a whole head | was readied or just begun: removed |
-//! | a torn tail, maybe of several unsynced frames | ends before it; all after the end becomes zeros |
-//! | a gap, a head damaged before the last, a damaged frame with a witness | refused |
+//! - An empty folder gets a first segment, written under a temporary name and then renamed.
+//! - A last segment without an intact head was only prepared or barely started, and is removed.
+//! - A torn tail, which may span several unsynced frames, is overwritten with zeros.
+//! - A gap, an earlier damaged head, or damage to a provably durable frame is an error.
 //!
-//! The zeros matter: of two frames lost together the second may lie on the disk whole, and would be
-//! taken for the successor of a new first one of the same length. They are durable before anything
-//! is appended. A crash on the way only means finding the same or less again; a frame half zeroed
-//! cannot become whole except by being what was appended, which was never denied to anyone.
-//! At the end everything shown is synced, since after a mere end of the process (no power cut) it
-//! may have been in the page cache only.
+//! The zeros must be durable before the next append. Otherwise an intact frame after a torn one could pass
+//! for the successor of a new frame of the same length. After a crash during zeroing, the next recovery finds
+//! the same frames or fewer. A half-zeroed frame can be intact only if it equals the appended one, which was
+//! never reported as failed.
+//!
+//! Recovery ends with a sync, because a killed process may have left frames in the page cache only.
 
 use std::{io, sync::Arc};
 
@@ -28,18 +25,18 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile};
 
-/// What the writer goes on with.
+/// The state from which the writer resumes.
 #[derive(Debug)]
 pub(super) struct Recovered {
     pub(super) nonce: u64,
-    /// Never empty; the last one is to be appended to.
+    /// Never empty. Appends go to the last segment.
     pub(super) segments: Vec<SegmentInfo>,
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) next_number: u64,
     pub(super) spares: Vec<u64>,
 }
 
-/// One segment file, its head read.
+/// An open segment file and its head, if intact.
 struct Found {
     number: u64,
     file: Arc<dyn DiskFile>,
@@ -47,10 +44,10 @@ struct Found {
     head: Option<Head>,
 }
 
-/// All segments that had begun, and maybe one that had not.
+/// All started segments, and at most one unstarted segment.
 struct Heads {
     segments: Vec<SegmentInfo>,
-    /// File and head of the last one that had begun.
+    /// The file and the head tag of the last started segment.
     last: Option<(Arc<dyn DiskFile>, Stamp)>,
     unbegun: Option<Found>,
 }
@@ -86,7 +83,7 @@ pub(super) fn recover(
     conclude(disk, read_heads(disk, &logs)?, spares)
 }
 
-/// The numbers of segments and usable spares, ascending; what is useless is removed.
+/// Returns the numbers of segments and usable spares in ascending order. Removes leftover files.
 fn survey(disk: &dyn Disk, options: &JournalOptions) -> Result<(Vec<u64>, Vec<u64>), OpenError> {
     let (mut logs, mut spares) = (Vec::new(), Vec::new());
     for name in disk.list(FOLDER).map_err(on(FOLDER))? {
@@ -109,7 +106,7 @@ fn survey(disk: &dyn Disk, options: &JournalOptions) -> Result<(Vec<u64>, Vec<u6
     Ok((logs, spares))
 }
 
-/// The new name becomes durable with everything else, when recovery ends.
+/// Creates the first segment. Its final name becomes durable at the end of recovery.
 fn create_first(disk: &dyn Disk, options: &JournalOptions, head: &[u8]) -> Result<(), OpenError> {
     let prefix = Head::prefix(0);
     let pieces: [&[u8]; 2] = [&prefix, head];
@@ -149,8 +146,7 @@ fn find(disk: &dyn Disk, number: u64) -> Result<Found, OpenError> {
     Ok(Found { number, file, file_bytes, head })
 }
 
-/// Reads the heads of all segments and checks each against the one before. Keeps no more files
-/// open than the two that may have to be written.
+/// Reads all segment heads and checks each against its predecessor. Keeps only the last two files open.
 fn read_heads(disk: &dyn Disk, logs: &[u64]) -> Result<Heads, OpenError> {
     let mut heads = Heads { segments: Vec::with_capacity(logs.len()), last: None, unbegun: None };
     for &number in logs {
@@ -178,7 +174,7 @@ fn read_heads(disk: &dyn Disk, logs: &[u64]) -> Result<Heads, OpenError> {
     Ok(heads)
 }
 
-/// Finds the end, and makes it safe to go on from.
+/// Finds the end of the journal and clears everything after it.
 fn conclude(disk: &dyn Disk, heads: Heads, spares: Vec<u64>) -> Result<Recovered, OpenError> {
     let Heads { mut segments, last, unbegun } = heads;
     let (Some((file, stamp)), Some(segment)) = (last, segments.last_mut()) else {
@@ -193,7 +189,7 @@ fn conclude(disk: &dyn Disk, heads: Heads, spares: Vec<u64>) -> Result<Recovered
     Ok(Recovered { nonce: stamp.nonce, segments, file, next_number: tail.next_number, spares })
 }
 
-/// Checks a head against the segment before it, whose end it names.
+/// Checks a head against the previous segment, and records that segment's end.
 fn follows(head: &Head, before: &mut SegmentInfo, earlier: &Stamp) -> Result<(), OpenError> {
     let fits = head.stamp.nonce == earlier.nonce
         && head.stamp.number > earlier.number
@@ -205,7 +201,7 @@ fn follows(head: &Head, before: &mut SegmentInfo, earlier: &Stamp) -> Result<(),
     Ok(())
 }
 
-/// Where the last segment ends, if nothing after that end is a witness against it.
+/// Finds the end of the last segment. Fails if a later frame proves that durable data is damaged.
 fn end_of(
     segment: &SegmentInfo,
     file: &dyn DiskFile,
@@ -239,7 +235,7 @@ fn make_safe(
     file: &dyn DiskFile,
     unbegun: Option<Found>,
 ) -> Result<(), OpenError> {
-    // First: on a full disk it makes the room that overwriting takes on some file systems.
+    // Remove this file first: on a full copy-on-write disk, zeroing needs its space.
     if let Some(unbegun) = unbegun {
         let name = FileKind::Log(unbegun.number).name();
         disk.remove(&name).map_err(on(&name))?;

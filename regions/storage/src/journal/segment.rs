@@ -1,4 +1,4 @@
-//! One segment file: its names, its head, its zeros.
+//! This module names segment files, reads their heads and fills them with zeros.
 
 use std::{io, sync::Arc};
 
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::disk::DiskFile;
 
-/// The folder all segments are in.
+/// The folder that holds all segments.
 pub(crate) const FOLDER: &str = "journal";
 
 const FILL_BYTES: usize = 256 << 10;
@@ -17,31 +17,31 @@ const FILL_BYTES: usize = 256 << 10;
 /// A retained segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SegmentInfo {
-    /// Its number.
+    /// The segment number.
     pub number: u64,
-    /// Where its first payload frame begins, or will.
+    /// The position of the first payload frame, which may not exist yet.
     pub start: Position,
-    /// Where its last durable frame ends.
+    /// The end of the last durable frame.
     pub end: Position,
-    /// What its file takes on the disk, unused room included.
+    /// The file size, including unused space.
     pub file_bytes: u64,
-    /// What the owner handed in when the segment began.
+    /// The bytes that the owner supplied when the segment started.
     pub head: Arc<[u8]>,
 }
 
-/// What a file in the journal's folder is.
+/// The role of a file in the journal folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileKind {
-    /// `n.log`: segment n, or the file that is to be segment n.
+    /// `n.log`: segment n, started or only prepared.
     Log(u64),
-    /// `n.spare`: what was segment n once, to be written over.
+    /// `n.spare`: the former segment n, kept for reuse.
     Spare(u64),
-    /// `n.new`: the very first segment in the making; worthless after a crash.
+    /// `n.new`: the unfinished first segment, discarded after a crash.
     New(u64),
 }
 
 impl FileKind {
-    /// The name on the disk, folder included.
+    /// Returns the file name, including the folder.
     pub(super) fn name(self) -> String {
         match self {
             Self::Log(number) => format!("{FOLDER}/{number:020}.log"),
@@ -50,7 +50,7 @@ impl FileKind {
         }
     }
 
-    /// What a name without its folder says; `None` for a file that is not ours.
+    /// Parses a name without its folder. Returns `None` for a foreign file.
     pub(super) fn parse(name: &str) -> Option<Self> {
         let (digits, extension) = name.split_once('.')?;
         if digits.len() != 20 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -66,25 +66,25 @@ impl FileKind {
     }
 }
 
-/// The head frame of a segment, read back.
+/// The decoded head frame of a segment.
 #[derive(Debug)]
 pub(super) struct Head {
     pub(super) stamp: Stamp,
-    /// Where the segment before this one ends: known since this one began.
+    /// The end offset of the previous segment.
     pub(super) previous_end: u64,
-    /// The owner's part.
+    /// The owner's bytes.
     pub(super) payload: Arc<[u8]>,
-    /// Where the first payload frame begins.
+    /// The offset of the first payload frame.
     pub(super) start: u64,
 }
 
 impl Head {
-    /// What comes before the owner's part in a head's payload.
+    /// Encodes the part of a head's payload that precedes the owner's bytes.
     pub(super) fn prefix(previous_end: u64) -> [u8; 8] {
         previous_end.to_le_bytes()
     }
 
-    /// Reads the head of segment `number`; `None` if there is no whole one.
+    /// Reads the head of segment `number`, or returns `None` if it is not intact.
     pub(super) fn read(
         file: &dyn DiskFile,
         number: u64,
@@ -109,8 +109,8 @@ impl Head {
     }
 }
 
-/// Writes zeros over `from..to`. Written zeros are worth their cost: fdatasync on extents that were
-/// written before is about 40 % faster than on extents merely allocated.
+/// Writes zeros over `from..to`. This pays off: fdatasync is about 40 % faster on written extents than on
+/// merely allocated ones.
 pub(super) fn fill_zeros(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
     let zeros = vec![0; FILL_BYTES];
     let mut at = from;
@@ -122,8 +122,7 @@ pub(super) fn fill_zeros(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<
     Ok(())
 }
 
-/// Turns everything from `from` to the end of the file into zeros, writing only where something
-/// else stands.
+/// Zeroes the file from `from` to its end, skipping chunks that are already zero.
 pub(super) fn clear(file: &dyn DiskFile, from: u64, file_bytes: u64) -> io::Result<()> {
     let mut chunk = vec![0; FILL_BYTES];
     let mut at = from;
@@ -139,7 +138,7 @@ pub(super) fn clear(file: &dyn DiskFile, from: u64, file_bytes: u64) -> io::Resu
     Ok(())
 }
 
-/// How large a head may be for a new segment of `segment_bytes` to hold it.
+/// Returns true if `head` fits in a segment of `segment_bytes`.
 pub(super) fn head_fits(head: &[u8], segment_bytes: u64) -> bool {
     (HEADER_BYTES + 16 + head.len()) as u64 <= segment_bytes
 }

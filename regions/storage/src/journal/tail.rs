@@ -1,12 +1,10 @@
-//! Where the frames of the last segment end, and whether they end there rightly.
+//! This module finds the end of the last segment and distinguishes a torn tail from damage.
 //!
-//! The end is the first place where the next frame is not whole. If frames after it had been
-//! merely unsynced, nothing durable is lost by ending there: that is a torn tail. But a later
-//! frame that was written when the missing one was already durable is a witness of damage.
+//! The segment ends before the first frame that is not intact. If that frame was never synced, the tail is
+//! merely torn. A later frame that was written after it became durable proves damage.
 //!
-//! Finding one takes a search over all places where a frame could begin, since the length of the
-//! damaged one is unknown. The nonce is compared before any checksum is computed, so payloads full
-//! of imitated headers cost nothing; the search is linear in the size of the segment.
+//! The damaged frame's length is unknown, so the search tries every aligned offset. It compares the nonce
+//! before computing a checksum, so it stays linear even if payloads imitate headers.
 
 use std::io;
 
@@ -21,13 +19,13 @@ const WINDOW_BYTES: usize = 256 << 10;
 /// The end of a segment's frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tail {
-    /// Where the next frame goes.
+    /// The offset of the next frame.
     pub(super) end: u64,
-    /// The number it will have.
+    /// The number of the next frame.
     pub(super) next_number: u64,
 }
 
-/// Follows the frames of the segment that `head` began, from `start` on.
+/// Follows the segment's intact, consecutive frames from `start` to their end.
 pub(super) fn find(
     file: &dyn DiskFile,
     head: Stamp,
@@ -50,8 +48,8 @@ pub(super) fn find(
     Ok(tail)
 }
 
-/// The number of a whole frame of `segment`, somewhere from `from` on, that was written when frame
-/// `number` was already durable.
+/// Searches `segment` from `from` for an intact frame written after frame `number` became durable, and
+/// returns its number.
 pub(super) fn witness(
     file: &dyn DiskFile,
     (segment, nonce): (u64, u64),

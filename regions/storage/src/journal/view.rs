@@ -1,33 +1,33 @@
-//! What readers may see: the retained segments and the durable end, swapped in as one value.
+//! The journal view publishes the retained segments and the durable end to readers atomically.
 
 use std::sync::Arc;
 
 use super::{Position, ReadError, SegmentInfo};
 
-/// One moment of the journal. A new one is published after every sync and every release.
+/// A snapshot of the journal's extent, replaced after every sync and release.
 #[derive(Clone, Debug)]
 pub(super) struct View {
-    /// Ascending, without gaps, never empty. The newest may not be durable yet; `end` says.
+    /// Ascending, contiguous and never empty. Segments after `end` are not durable yet.
     pub(super) segments: Arc<Vec<SegmentInfo>>,
-    /// Past the last durable frame.
+    /// The position after the last durable frame.
     pub(super) end: Position,
 }
 
-/// Where a frame is to be read.
+/// The position of a frame and the bound for reading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) position: Position,
-    /// Where the segment's durable frames end.
+    /// The end offset of the segment's durable frames.
     pub(super) limit: u64,
 }
 
 impl View {
-    /// The oldest retained position.
+    /// Returns the oldest retained position.
     pub(super) fn first(&self) -> Position {
         self.segments.first().map_or(self.end, |segment| segment.start)
     }
 
-    /// The durable segments, the last one as far as it is durable.
+    /// Returns the durable segments, the last one clipped to the durable end.
     pub(super) fn durable(&self) -> impl Iterator<Item = SegmentInfo> {
         self.segments.iter().filter(|segment| segment.number <= self.end.segment).map(|segment| {
             SegmentInfo {
@@ -37,7 +37,7 @@ impl View {
         })
     }
 
-    /// Where the frame at `position` stands, which may be in the next segment; `None` at the end.
+    /// Locates the frame at `position`, which may lie in a later segment. Returns `None` at the durable end.
     pub(super) fn locate(&self, position: Position) -> Result<Option<Place>, ReadError> {
         let mut position = position;
         loop {
@@ -54,7 +54,7 @@ impl View {
             if position.segment == self.end.segment {
                 return Ok(Some(Place { position, limit: self.end.offset }));
             }
-            // `position` is below the end in an earlier segment, so that one has a successor.
+            // `position` lies before the last durable segment, so its segment has a successor.
             let index = usize::try_from(position.segment - first.segment).unwrap_or(usize::MAX);
             let (Some(segment), Some(next)) =
                 (self.segments.get(index), self.segments.get(index.saturating_add(1)))
@@ -90,7 +90,7 @@ mod tests {
         }
     }
 
-    /// Segment 4 was begun but is not durable; segment 3 holds a head and nothing else.
+    /// Segment 3 holds only a head, segment 4 is partly durable, and segment 5 is not durable.
     fn view() -> View {
         let segments = vec![segment(2, 96), segment(3, 48), segment(4, 144), segment(5, 96)];
         View { segments: Arc::new(segments), end: at(4, 96) }

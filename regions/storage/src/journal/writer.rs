@@ -1,10 +1,9 @@
-//! The append side, with one owner.
+//! The journal's single writer appends and syncs frames.
 //!
-//! A frame costs one write, past the page cache where that can be, and what gathered since the last
-//! sync one fdatasync. Rolling to the next segment costs no more than that where the [`Preparer`]
-//! has been at work: the next file is there, its name and its zeros durable, and its head goes out
-//! in the same write as its first frame. What is left unsynced in the segment before is synced
-//! first, so a segment that begins proves the one before it complete.
+//! Each frame costs one write, with direct I/O if available, and each sync costs one fdatasync. Rolling over
+//! costs no more if the [`Preparer`] has run: the next file is already durable, and its head shares a write
+//! with its first frame. The previous segment is synced first, so a started segment proves its predecessor
+//! complete.
 
 use std::{io, sync::Arc};
 
@@ -22,7 +21,7 @@ use super::{
 use crate::disk::{Disk, DiskFile};
 use crate::exhausted::is_full;
 
-/// What the buffer may keep after a large payload.
+/// The buffer capacity retained after a large payload.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
 
 /// An open journal.
@@ -33,12 +32,12 @@ pub struct Journal {
     view: Arc<ArcSwap<View>>,
     newest: Arc<Newest>,
     nonce: u64,
-    /// Ascending; the last one is being written, and its `end` is kept in `end` alone.
+    /// The segments in ascending order. The last one's `end` is stale: use `self.end`.
     segments: Arc<Vec<SegmentInfo>>,
     /// The file being written.
     file: Arc<dyn DiskFile>,
     file_bytes: u64,
-    /// Where the next frame goes.
+    /// The position of the next frame.
     end: Position,
     /// The number of the next frame.
     next_number: u64,
@@ -48,14 +47,13 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Whether there is no trace of a journal on `disk`. Where there is to be one,
-    /// [`Self::open`] would make a new one in its place.
+    /// Returns true if `disk` has no trace of a journal. [`Self::open`] would then create one, hiding a loss.
     pub fn is_absent(disk: &dyn Disk) -> io::Result<bool> {
         recovery::is_absent(disk)
     }
 
-    /// Opens the journal on `disk`, or makes one; `first_head` is asked for only then. What can be
-    /// read afterwards is durable.
+    /// Opens the journal on `disk`, or creates one with `first_head`. All readable frames are durable at
+    /// return.
     pub fn open(
         disk: Arc<dyn Disk>,
         options: &JournalOptions,
@@ -93,11 +91,11 @@ impl Journal {
         Ok((journal, reader))
     }
 
-    /// Appends one frame whose payload is `pieces`, one after the other, and says where it begins.
-    /// Durable only after [`Self::sync`].
+    /// Appends the concatenated `pieces` as one frame and returns its position. Durable only after
+    /// [`Self::sync`].
     ///
-    /// `head` is asked only if this frame begins a new segment: what it returns is kept as that
-    /// segment's head and must not count the frame itself.
+    /// Calls `head` only if the frame starts a new segment. The result becomes the segment head and must
+    /// describe the state before this frame.
     pub fn append(
         &mut self,
         pieces: &[&[u8]],
@@ -124,8 +122,7 @@ impl Journal {
         Ok(position)
     }
 
-    /// Makes everything appended durable and lets readers see it. Costs nothing if there is
-    /// nothing new. Blocks for as long as the disk takes.
+    /// Makes all appended frames durable and readable. Blocks on the disk unless they already are.
     pub fn sync(&mut self) -> Result<(), AppendError> {
         self.yard.check()?;
         if self.durable_number == self.next_number {
@@ -141,9 +138,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Lets go of all segments before `segment`, except the one being written and the last one
-    /// that is durable. Readers are refused from now on; the files go when the [`Preparer`] is at
-    /// work.
+    /// Releases the segments before `segment`, except the current one and the last durable one. Reads fail at
+    /// once; the [`Preparer`] retires the files later.
     pub fn release_before(&mut self, segment: u64) {
         let durable_end = self.view.load().end;
         let keep_from = segment.min(durable_end.segment);
@@ -155,23 +151,23 @@ impl Journal {
         }
     }
 
-    /// Where the next frame goes; past what [`JournalReader::end`] says by what is not synced.
+    /// Returns the position of the next frame. Unlike [`JournalReader::end`], it includes unsynced frames.
     pub fn end(&self) -> Position {
         self.end
     }
 
-    /// What the retained segments take on the disk; see [`JournalReader::retained_bytes`].
+    /// Returns the total file size of the retained segments; see [`JournalReader::retained_bytes`].
     pub fn retained_bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.file_bytes).sum()
     }
 
-    /// Another reader.
+    /// Creates another reader.
     pub fn reader(&self) -> JournalReader {
         let (disk, view) = (Arc::clone(&self.disk), Arc::clone(&self.view));
         JournalReader::new(disk, view, Arc::clone(&self.newest), self.nonce)
     }
 
-    /// The housekeeping, for another thread. Without it appends do that work themselves.
+    /// Returns a preparer for a background thread. Without one, appends prepare segments themselves.
     pub fn preparer(&self) -> Preparer {
         Preparer::new(Arc::clone(&self.yard))
     }
@@ -218,12 +214,12 @@ impl Journal {
         Ok(start)
     }
 
-    /// How many frames are not durable; `None` if the next one could not say so.
+    /// Returns the number of unsynced frames, or `None` if it overflows the header field.
     fn behind(&self) -> Option<u16> {
         u16::try_from(self.next_number - self.durable_number).ok()
     }
 
-    /// Adds a frame of `segment` to the buffer that comes `ahead` frames after the next one.
+    /// Encodes a frame of `segment` into the buffer, numbered `ahead` after the next frame.
     fn encode(
         &mut self,
         (kind, segment, ahead): (Kind, u64, u16),
@@ -240,8 +236,8 @@ impl Journal {
         frame::encode(&mut self.buffer, stamp, payload_bytes, pieces);
     }
 
-    /// Writes the buffer. Where there is no room for it nothing is appended: nothing reads past the end,
-    /// and the next write begins at the same place.
+    /// Writes the buffer. A full disk appends nothing: readers stop at the end, and the next write reuses the
+    /// offset.
     fn write_buffer(&self, file: &dyn DiskFile, at: Position) -> Result<(), AppendError> {
         while let Err(source) = file.write_all_at(&self.buffer, at.offset) {
             if !is_full(&source) {
@@ -263,8 +259,7 @@ impl Journal {
     }
 }
 
-/// Makes room for a frame larger than a segment. With zeros, so that a full disk is met here and
-/// never inside a frame.
+/// Extends a segment for an oversized frame. Writing zeros makes a full disk fail here, not inside the frame.
 fn extend(next: &Ready, needed: u64) -> Result<(), AppendError> {
     let Err(source) = fill_zeros(&*next.file, next.file_bytes, needed) else { return Ok(()) };
     let name = FileKind::Log(next.number).name();

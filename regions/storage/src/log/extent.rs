@@ -1,4 +1,4 @@
-//! How much of the journal a stream takes, without reading it.
+//! This module estimates a stream's size in the journal from segment heads alone.
 
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::decode_position;
@@ -9,10 +9,9 @@ use crate::StorageError;
 use crate::journal::JournalReader;
 
 impl JournalReader {
-    /// About how many bytes the changes of `origin` after `after` take, where the region stands at `now`.
+    /// Estimates the size of `origin`'s changes after `after`, given the current stream positions `now`.
     ///
-    /// Heads of segments say where each stream stood; what is in one is shared out among its changes. Nothing is
-    /// counted of what was released.
+    /// Divides each segment's bytes evenly among its changes. Released segments do not count.
     pub fn bytes_after(
         &self,
         origin: &ReplicaId,

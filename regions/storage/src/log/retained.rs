@@ -1,4 +1,4 @@
-//! Every change that the journal still holds, one after the other.
+//! This module walks every change that the journal retains.
 
 use tombolo_protocol::{JournalFrame, Record, decode_change, decode_position};
 use tombolo_replication::{SealedChange, StreamPosition, Streams};
@@ -7,18 +7,18 @@ use super::malformed;
 use crate::StorageError;
 use crate::journal::JournalReader;
 
-/// A change, and where its stream stood before it.
+/// A retained change and its stream position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Retained {
-    /// Where its stream stood.
+    /// The stream position before the change.
     pub before: StreamPosition,
     /// The change.
     pub sealed: SealedChange,
 }
 
 impl JournalReader {
-    /// Hands all changes to `take`, in the order of the journal, and answers where the streams stood
-    /// before the first. Reads everything.
+    /// Calls `visit` for each change in journal order, and returns the stream positions before the first.
+    /// Reads the whole journal.
     pub fn each_change(
         &self,
         mut take: impl FnMut(Retained) -> Result<(), StorageError>,

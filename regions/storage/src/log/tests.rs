@@ -1,4 +1,4 @@
-//! Runs of changes out of the journal.
+//! These tests read runs of changes from the journal.
 
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::{DataType, Operation};
@@ -9,7 +9,7 @@ use tombolo_replication::{ItemKey, SealedChange};
 use super::*;
 use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
 
-/// A region, its counter, and all changes of its own stream.
+/// Returns a region, a counter in it, and the changes of its own stream.
 fn region() -> (HandDriven, ItemKey, Vec<SealedChange>) {
     let mut region = HandDriven::begin(NEVER_SEALS);
     let k = item(region.define("hits", DataType::Counter), "k");
@@ -21,7 +21,7 @@ fn region() -> (HandDriven, ItemKey, Vec<SealedChange>) {
     (region, k, vec![SealedChange { change, bytes: bytes.into() }])
 }
 
-/// One group of `count` increments.
+/// Commits one group of `count` increments.
 fn group(region: &mut HandDriven, k: &ItemKey, count: usize, own: &mut Vec<SealedChange>) {
     own.extend((0..count).map(|_| region.operate(k, Operation::Increment(1))));
     region.commit();
@@ -35,7 +35,7 @@ fn hash_after(changes: &[SealedChange]) -> RunningHash {
     changes.iter().fold(RunningHash::default(), |hash, sealed| hash.after(&sealed.bytes))
 }
 
-/// The run of `changes` from the one after `after` on, `count` of them.
+/// Returns the expected run of `count` changes after sequence `after`.
 fn run(changes: &[SealedChange], after: usize, count: usize) -> Found {
     let taken = bytes(&changes[after..after + count]);
     Found::Run(Run {
@@ -56,7 +56,7 @@ fn a_run_goes_on_through_frames_and_segments() {
     let mut log = region.reader.log();
     let origin = region.leader.replica();
     assert_eq!(log.read(origin, 0, u64::MAX, usize::MAX).unwrap(), run(&own, 0, own.len()));
-    // Back again, without and with what the reader remembers.
+    // Seek backwards, then continue from the cursor.
     assert_eq!(log.read(origin, 2, 50, usize::MAX).unwrap(), run(&own, 2, 48));
     assert_eq!(log.read(origin, 50, 50, usize::MAX).unwrap(), Found::Nothing);
     assert_eq!(log.read(origin, 50, 51, usize::MAX).unwrap(), run(&own, 50, 1));
@@ -86,7 +86,7 @@ fn a_change_larger_than_a_batch_goes_alone() {
     }
 }
 
-/// Frames have heads, and end at multiples of eight bytes.
+/// The estimate is high because it includes frame headers and padding.
 #[test]
 fn about_how_long_the_rest_of_a_stream_is_stands_in_the_heads_of_segments() {
     let (mut region, k, mut own) = region();
@@ -167,8 +167,8 @@ fn what_was_released_is_said_to_be_and_what_is_left_is_read() {
     }
 }
 
-/// Regression: a reader that had left the stream in a segment, since released, took what came
-/// later for released too, and its peer would have been sent a snapshot.
+/// A cursor in a released segment must not make later changes look released: that would force a state
+/// transfer.
 #[test]
 fn a_stream_that_was_silent_while_segments_were_released_goes_on() {
     let (mut region, k, mut own) = region();
@@ -217,8 +217,8 @@ fn joined_states_between_changes_are_passed_over() {
     assert_eq!(log.hash_at(origin, 7).unwrap(), Some(hash_after(&own)));
 }
 
-/// A region that caught up by state has a hole in the streams that it adopted: what is in it is
-/// told as released, and what comes behind it is read as ever.
+/// A state transfer leaves a gap in each adopted stream. The gap reads as released, and later changes read
+/// normally.
 #[test]
 fn what_was_adopted_without_its_changes_is_told_as_released() {
     let (mut region, k, _) = region();
@@ -226,7 +226,7 @@ fn what_was_adopted_without_its_changes_is_told_as_released() {
     let origin = other.replica();
     let mut theirs: Vec<_> = (0..2).map(|_| region.relay(&mut other, &k, 1)).collect();
     region.commit();
-    // Six more were applied elsewhere and are here by their states.
+    // Six more changes arrive only as states.
     for _ in 0..6 {
         let state = region.overlay.latest(&k).unwrap();
         let command = Command::new(k.clone(), Operation::Increment(1));
@@ -252,7 +252,7 @@ fn what_was_adopted_without_its_changes_is_told_as_released() {
         assert_eq!(log.hash_at(origin, 8).unwrap(), Some(hash_after(&theirs[..8])));
     };
     check(&region, &theirs);
-    // Also once it goes on, and from segments that begin behind the hole.
+    // The same holds after the stream continues into later segments.
     for _ in 0..80 {
         theirs.push(region.relay(&mut other, &k, 1));
         region.commit();

@@ -1,5 +1,5 @@
-//! Staging what was taken from another region, beside the changes of the group: none of it has a place
-//! in a stream.
+//! These methods stage data from a state transfer or a repair. It shares the open group with changes but
+//! belongs to no stream.
 
 use std::sync::Arc;
 
@@ -16,8 +16,7 @@ use super::Overlay;
 use crate::StorageError;
 
 impl Overlay {
-    /// Stages the state of an item that came of joining another region's, in the group being
-    /// gathered. Stages nothing where it answers an error.
+    /// Stages the result of joining a peer's item state. Stages nothing on error.
     pub fn stage_joined(
         &mut self,
         item: &ItemKey,
@@ -31,8 +30,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// Stages that a peer's tables have taken the place of those before: from the group being
-    /// gathered on they are those that it is closed with.
+    /// Stages a catalog received from a peer. It becomes visible when the caller closes a group with it.
     pub fn stage_catalog(&mut self, catalog: &Catalog) -> Result<(), StorageError> {
         let record = encode_catalog(catalog)?;
         self.frame.add_catalog(&record)?;
@@ -40,7 +38,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// Stages the answer to a named request that a peer has told of.
+    /// Stages an idempotency record received from a peer.
     pub fn stage_request(&mut self, kept: KeptRecord) -> Result<(), StorageError> {
         let record = encode_kept_record(&kept)?;
         self.frame.add_request(&record)?;
@@ -49,7 +47,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// Stages that `streams` have come so far by joining states, in the group being gathered.
+    /// Stages the stream positions reached by a state transfer.
     pub fn stage_position(
         &mut self,
         streams: &Streams,
@@ -69,8 +67,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// Stages that `exceptions` were set aside in streams that were taken, in the group being
-    /// gathered.
+    /// Stages the quarantined changes of adopted streams.
     pub fn stage_exceptions(&mut self, exceptions: &Exceptions) -> Result<(), StorageError> {
         let record = encode_exceptions(exceptions)?;
         self.frame.add_exceptions(&record)?;
@@ -80,8 +77,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// A record that changes no item weighs in the journal only, which the state's position must
-    /// move past all the same.
+    /// Counts a record that changes no item: the state's position must still advance past it.
     fn weigh_record(&mut self, record: &[u8]) {
         self.active_journaled_bytes += record.len();
         self.active.weigh(record.len());

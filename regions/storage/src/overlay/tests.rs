@@ -1,4 +1,4 @@
-//! What is visible when, and which layer goes to the state when.
+//! These tests check when writes become visible and when layers are materialized.
 
 use tombolo_datatypes::DataType;
 
@@ -9,7 +9,7 @@ fn latest(region: &HandDriven, item: &ItemKey) -> Option<i64> {
     region.overlay.latest(item).unwrap().and_then(|state| number(&state))
 }
 
-/// A region with one table, and its item.
+/// Returns a region with one table, and a key in that table.
 fn with_item(options: OverlayOptions) -> (HandDriven, ItemKey) {
     let mut region = HandDriven::begin(options);
     let table = region.define("notes", DataType::Register);
@@ -66,7 +66,7 @@ fn a_layer_is_handed_out_when_the_group_that_it_ends_with_is_durable() {
     assert_eq!(sealed.after.position, *first.position);
     assert_eq!(sealed.after.replay_from, Some(region.journal.end()));
     region.install(&sealed);
-    // What was staged meanwhile is in the next layer, and in the journal after that place.
+    // The write staged meanwhile belongs to the next layer and a later journal position.
     assert_eq!(shown(&region.view(), &k), Some(1));
     assert_eq!(latest(&region, &k), Some(2));
 }
@@ -92,7 +92,7 @@ fn it_is_full_until_a_layer_is_installed() {
     assert!(region.commit().is_none() && region.overlay.is_full());
     region.install(&waiting);
     assert!(!region.overlay.is_full());
-    // The next group ends the layer that had to wait.
+    // The next group seals the layer that had to wait.
     region.put(&k, 4);
     let sealed = region.commit().unwrap();
     region.install(&sealed);

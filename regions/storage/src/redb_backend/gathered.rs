@@ -1,34 +1,34 @@
-//! What is on its way to a file, to be written in the order of its places.
+//! The write buffer sorts pending writes by file offset.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a disk writes side by side in the time that it takes to find another place, in bytes.
+/// The cost of a seek, as the bytes that a disk writes sequentially in the same time.
 const PLACE_BYTES: usize = 12 << 10;
 
-/// Pieces and where they go, ascending.
+/// Extents and their offsets, in ascending order.
 pub(super) type Part = Arc<[(u64, Box<[u8]>)]>;
 
-/// See the module. It shows all of it, also what is being written.
+/// The pending writes of a file. Reads also see the batch in flight.
 #[derive(Debug, Default)]
 pub(super) struct Gathered {
-    /// By their places. They do not overlap.
+    /// Disjoint extents by offset.
     pieces: BTreeMap<u64, Box<[u8]>>,
     bytes: usize,
-    /// What is being written.
+    /// The batch being written.
     leaving: Part,
-    /// Where that ends: the next part is what follows, so that the disk goes one way.
+    /// The end of the last batch. The next one continues here, so the disk sweeps in one direction.
     reached: u64,
 }
 
-/// Where the bytes are that somebody reads.
+/// The location of the bytes that a read requested.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Found {
-    /// Here: they are copied.
+    /// The buffer held all bytes and copied them out.
     Here,
-    /// In the file.
+    /// All bytes are in the file.
     InFile,
-    /// Some here, some in the file.
+    /// The range overlaps an extent only partly.
     InBoth,
 }
 
@@ -37,13 +37,13 @@ impl Gathered {
         self.bytes
     }
 
-    /// Takes in what is to stand at `offset`.
+    /// Buffers a write at `offset`.
     pub(super) fn put(&mut self, offset: u64, bytes: &[u8]) {
         self.forget(offset, offset + bytes.len() as u64);
         self.keep(offset, bytes);
     }
 
-    /// Forgets what was to stand in `from..to`.
+    /// Discards pending writes to `from..to`.
     pub(super) fn forget(&mut self, from: u64, to: u64) {
         let before = self.pieces.range(..from).next_back();
         let before = before.filter(|(at, piece)| *at + piece.len() as u64 > from);
@@ -64,7 +64,7 @@ impl Gathered {
         }
     }
 
-    /// Fills `out` with what is to stand at `offset`, if all of that is here.
+    /// Fills `out` from `offset` if one extent covers the whole range.
     pub(super) fn read(&self, offset: u64, out: &mut [u8]) -> Found {
         let end = offset + out.len() as u64;
         let before = self.pieces.range(..end).next_back();
@@ -76,8 +76,8 @@ impl Gathered {
         read(before.map(|last| (self.leaving[last].0, &*self.leaving[last].1)), offset, out)
     }
 
-    /// The next part to be written: as much as a disk writes in the time of `bytes` that lie side by side.
-    /// Until [`Self::left`] it is shown here.
+    /// Takes the next batch, which costs about as much as `bytes` of sequential writing. It stays readable
+    /// until [`Self::left`].
     pub(super) fn take_part(&mut self, bytes: usize) -> Option<Part> {
         if self.pieces.range(self.reached..).next().is_none() {
             self.reached = 0;
@@ -97,12 +97,12 @@ impl Gathered {
         (!self.leaving.is_empty()).then(|| Arc::clone(&self.leaving))
     }
 
-    /// The part that was taken is in the file.
+    /// Drops the batch in flight after it has been written.
     pub(super) fn left(&mut self) {
         self.leaving = Part::default();
     }
 
-    /// The part that was taken is not in the file, and stays here, under what has come since.
+    /// Puts the unwritten batch back, beneath any newer writes.
     pub(super) fn stays(&mut self) {
         let (newer, leaving) =
             (core::mem::take(&mut self.pieces), core::mem::take(&mut self.leaving));
@@ -114,7 +114,7 @@ impl Gathered {
     }
 }
 
-/// Reads of pieces, the last of which that begins before the end is `last`.
+/// Reads from `last`, the last extent that starts before the end of the range.
 fn read(last: Option<(u64, &[u8])>, offset: u64, out: &mut [u8]) -> Found {
     let Some((at, piece)) = last.filter(|(at, piece)| at + piece.len() as u64 > offset) else {
         return Found::InFile;
@@ -129,7 +129,7 @@ fn read(last: Option<(u64, &[u8])>, offset: u64, out: &mut [u8]) -> Found {
     }
 }
 
-/// A distance within a piece; what is further is past every end.
+/// Converts an offset within an extent to an index, saturating.
 fn index(distance: u64) -> usize {
     usize::try_from(distance).unwrap_or(usize::MAX)
 }
@@ -149,7 +149,7 @@ mod tests {
     }
 
     proptest! {
-        /// Pieces of any length, over each other, with parts leaving in between.
+        /// Interleaves overlapping writes of any length with flushes.
         #[test]
         fn it_and_the_file_show_what_a_file_alone_would(
             writes in prop::collection::vec((0..FILE_BYTES, 1..12_usize, 0..3_u8), 1..60),

@@ -1,8 +1,8 @@
-//! The file's pages, on their way to it.
+//! A buffered file flushes redb's pages in batches.
 //!
-//! While redb writes it holds locks that its readers need. So a disk that takes nothing, because it is full
-//! or stands still, is not waited for there, but before the next [transaction](Pages::make_room) and in a
-//! sync. What comes until then is kept in memory. That takes a thread that writes: without one, writes wait.
+//! redb holds locks that its readers need while it writes. A full or stalled disk therefore blocks only syncs
+//! and the start of the next [transaction](Pages::make_room); until then, writes stay in memory. This needs
+//! the writer thread: without it, writes block.
 
 use core::time::Duration;
 use std::io;
@@ -14,37 +14,36 @@ use super::gathered::{Found, Gathered, Part};
 use crate::disk::DiskFile;
 use crate::exhausted::is_full;
 
-/// How much is left to one sync, as far as it lies side by side. The journal's own syncs, for which clients
-/// wait, queue behind it.
+/// The most sequential data written per sync. Clients wait for journal syncs, which queue behind it.
 const PART_BYTES: usize = 1 << 20;
 
-/// How long a disk may take for a part before it counts as one that takes nothing.
+/// The disk counts as stalled if a flush takes longer than this.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
-/// How many times the room may be gathered while the disk takes nothing. A transaction of the materializer
-/// changes half of the room, and a commit hands over as much as redb holds back: another room.
+/// The buffer limit during a stall, as a multiple of its capacity. A materializer transaction dirties half a
+/// capacity, and a commit flushes redb's own buffer, which is one more.
 const ROOMS_MAX: usize = 3;
 
-/// A file and what is gathered for it.
+/// A file and its write buffer.
 #[derive(Debug)]
 pub(super) struct Pages {
     pub(super) file: Arc<dyn DiskFile>,
-    /// How much may be gathered.
+    /// The normal size limit of the buffer.
     room_bytes: usize,
     has_thread: bool,
     gathered: Mutex<Gathered>,
-    /// Told when more than half of the room is taken, and at the end.
+    /// Notified when the buffer is more than half full, and on shutdown.
     changed: Condvar,
-    /// Told when a part is in the file.
+    /// Notified when a batch has been written.
     has_left: Condvar,
-    /// Whether the disk has taken nothing for a while.
+    /// True if the disk has accepted no writes for a while.
     is_stalled: AtomicBool,
-    /// Held by who writes to the file. Locked before `gathered`, never while holding it.
+    /// Held while writing to the file. Lock it before `buffer`, never after.
     writing: Mutex<()>,
-    /// The cause of the first write or sync that failed. redb may only hear of the next one.
+    /// The cause of the first failed write or sync. redb may see only a later failure.
     failure: OnceLock<io::ErrorKind>,
     has_ended: AtomicBool,
-    /// Whether what finds no room on the disk stays here for now.
+    /// True while writes that hit a full disk may stay buffered.
     may_stay: AtomicBool,
 }
 
@@ -66,8 +65,8 @@ impl Pages {
         }
     }
 
-    /// Does `work`, which changes nothing that a crash must not undo. Of what it writes and syncs, what
-    /// finds no room on the disk stays in memory until the next sync after it.
+    /// Runs `work`, whose writes must be safe to lose in a crash. On a full disk they stay in memory until
+    /// the first sync after `work`.
     pub(super) fn without_room<T>(&self, work: impl FnOnce() -> T) -> T {
         self.may_stay.store(true, Ordering::Release);
         let done = work();
@@ -90,8 +89,7 @@ impl Pages {
         self.file.read_exact_at(out, offset)
     }
 
-    /// Takes in what is to stand at `offset`. Where there is no room for it, a part is written first, unless
-    /// the disk takes nothing.
+    /// Buffers a write. If that overfills the buffer, waits for a flush unless the disk is stalled.
     pub(super) fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         self.check()?;
         let mut gathered = lock(&self.gathered);
@@ -122,7 +120,7 @@ impl Pages {
         }
     }
 
-    /// Writes what is gathered beyond the room. Waits for the disk, so redb must hold no lock.
+    /// Flushes until the buffer is within its capacity. Blocks on the disk, so redb must hold no lock.
     pub(super) fn make_room(&self) -> io::Result<()> {
         while lock(&self.gathered).bytes() > self.room_bytes {
             if !self.write_part(&lock(&self.writing))? {
@@ -138,18 +136,18 @@ impl Pages {
         self.file.set_len(len_bytes)
     }
 
-    /// Writes everything, and makes it durable with the file's length.
+    /// Flushes the buffer and makes the file's content and length durable.
     pub(super) fn sync(&self) -> io::Result<()> {
         let writing = lock(&self.writing);
         let mut parts = 0;
         while self.write_part(&writing)? {
             parts += 1;
         }
-        // The last part's sync was one of the whole file.
+        // The last batch already synced the whole file.
         if parts > 0 { Ok(()) } else { self.try_to(|file| file.sync_data()) }
     }
 
-    /// Writes a part whenever more than half of the room is taken, until [`Self::end`] or an error.
+    /// Flushes a batch whenever the buffer is more than half full, until [`Self::end`] or an error.
     pub(super) fn write_aside(&self) -> io::Result<()> {
         loop {
             let mut gathered = lock(&self.gathered);
@@ -171,8 +169,8 @@ impl Pages {
         self.changed.notify_all();
     }
 
-    /// Writes and syncs the next part; whether there was one that could be. What fails is shown from memory
-    /// for ever.
+    /// Writes and syncs the next batch. Returns false if none was written. A failed batch stays readable in
+    /// memory.
     fn write_part(&self, _writing: &MutexGuard<'_, ()>) -> io::Result<bool> {
         self.check()?;
         let Some(part) = lock(&self.gathered).take_part(PART_BYTES) else { return Ok(false) };
@@ -208,7 +206,7 @@ impl Pages {
     }
 }
 
-/// Is told where what it stands for does not come to its end: by an error or by a panic.
+/// A guard that records a failure if I/O ends in an error or a panic.
 struct Failure<'a> {
     told: &'a OnceLock<io::ErrorKind>,
     kind: io::ErrorKind,
@@ -220,7 +218,7 @@ impl Drop for Failure<'_> {
     }
 }
 
-/// Writes what lies side by side at once.
+/// Writes a batch, coalescing adjacent extents.
 fn write_out(file: &dyn DiskFile, part: &Part) -> io::Result<()> {
     let (mut at, mut run) = (part.first().map_or(0, |(offset, _)| *offset), Vec::new());
     for (offset, piece) in part.iter() {
@@ -234,7 +232,7 @@ fn write_out(file: &dyn DiskFile, part: &Part) -> io::Result<()> {
     file.write_all_at(&run, at)
 }
 
-/// What a panic leaves half done is told by [`Failure`], so a poisoned lock is as good as any.
+/// Ignores lock poisoning: [`Failure`] records any I/O that a panic interrupts.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

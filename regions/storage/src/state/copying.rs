@@ -1,6 +1,6 @@
-//! Writing a state file from the beginning, in the order of its keys: for copies of a region.
+//! These methods bulk-load a new state file in key order, to copy a region.
 //!
-//! What is written piece by piece is no state before [`State::conclude`] has said of when it is.
+//! The file is not a valid state until [`State::conclude`] records its checkpoint.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::{CONTESTED, ITEMS, Materialized, State, requests, write_meta};
 use crate::StorageError;
 use crate::item_bytes::ItemBytes;
 
-/// An item's key and its state, and whether that may remember removals.
+/// An item's key, its state, and a flag that is true if it may hold tombstones.
 pub(crate) type Row = (ItemBytes, Arc<ItemState>, bool);
 
 impl State {
@@ -31,14 +31,14 @@ impl State {
         Ok(transaction.commit()?)
     }
 
-    /// Adds answers to named requests, durably.
+    /// Adds idempotency records, durably.
     pub(crate) fn add_requests(&self, records: &[KeptRecord]) -> Result<(), StorageError> {
         let transaction = self.database.begin_write()?;
         requests::write(&transaction, records, &[])?;
         Ok(transaction.commit()?)
     }
 
-    /// Forgets who the members are, durably.
+    /// Clears the member list, durably.
     pub(crate) fn leave_members(&self, of: Materialized) -> Result<(), StorageError> {
         let before = of.catalog.clone();
         let without =
@@ -49,11 +49,11 @@ impl State {
         Ok(transaction.commit()?)
     }
 
-    /// Says what all that was added is the state of, in one durable two-phase commit.
+    /// Records the checkpoint of the loaded data in one durable two-phase commit.
     pub(crate) fn conclude(&self, of: &Materialized) -> Result<(), StorageError> {
         let mut transaction = self.database.begin_write()?;
         transaction.set_quick_repair(true);
-        // Without an item, too, whoever reads finds its tables.
+        // Readers expect these tables even if there are no items.
         transaction.open_table(ITEMS)?;
         transaction.open_table(CONTESTED)?;
         write_meta(&transaction, &Catalog::default(), of)?;

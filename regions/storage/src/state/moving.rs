@@ -1,9 +1,8 @@
-//! Moving a layer into the state: durable all at once, and written part by part.
+//! This module writes a layer to the state in several transactions that become durable atomically.
 //!
-//! Pages that a transaction has changed leave redb's memory for the file when they take more than half of
-//! its cache, and are read and written once more when it commits. So no transaction changes more than a
-//! quarter. All but the last are committed without becoming durable: the last makes the others so, and a
-//! crash before it undoes them. Nobody reads meanwhile, since views keep the snapshot from before.
+//! redb spills dirty pages once they exceed half its cache, then reads and rewrites them at commit. Each
+//! transaction therefore dirties at most a quarter. Only the last commit is durable: it covers the earlier
+//! ones, and a crash before it undoes them. Views keep the previous snapshot meanwhile.
 
 use core::ops::Bound;
 use std::collections::BTreeMap;
@@ -20,11 +19,11 @@ use crate::item_bytes::table_bytes;
 use crate::layer::Layer;
 
 impl State {
-    /// Moves the newest entries of `layer` into the database, durably.
+    /// Durably writes the newest entries of `layer`. Returns the number of rows that garbage collection
+    /// deleted.
     ///
-    /// `before` and `after` say what the state held and holds; tables that only `before` has are
-    /// emptied, and entries of tables that `after` has not are left out. So are removals that are
-    /// forgotten then; `sweep` says of which rows beside. Answers how many rows are gone for that.
+    /// Empties the tables dropped between `before` and `after`, and skips their entries. Collects tombstones
+    /// within the horizon from the written rows and from those that `sweep` visits.
     pub(crate) fn materialize(
         &self,
         layer: &Arc<Layer>,
@@ -33,11 +32,10 @@ impl State {
         sweep: &mut Sweep,
     ) -> Result<u64, StorageError> {
         let moving = Moving::new(layer, before, after, self.cache_bytes / 4);
-        // Where the disk has lied while the region was stopped in good order, it is met only here.
+        // A clean shutdown skips the integrity check, so damage may first appear here.
         let moved = guarded(|| self.move_in(moving, sweep));
         moved.inspect_err(|error| {
-            // Closing it would make durable what was moved in so far. After an error of the disk redb
-            // writes no more.
+            // Closing would make the partial layer durable. After an I/O error, redb writes nothing anyway.
             if !error.is_refused_by_disk() {
                 self.database.leave();
             }
@@ -72,8 +70,8 @@ impl State {
         }
     }
 
-    /// Pages of the state before the last are free only with a commit that begins after nobody reads
-    /// them any more. Without one of its own a third state would be written beside those two.
+    /// Commits an empty transaction to free the pages of the second-to-last state. redb frees them only in a
+    /// commit that starts after their last reader ends; otherwise the file would hold three states.
     fn free_what_nobody_reads(&self) -> Result<(), StorageError> {
         let mut transaction = self.database.begin_write()?;
         transaction.set_quick_repair(true);
@@ -81,18 +79,17 @@ impl State {
     }
 }
 
-/// A layer on its way into the state.
+/// The progress of writing one layer.
 struct Moving<'a> {
     layer: &'a Layer,
     before: &'a Catalog,
     after: &'a Materialized,
-    /// Up to where removals are forgotten in each table, and whether they ever are, by the beginning of its
-    /// items' keys.
+    /// For each table prefix, the collection horizon and whether the table collects tombstones at all.
     tables: BTreeMap<[u8; 8], (&'a VersionVector, bool)>,
     part_bytes: usize,
-    /// How many items there were.
+    /// The number of items processed.
     written: usize,
-    /// Of how many nothing is left.
+    /// The number of items collected entirely.
     forgotten: u64,
 }
 
@@ -111,7 +108,7 @@ impl<'a> Moving<'a> {
         Self { layer, before, after, tables, part_bytes, written: 0, forgotten: 0 }
     }
 
-    /// Writes the items from `from` on. Answers the last one's key where a part ends there.
+    /// Writes items starting at `from`. Returns the last key if the transaction fills up.
     fn write_part(
         &mut self,
         rows: &mut Rows<'_>,
@@ -119,7 +116,7 @@ impl<'a> Moving<'a> {
     ) -> Result<Option<Box<[u8]>>, StorageError> {
         for (entry, state) in self.layer.newest(from.as_ref().map(|key| &**key)) {
             let key = entry.key();
-            // A table may have come and gone within the layer.
+            // The table may have been created and dropped within this layer.
             let table = key.first_chunk().and_then(|table| self.tables.get(table));
             let Some((cut, forgets)) = table else { continue };
             self.written += 1;

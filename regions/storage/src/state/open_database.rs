@@ -1,10 +1,9 @@
-//! An open database, and how it is closed where its disk has lied.
+//! This wrapper closes a database safely even if its file is damaged.
 //!
-//! Closing a database writes to its file. Where what is there is damaged, redb may panic over that, and
-//! a panic while something else unwinds ends the process without a word. So a file that is known to be
-//! damaged is left as it is, and a panic over one that is not goes no further than here: nothing is
-//! lost by it, since every commit is durable by itself and the next start looks at what is there. Only
-//! a region whose state was closed has stopped in good order.
+//! Closing writes to the file, and redb may panic on damage. A panic during unwinding would abort the
+//! process. So a file with known damage is never closed, and any other panic on close is caught. No data is
+//! lost: commits are durable without a close, and the next start inspects the file. A shutdown counts as
+//! clean only if the close succeeds.
 
 use core::ops::{Deref, DerefMut};
 use core::sync::atomic::{AtomicBool, Ordering};
@@ -18,11 +17,11 @@ use crate::redb_backend::PagesHandle;
 
 #[derive(Debug)]
 pub(super) struct OpenDatabase {
-    /// There until it is dropped.
+    /// `None` only after closing.
     database: Option<Database>,
     pages: PagesHandle,
     is_damaged: AtomicBool,
-    /// The region that runs on it, where one does.
+    /// The run marker, if a region runs on this database.
     running: Option<Running>,
 }
 
@@ -31,18 +30,18 @@ impl OpenDatabase {
         Self { database: Some(database), pages, is_damaged: AtomicBool::new(false), running: None }
     }
 
-    /// Begins a transaction, once the disk has taken what those before it have written.
+    /// Begins a transaction once the write buffer is within its capacity.
     pub(super) fn begin_write(&self) -> Result<WriteTransaction, StorageError> {
         self.pages.make_room().map_err(redb::StorageError::Io)?;
         Ok(self.deref().begin_write()?)
     }
 
-    /// Says that a region runs on it until it is closed.
+    /// Attaches the run marker, which a clean close removes.
     pub(super) fn runs(&mut self, running: Running) {
         self.running = Some(running);
     }
 
-    /// Closes it, which writes to the file once more.
+    /// Closes the database, which writes to the file once more.
     pub(super) fn close(mut self) -> Result<(), StorageError> {
         self.end()
     }
@@ -60,7 +59,7 @@ impl OpenDatabase {
         Ok(())
     }
 
-    /// Leaves the file as it is from here on: it is never closed, nor is its memory given back.
+    /// Abandons the file: the database is never closed, and its memory is leaked.
     pub(super) fn leave(&self) {
         self.is_damaged.store(true, Ordering::Relaxed);
     }
@@ -102,7 +101,7 @@ mod tests {
 
     const ROWS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("rows");
 
-    /// All but the first page are overwritten when it is closed, and none of them is remembered.
+    /// Corrupts all pages but the first before closing, with the cache disabled.
     #[test]
     fn a_file_that_was_damaged_meanwhile_is_closed_without_a_panic_and_not_in_good_order() {
         let directory = tempfile::tempdir().unwrap();

@@ -1,13 +1,12 @@
-//! Rows of which nothing is left once removals are forgotten.
+//! The sweep collects tombstones from stored rows.
 //!
-//! An index names the rows that may remember removals: a hint, which a row is added to as it is
-//! written and leaves when it is looked at. When the cut has moved the index is gone through
-//! once more, piece by piece, each together with a layer that is moved into the state; so the
-//! rows that go keep pace with those that come, and nothing else waits for it. How far it has
-//! come is not stored: after a restart it begins anew.
+//! An index lists the rows that may hold tombstones. Writes add to it, and the sweep removes from it. Each
+//! advance of the collection horizon triggers a pass over the index, one slice per materialized layer.
+//! Collection thus keeps pace with writes and blocks nothing else. Progress is not stored, so a restart
+//! begins a new pass.
 //!
-//! Only the cut in the state itself counts. What the journal still holds is replayed upon these
-//! rows, and in it the cut may come after changes that still need what it forgets.
+//! Only the horizon stored in the state counts. A horizon in the journal may follow changes whose replay
+//! still needs the tombstones.
 
 use core::ops::Bound;
 use std::sync::Arc;
@@ -18,25 +17,25 @@ use tombolo_causality::VersionVector;
 use super::rows::Rows;
 use crate::StorageError;
 
-/// The keys of items that may remember removals.
+/// The keys of items that may hold tombstones.
 pub(super) const REMOVALS: TableDefinition<'static, &[u8], ()> = TableDefinition::new("removals");
 
-/// Rows that are looked at with every layer, beside as many as it has items.
+/// The rows visited per layer, in addition to one for each item written.
 const ROWS_AT_LEAST: usize = 4_096;
 
-/// How far the index has been gone through.
+/// The progress of a pass over the tombstone index.
 #[derive(Debug, Default)]
 pub(crate) struct Sweep {
-    /// With which cut.
+    /// The latest collection horizon.
     cut: VersionVector,
-    /// The last key that was looked at, while it is gone through.
+    /// The last key visited, or `None` between passes.
     after: Option<Box<[u8]>>,
-    /// Whether it is to be gone through from the beginning once more.
+    /// True if another full pass is needed.
     is_due: bool,
 }
 
 impl Sweep {
-    /// Forgets removals up to `cut` in the next rows, and answers how many are gone.
+    /// Collects tombstones within `horizon` from the next rows. Returns the number of rows deleted.
     pub(super) fn go_on(
         &mut self,
         rows: &mut Rows<'_>,
@@ -74,19 +73,19 @@ impl Sweep {
     }
 }
 
-/// What a row is then.
+/// The state of a row after collection.
 enum Left {
-    /// Gone.
+    /// The row was deleted.
     Nothing,
-    /// Without removals.
+    /// The row holds no tombstones.
     NoRemovals,
-    /// It remembers what lies beyond the cut.
+    /// The row still holds tombstones beyond the horizon.
     MoreToForget,
 }
 
 fn forget(rows: &mut Rows<'_>, key: &[u8], cut: &VersionVector) -> Result<Left, StorageError> {
     let Some(before) = rows.get(key)? else {
-        // It went with its table, or was gone when it would have been written.
+        // The row was dropped with its table, or collected when its layer was written.
         return Ok(Left::NoRemovals);
     };
     let Some(state) = Arc::clone(&before).forgotten(cut) else {

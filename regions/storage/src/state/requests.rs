@@ -1,4 +1,4 @@
-//! The answers to named requests, by the time at which they were given.
+//! This table stores idempotency records in time order.
 
 use core::ops::Bound;
 
@@ -10,13 +10,13 @@ use tombolo_replication::idempotency::KeptRecord;
 
 use crate::StorageError;
 
-/// By stamp, big-endian, then name.
+/// The key is the big-endian stamp followed by the idempotency key.
 const REQUESTS: TableDefinition<'static, &[u8; KEY_BYTES], &[u8]> =
     TableDefinition::new("requests");
 
 const KEY_BYTES: usize = 24;
 
-/// Adds records, then removes those that are `gone`.
+/// Adds `records`, then removes the `expired` ones.
 pub(super) fn write(
     transaction: &WriteTransaction,
     records: &[KeptRecord],
@@ -33,7 +33,7 @@ pub(super) fn write(
     Ok(())
 }
 
-/// All records, the earliest first.
+/// Reads all records, oldest first.
 pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<KeptRecord>, StorageError> {
     let requests = match transaction.open_table(REQUESTS) {
         Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Vec::new()),
@@ -42,10 +42,10 @@ pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<KeptRecord>, Sto
     requests.iter()?.map(|entry| decode(entry?.1.value())).collect()
 }
 
-/// An immutable state of the records.
+/// A snapshot of the records.
 pub(super) type Records = ReadOnlyTable<&'static [u8; KEY_BYTES], &'static [u8]>;
 
-/// The records as `transaction` sees them; nothing where there never were any.
+/// Opens the table, or returns `None` if it was never created.
 pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<Records>, StorageError> {
     match transaction.open_table(REQUESTS) {
         Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
@@ -53,7 +53,7 @@ pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<Records>, Sto
     }
 }
 
-/// Those behind `after`, the earliest first.
+/// Iterates over the records after `after`, oldest first.
 pub(super) fn behind(
     records: &Records,
     after: Option<RequestPlace>,

@@ -1,5 +1,5 @@
-//! The rows of items in one transaction, with what stands beside them: which are contested, which may
-//! remember removals, and the replicas that all of them name.
+//! This module writes item rows and maintains the contested index, the tombstone index and the shared replica
+//! table.
 
 use core::ops::Bound;
 use std::sync::Arc;
@@ -15,18 +15,18 @@ use crate::item_bytes::after_prefix;
 
 const REPLICAS: &str = "replicas";
 
-/// See the module.
+/// The item tables of one write transaction.
 pub(super) struct Rows<'a> {
     items: Table<'a, &'static [u8], &'static [u8]>,
     contested: Table<'a, &'static [u8], ()>,
-    /// The keys of items that may remember removals.
+    /// The keys of items that may hold tombstones.
     pub(super) removals: Table<'a, &'static [u8], ()>,
     meta: Table<'a, &'static str, &'static [u8]>,
     replicas: RowReplicas,
     changed_bytes: usize,
 }
 
-/// The least that changing a row changes of the file: its page.
+/// Changing a row dirties at least one page.
 const PAGE_BYTES: usize = 4096;
 
 impl<'a> Rows<'a> {
@@ -43,12 +43,12 @@ impl<'a> Rows<'a> {
         })
     }
 
-    /// How much of the file has been changed, at most, as far as items go.
+    /// Returns an upper estimate of the item bytes dirtied so far.
     pub(super) fn changed_bytes(&self) -> usize {
         self.changed_bytes
     }
 
-    /// The state of an item.
+    /// Returns the state of an item.
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
         let row = self.items.get(key)?;
         row.map(|row| decode(&self.replicas, row.value())).transpose()
@@ -63,7 +63,7 @@ impl<'a> Rows<'a> {
         }
         self.changed_bytes += PAGE_BYTES + row.len();
         let before = self.items.insert(key, &*row)?;
-        // The index hears of an item only when that changes, which is seldom.
+        // Update the index only if the contested flag changes, which is rare.
         match (before.is_some_and(|row| row_is_contested(row.value())), state.is_contested()) {
             (false, true) => drop(self.contested.insert(key, ())?),
             (true, false) => drop(self.contested.remove(key)?),
@@ -72,7 +72,7 @@ impl<'a> Rows<'a> {
         Ok(())
     }
 
-    /// Takes an item out.
+    /// Removes an item.
     pub(super) fn remove(&mut self, key: &[u8]) -> Result<(), StorageError> {
         self.changed_bytes += PAGE_BYTES;
         let before = self.items.remove(key)?;
@@ -82,7 +82,7 @@ impl<'a> Rows<'a> {
         Ok(())
     }
 
-    /// Takes all items out whose keys begin with `prefix`.
+    /// Removes all items whose keys start with `prefix`.
     pub(super) fn remove_all(&mut self, prefix: [u8; 8]) -> Result<(), StorageError> {
         let start = Bound::Included(&prefix[..]);
         let end = after_prefix(prefix);
@@ -94,7 +94,7 @@ impl<'a> Rows<'a> {
     }
 }
 
-/// The replicas that the rows there name.
+/// Reads the table of replicas that rows refer to.
 pub(super) fn read_replicas(
     meta: &impl ReadableTable<&'static str, &'static [u8]>,
 ) -> Result<RowReplicas, StorageError> {
@@ -103,7 +103,7 @@ pub(super) fn read_replicas(
     replicas.map_err(|source| StorageError::Decode { what: "replicas", source })
 }
 
-/// The state in a row.
+/// Decodes a row.
 pub(super) fn decode(replicas: &RowReplicas, row: &[u8]) -> Result<Arc<ItemState>, StorageError> {
     let state = replicas.decode_row(row).map(Arc::new);
     state.map_err(|source| StorageError::Decode { what: "item", source })

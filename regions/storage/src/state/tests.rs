@@ -1,4 +1,4 @@
-//! What materializing leaves in the database.
+//! These tests check the database after materialization.
 
 mod removals;
 
@@ -8,14 +8,14 @@ use super::*;
 use crate::KeyRange;
 use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
 
-/// Moves everything into the state.
+/// Commits and materializes all staged changes.
 fn materialize(region: &mut HandDriven) {
     region.commit();
     let rest = region.overlay.seal_rest().unwrap();
     region.install(&rest);
 }
 
-/// How many rows the database has.
+/// Counts the rows in the database.
 fn rows(region: &HandDriven) -> usize {
     region.view().snapshot.scan(Bound::Unbounded).unwrap().map(Result::unwrap).count()
 }
@@ -73,7 +73,7 @@ fn position_catalog_and_place_of_replay_come_back() {
     let region = region.reopen(NEVER_SEALS);
     let again = region.view();
     assert_eq!((view.position(), view.catalog()), (again.position(), again.catalog()));
-    // Nothing was replayed: all of it is in the state.
+    // The state holds everything, so no change was replayed.
     assert_eq!((region.overlay.bytes(), region.reader.end()), (0, end));
 }
 

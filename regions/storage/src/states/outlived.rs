@@ -1,13 +1,12 @@
-//! What an old copy of a directory gives up while it catches up by state, and what is not taken of one.
+//! This module keeps an old copy of a directory from resurrecting deleted data in a state transfer.
 //!
-//! Items may live in it whose removal all other regions have forgotten since: no state tells of that
-//! any more. But whoever gives its state has applied everything within its cut. So what was written
-//! here within that cut, and the giver does not show, was removed; also items of which it shows
-//! nothing at all. For a region that was merely away this never is so: as long as it was, it held the
-//! cut back.
+//! The copy may hold items whose tombstones all other regions have collected. The donor has applied every
+//! change within its collection horizon, so a local write within that horizon that the donor lacks must have
+//! been removed. This includes items that the donor does not list at all. A region that was merely offline is
+//! unaffected, because it held the horizon back.
 //!
-//! The same holds where the giver is the old copy, and has yet to catch up itself: all within the cut of
-//! the region that takes was applied there, so what only the giver shows of that was removed.
+//! The rule also applies in reverse if the donor is the old copy: a write within the recipient's horizon that
+//! only the donor holds was removed.
 
 use std::sync::Arc;
 
@@ -20,14 +19,16 @@ use tombolo_replication::{ItemKey, Key, TableId};
 use super::States;
 use crate::{ListingLimits, StorageError};
 
-/// Own items that are looked at together.
+/// The limits for one chunk of local items.
 const PIECE: ListingLimits =
     ListingLimits { items_max: 1_024, bytes_max: 1 << 20, row_bytes_max: usize::MAX };
 
 impl States<'_> {
-    /// Gives up a piece of what [`Self::take`] would of items that `part` does not list, and lets the span of
-    /// `giver` go on behind it; answers whether there is more. Others may have removed any number of items
-    /// between two that they list, so whoever takes that part makes each piece durable by itself before.
+    /// Prunes one chunk of the items that `part` omits, as [`Self::take`] would, and advances the span of
+    /// `donor`. Returns true if more remain.
+    ///
+    /// Any number of deleted items may lie between two listed ones, so the caller commits each chunk before
+    /// it imports the part.
     pub fn give_up_unlisted(
         &mut self,
         part: &Content,
@@ -39,8 +40,8 @@ impl States<'_> {
         Ok(giver.span.is_some())
     }
 
-    /// Gives up what was written within `cut` of items at the beginning of `span` that are not among `items`;
-    /// answers the rest of the span. Of each such item only that it was seen is left.
+    /// Discards writes within `horizon` from the first items of `span` that are not in `items`, keeping their
+    /// causal context. Returns the rest of the span.
     pub(super) fn give_up_piece(
         &mut self,
         table: TableId,
@@ -51,7 +52,7 @@ impl States<'_> {
             return Ok(None);
         }
         let view = self.overlay.views().load_full();
-        // Without the table nothing of it is here.
+        // An unknown table has no local items.
         let Some((held, is_all)) = view.states(&span, PIECE)? else { return Ok(None) };
         let last = held.last().filter(|_| !is_all);
         let rest = last.and_then(|(last, _)| span.cut(last));
@@ -67,14 +68,14 @@ impl States<'_> {
         Ok(rest)
     }
 
-    /// Up to where removals are forgotten here, where `giver` has yet to hear of some of them.
+    /// Returns the local collection horizon if this region has reached it and `donor` has not.
     pub(super) fn unheard_by(&self, giver: &Giver, table: &TableId) -> Option<VersionVector> {
         let cut = self.machine.catalog().cut_in(table);
         let is_unheard = !giver.shows.descends(cut) && self.machine.applied().descends(cut);
         is_unheard.then(|| cut.clone())
     }
 
-    /// An item without what was written of it within `cut`, and `theirs` does not tell of.
+    /// Returns `ours` without the writes within `horizon` that `theirs` lacks.
     pub(super) fn left_of(
         &self,
         mut ours: Arc<ItemState>,

@@ -1,4 +1,4 @@
-//! Opening: what is replayed, and what is refused.
+//! These tests check replay and the refusal of incomplete directories.
 
 mod set_aside;
 mod taken;
@@ -15,7 +15,7 @@ use crate::hand_driven::{HandDriven, NEVER_SEALS, SEALS_EACH_GROUP, item, open, 
 
 const STATE: &str = "state.redb";
 
-/// A region whose counter was incremented `count` times, one group each.
+/// Returns a region whose counter was incremented in `count` separate groups.
 fn counted(options: OverlayOptions, count: i64) -> (HandDriven, ItemKey) {
     let mut region = HandDriven::begin(options);
     let k = item(region.define("hits", DataType::Counter), "k");
@@ -28,7 +28,7 @@ fn counted(options: OverlayOptions, count: i64) -> (HandDriven, ItemKey) {
     (region, k)
 }
 
-/// Moves everything into the state and lets go of the journal before it.
+/// Returns a fully materialized region whose old segments are released.
 fn released(options: OverlayOptions) -> HandDriven {
     let (mut region, _) = counted(options, 40);
     if let Some(rest) = region.overlay.seal_rest() {
@@ -59,8 +59,7 @@ fn replay_gives_back_view_leader_and_tables() {
     assert_eq!(region.leader.catalog(), before.catalog());
 }
 
-/// Regression: layers were sealed during replay and never materialized, so that the overlay grew
-/// with the journal.
+/// The overlay must not grow with the length of the journal.
 #[test]
 fn replay_materializes_what_grows_too_large() {
     let mut region = HandDriven::begin(NEVER_SEALS);
@@ -75,14 +74,13 @@ fn replay_materializes_what_grows_too_large() {
     assert!(all_bytes > 10 * options.seal_bytes);
     assert!(region.overlay.bytes() < 2 * options.seal_bytes);
     assert_eq!(shown(&region.view(), &item(table, "0")), Some(0));
-    // The next start has that much less to replay.
+    // The next start replays only the rest.
     let region = region.reopen(NEVER_SEALS);
     assert!(region.overlay.bytes() < 2 * options.seal_bytes);
     assert_eq!(shown(&region.view(), &item(table, "99")), Some(99));
 }
 
-/// Regression: a start waited until every full layer was in the state, which takes longer the more items
-/// there are.
+/// Startup must not wait for materialization, which slows down as the state grows.
 #[test]
 fn a_full_layer_of_the_journal_waits_for_the_materializer() {
     let mut region = HandDriven::begin(NEVER_SEALS);
@@ -103,7 +101,7 @@ fn a_full_layer_of_the_journal_waits_for_the_materializer() {
     assert_eq!([0, 99].map(|at| shown(&view, &item(table, &at.to_string()))), [Some(0), Some(99)]);
 }
 
-/// An item that is written again and again takes no more room, and its changes are replayed.
+/// Rewriting one item uses no more memory, but it lengthens replay.
 #[test]
 fn a_layer_is_sealed_for_what_it_stands_for_in_the_journal_too() {
     let options = OverlayOptions { replay_bytes: 500, ..NEVER_SEALS };
@@ -143,8 +141,7 @@ fn a_directory_that_lost_its_journal_is_refused() {
     assert!(matches!(error, StorageError::Lost { what: "journal" }), "{error}");
 }
 
-/// Its database is one, but has never had anything in it, and the journal no longer begins at the
-/// beginning.
+/// The database is valid but empty, and the journal's first segments are released.
 #[test]
 fn another_ones_empty_state_is_not_taken_for_the_lost_one() {
     let other = HandDriven::begin(NEVER_SEALS);
@@ -158,7 +155,7 @@ fn another_ones_empty_state_is_not_taken_for_the_lost_one() {
     assert!(matches!(error, StorageError::Lost { what: "state" }), "{error}");
 }
 
-/// Only the end of the journal, as an old copy put back would have it.
+/// An older copy replaces the journal, so its end is missing.
 #[test]
 fn a_journal_that_ends_before_the_state_does_is_refused() {
     let older = HandDriven::begin(NEVER_SEALS);
@@ -189,8 +186,7 @@ fn a_state_older_than_the_journal_reaches_back_is_refused() {
     assert!(matches!(error, StorageError::Mismatched { .. }), "{error}");
 }
 
-/// Regression: a directory whose identity was gone lost its state too, as that of a beginning cut
-/// short.
+/// A lost identity must not pass for an interrupted creation, which would discard the state.
 #[test]
 fn a_directory_that_lost_its_identity_is_refused_and_keeps_the_rest() {
     let (region, k) = counted(SEALS_EACH_GROUP, 40);
@@ -240,7 +236,7 @@ fn remembered(region: &mut HandDriven, request: &NamedRequest) -> Option<u64> {
     region.leader.repeated(&(*request).into()).unwrap().map(|kept| kept.dot.seq)
 }
 
-/// From the journal, from the state, and from the state when the journal has let go of it.
+/// Recovers records first from the journal, then from both the state and the journal.
 #[test]
 fn answers_to_named_requests_are_found_again_wherever_they_lie() {
     let mut region = HandDriven::begin(NEVER_SEALS);

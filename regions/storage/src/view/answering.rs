@@ -1,4 +1,4 @@
-//! What a view answers a peer that catches up by it, or compares itself with it.
+//! A view answers peers' requests for state transfer and reconciliation.
 
 use std::sync::Arc;
 
@@ -12,12 +12,12 @@ use tombolo_replication::{Digest, Key};
 use super::View;
 use crate::{ListingLimits, StorageError};
 
-/// The answer to an offer, and the states offered that are to be joined here.
+/// The reply to an offer, and the offered states to join locally.
 pub type OfferAnswered = (Offered, Vec<(Key, Arc<ItemState>)>);
 
 impl View {
-    /// The part that was pulled. Where this region catches up itself, its items may have seen more
-    /// than it shows: that goal is for the caller to add.
+    /// Returns the requested part of a state transfer. If this region is itself catching up, its items may be
+    /// ahead of its position, and the caller must add its goal.
     pub fn part(&self, pull: Pull, limits: ListingLimits) -> Result<Pulled, StorageError> {
         let Pull { request, what } = pull;
         let (content, is_last) = match what {
@@ -48,7 +48,7 @@ impl View {
         Ok(Pulled { request, until, content, is_last })
     }
 
-    /// Whether what is shown of a span is the same, and otherwise what is.
+    /// Compares a span with a peer's digest, and lists the local items if they differ.
     pub fn compare(
         &self,
         compare: Compare,
@@ -66,7 +66,7 @@ impl View {
         Ok(Compared { request, vector: VersionVector::clone(self.vector()), answer })
     }
 
-    /// What is here of the items that are offered, and which of the states offered belong here.
+    /// Returns the local states of the offered items, and selects the offered states to join.
     pub fn answer(
         &self,
         offer: &Offer,

@@ -1,7 +1,7 @@
-//! The items that are contested, found without walking all of them.
+//! An index finds contested items without a full scan.
 //!
-//! Each layer and the state keep the keys of items that had more than one live write; a key may
-//! stand there longer than that is so. What is answered is what this view shows of each.
+//! Each layer and the state list the keys of items that had several live writes. Entries may be stale, so the
+//! view checks each item.
 
 use core::iter::Peekable;
 use core::ops::Bound;
@@ -15,25 +15,24 @@ use super::{View, key_of};
 use crate::StorageError;
 use crate::item_bytes::{TABLE_BYTES, item_bytes, table_bytes};
 
-/// An item whose writes may have lost to each other.
+/// An item that may have conflicting live writes.
 #[derive(Clone, Debug)]
 pub struct ContestedItem {
-    /// Its table.
+    /// The item's table.
     pub table: Arc<TableDefinition>,
-    /// The item.
+    /// The item's key.
     pub item: ItemKey,
-    /// Its state; nothing where it is no longer contested.
+    /// The item's state, or `None` if it is no longer contested.
     pub state: Option<Arc<ItemState>>,
 }
 
 type Keys = Peekable<Box<dyn Iterator<Item = Result<Box<[u8]>, StorageError>>>>;
 
 impl View {
-    /// The items of `table`, or of all tables, that the index of contested items names, in the
-    /// order in which they are stored: all from `from` on, included.
+    /// Iterates in storage order over the indexed items of `table`, or of all tables, starting at `from`
+    /// inclusive.
     ///
-    /// Each costs a look-up; those that are no longer contested are named all the same, so that the
-    /// caller can bound how many are looked at.
+    /// Each item costs a lookup. Stale entries are returned too, so that the caller can bound the work.
     pub fn contested(
         &self,
         table: Option<&Arc<TableDefinition>>,
@@ -54,7 +53,8 @@ impl View {
             Err(error) => Some(Err(error)),
             Ok(key) => {
                 let table = key.first_chunk::<TABLE_BYTES>().and_then(|t| tables.get(t)).cloned();
-                // Rows of a dropped table may wait to be emptied; past the one asked for is the end.
+                // An unknown prefix ends a single-table scan. Otherwise it belongs to a dropped table and is
+                // skipped.
                 if table.is_none() && is_one { None } else { Some(Ok((key, table))) }
             }
         });
@@ -74,7 +74,7 @@ impl View {
         Ok(ContestedItem { table, item, state })
     }
 
-    /// The keys that layers and state name, each once, in order.
+    /// Merges the indexes of the layers and the state in key order, without duplicates.
     fn contested_keys(
         &self,
         from: &Bound<Box<[u8]>>,
@@ -90,7 +90,7 @@ impl View {
     }
 }
 
-/// The smallest key among the sources, taken from each that has it.
+/// Pops the smallest key from every source that has it.
 fn next_of(sources: &mut [Keys]) -> Option<Result<Box<[u8]>, StorageError>> {
     let mut smallest: Option<Box<[u8]>> = None;
     for source in &mut *sources {

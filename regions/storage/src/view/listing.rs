@@ -1,4 +1,4 @@
-//! What a view shows of a span of keys: whole states, or what stands for them.
+//! A view lists a span of keys in bounded pages of states or digests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,24 +14,23 @@ use tombolo_replication::{Digest, ItemKey, Key, TableId};
 use super::View;
 use crate::{KeyRange, StorageError};
 
-/// What a row costs of which nothing is compared.
+/// The cost charged for a row that has nothing to compare.
 const FORGOTTEN_BYTES: usize = 64;
 
-/// How much is listed or held at once.
+/// The limits of one page.
 #[derive(Clone, Copy, Debug)]
 pub struct ListingLimits {
-    /// Items, at most.
+    /// The most items.
     pub items_max: usize,
-    /// Encoded states that are gone through, in bytes; the one that goes past it is the last.
+    /// The budget for encoded states. A page may exceed it by one state.
     pub bytes_max: usize,
-    /// The longest encoded state that is told.
+    /// The largest encoded state that reconciliation sends.
     pub row_bytes_max: usize,
 }
 
 impl View {
-    /// Lists the beginning of `span`, and answers what is left of it; nothing where the table does
-    /// not exist. Each item stands for what is [compared](ItemState::compared) of it; one
-    /// of which that is nothing is not listed.
+    /// Lists the first page of `span` and returns the remaining span, or `None` if the table does not exist.
+    /// Each digest covers the [compared](ItemState::compared) part of an item; items without one are omitted.
     pub fn list(
         &self,
         mut span: Span,
@@ -62,7 +61,7 @@ impl View {
         Ok(Some((Listing { span, items, vector }, rest)))
     }
 
-    /// What is there of the first items of these, as many as fit: at least one.
+    /// Looks up as many of `keys` as fit in a page, and at least one.
     pub fn held(
         &self,
         table: TableId,
@@ -89,15 +88,15 @@ impl View {
     }
 }
 
-/// The states at the beginning of a span, and whether that is all of it.
+/// A page of item states, and a flag that is true on the last page.
 pub type StatesOfSpan = (Vec<(Key, Arc<ItemState>)>, bool);
 
-/// Answers to named requests, and whether that is all of them.
+/// A page of idempotency records, and a flag that is true on the last page.
 pub type RequestsBehind = (Vec<KeptRecord>, bool);
 
 impl View {
-    /// The states at the beginning of `span`, as many as fit, one in any case; nothing where the
-    /// table does not exist.
+    /// Returns the first page of states in `span`, or `None` if the table does not exist. An oversized first
+    /// state is returned alone.
     pub fn states(
         &self,
         span: &Span,
@@ -119,8 +118,8 @@ impl View {
         Ok(Some((items, true)))
     }
 
-    /// The answers to named requests behind `after`, the earliest first, as many as fit, one in any
-    /// case.
+    /// Returns a page of idempotency records after `after`, oldest first. An oversized first record is
+    /// returned alone.
     pub fn requests(
         &self,
         after: Option<RequestPlace>,
@@ -152,7 +151,7 @@ fn row_bytes(state: &ItemState) -> Result<usize, StorageError> {
 fn range(span: &Span) -> KeyRange {
     let range = span.after.clone().map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
     match &span.to {
-        // No key comes between this one and the one with a zero behind it.
+        // Appending a zero byte gives the next possible key, which makes the bound inclusive.
         Some(to) => range.before(format!("{}\0", to.as_str())),
         None => range,
     }

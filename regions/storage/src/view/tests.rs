@@ -1,4 +1,4 @@
-//! Layers and state read as one.
+//! These tests read the layers and the state through one view.
 
 use tombolo_datatypes::{DataType, Operation};
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::OverlayOptions;
 use crate::hand_driven::{HandDriven, NEVER_SEALS, SEALS_EACH_GROUP, item, number, shown};
 
-/// Keys with what is shown of them, as they are scanned.
+/// Returns the keys and their visible values in scan order.
 fn scanned(view: &View, table: TableId, after: Option<&str>) -> Vec<(String, Option<i64>)> {
     let after = after.map(|key| KeyRange::all().after(Key::new(key).unwrap()));
     within(view, table, &after.unwrap_or_default())
@@ -17,8 +17,8 @@ fn within(view: &View, table: TableId, range: &KeyRange) -> Vec<(String, Option<
     items.map(|(key, state)| (key.as_str().to_owned(), number(&state))).collect()
 }
 
-/// Four groups of writes: with [`SEALS_EACH_GROUP`] the first is in the state, the next two are in
-/// layers that wait, the last is in the active layer.
+/// Writes four groups. With [`SEALS_EACH_GROUP`], the first is in the state, the next two are in sealed
+/// layers, and the last is in the active layer.
 fn written(options: OverlayOptions) -> (HandDriven, TableId) {
     let mut region = HandDriven::begin(options);
     let table = region.define("notes", DataType::Register);
@@ -39,7 +39,7 @@ fn written(options: OverlayOptions) -> (HandDriven, TableId) {
 #[test]
 fn of_each_item_the_newest_is_shown_once_and_in_key_order() {
     let (mut region, table) = written(SEALS_EACH_GROUP);
-    // Staged, so not there yet.
+    // Staged writes are not visible yet.
     region.put(&item(table, "a"), 5);
     region.put(&item(table, "aa"), 5);
     let view = region.view();
@@ -114,7 +114,7 @@ fn the_digest_says_what_is_there_and_not_where_it_lies() {
     let (mut more, _) = written(NEVER_SEALS);
     more.put(&item(table, "a"), 2);
     more.commit();
-    // The same value by another write is another state.
+    // Writing the same value again produces a different state.
     assert_ne!(digests(&more), digests(&flat));
     more.operate(&item(table, "a"), Operation::Delete);
     more.commit();

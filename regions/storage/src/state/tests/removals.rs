@@ -1,4 +1,4 @@
-//! Rows of deleted items, and when they go.
+//! These tests check when tombstones are collected.
 
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::{ItemKey, TableId};
@@ -6,7 +6,7 @@ use tombolo_replication::{ItemKey, TableId};
 use super::{materialize, rows};
 use crate::hand_driven::{HandDriven, NEVER_SEALS, item, shown};
 
-/// A region with `count` items in its state, all of them deleted there.
+/// Returns a region whose state holds `count` deleted items.
 fn deleted(count: usize) -> (HandDriven, TableId, Vec<ItemKey>) {
     let mut region = HandDriven::begin(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
@@ -20,7 +20,7 @@ fn deleted(count: usize) -> (HandDriven, TableId, Vec<ItemKey>) {
     (region, table, items)
 }
 
-/// Something else is written and moved into the state.
+/// Writes and materializes an unrelated item.
 fn go_on(region: &mut HandDriven, table: TableId, value: i64) {
     region.put(&item(table, "other"), value);
     materialize(region);
@@ -32,7 +32,7 @@ fn deleted_items_are_gone_once_the_cut_has_moved_past_them_and_are_written_anew(
     go_on(&mut region, table, 1);
     assert_eq!(rows(&region), 101);
     region.agree_on_cut();
-    // Written and not yet in the state when the cut is: the row goes and comes again.
+    // This write shares a layer with the horizon, and its row must survive.
     region.put(&items[0], 8);
     materialize(&mut region);
     assert_eq!(rows(&region), 2);
@@ -63,7 +63,7 @@ fn a_crash_in_between_neither_brings_a_row_back_nor_hides_one() {
     region.agree_on_cut();
     region.put(&items[3], 5);
     region.commit();
-    // The cut is in the journal and not in the state.
+    // The horizon is journaled but not materialized.
     let region = region.reopen(NEVER_SEALS);
     assert_eq!((rows(&region), shown(&region.view(), &items[3])), (20, Some(5)));
     let mut region = region;
@@ -80,7 +80,7 @@ fn a_crash_in_between_neither_brings_a_row_back_nor_hides_one() {
     assert_eq!(rows(&region), 1);
 }
 
-/// The index is gone through piece by piece; what has not had its turn goes with later layers.
+/// Each layer sweeps only a slice of the index.
 #[test]
 fn more_rows_than_have_a_turn_at_once_go_one_layer_after_the_other() {
     let (mut region, table, _) = deleted(9_000);

@@ -1,4 +1,4 @@
-//! Changes that cannot be applied.
+//! These tests store and recover quarantined changes.
 
 use tombolo_causality::{Incarnation, ReplicaId};
 use tombolo_datatypes::{CounterDelta, DataType, DeltaBody, JsonText, Operation, Tally};
@@ -8,7 +8,7 @@ use tombolo_replication::{Body, Change, SetAside, TableId};
 use super::*;
 use crate::Found;
 
-/// A write of `other` to a register of `table`, with the delta of a counter in it.
+/// Forges a register write by `other` that carries a counter delta.
 pub(super) fn forged(other: &mut Leader, key: &str, table: TableId) -> Change {
     let put = Operation::Put(JsonText::from(1));
     let mut change = other.decide(1, Command::new(item(table, key), put), None).unwrap().change;
@@ -18,7 +18,7 @@ pub(super) fn forged(other: &mut Leader, key: &str, table: TableId) -> Change {
     change
 }
 
-/// From the journal, from the state, and from the state when the journal has let go of it.
+/// Recovers the quarantine first from the journal, then from the state.
 #[test]
 fn what_was_set_aside_is_found_again_wherever_it_lies_and_its_stream_goes_on() {
     let mut region = HandDriven::begin(NEVER_SEALS);
@@ -42,7 +42,7 @@ fn what_was_set_aside_is_found_again_wherever_it_lies_and_its_stream_goes_on() {
     let mut region = region.reopen(NEVER_SEALS);
     assert_eq!(**region.view().exceptions(), expected);
     assert_eq!(shown(&region.view(), &item(table, "l")), Some(2));
-    // The leader goes on from them as well: there is no room for one less than there may be.
+    // The recovered entry counts against the leader's quarantine limit.
     for _ in 1..Exceptions::CHANGES_MAX {
         region.take_in(forged(&mut other, "k", table));
     }
@@ -53,7 +53,7 @@ fn what_was_set_aside_is_found_again_wherever_it_lies_and_its_stream_goes_on() {
     assert!(matches!(refused, Err(NotApplied::TooManyExceptions { .. })), "{refused:?}");
 }
 
-/// A change that is set aside lies in the journal as it came, and is shipped on from there.
+/// Shippers relay a quarantined change from the journal, so its bytes must not change.
 #[test]
 fn what_was_set_aside_is_journaled_as_it_came() {
     let mut region = HandDriven::begin(NEVER_SEALS);
@@ -68,8 +68,8 @@ fn what_was_set_aside_is_journaled_as_it_came() {
     assert_eq!(run.changes, [sealed.bytes.to_vec()]);
 }
 
-/// Regression: tallies of replicas that nobody knows made a row that no writer could write, and the
-/// region stopped at it for ever.
+/// Tallies of unknown replicas could produce a row that cannot be encoded, which would stop the region
+/// permanently.
 #[test]
 fn what_names_writes_that_its_author_has_not_seen_is_set_aside_and_the_state_goes_on() {
     let mut region = HandDriven::begin(SEALS_EACH_GROUP);

@@ -1,4 +1,4 @@
-//! What comes of another region's states beside the changes.
+//! These tests import, store and recover states from other regions.
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{DataType, ItemState, Operation};
@@ -18,7 +18,7 @@ fn commit(region: &mut HandDriven) {
     }
 }
 
-/// What was joined has no place in any stream: it is replayed where it stood among the changes.
+/// A joined state has no sequence number and is replayed in journal order.
 #[test]
 fn a_joined_state_is_replayed_and_takes_no_place_in_a_stream() {
     for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
@@ -27,7 +27,7 @@ fn a_joined_state_is_replayed_and_takes_no_place_in_a_stream() {
         let before = region.view();
         region.operate(&k, Operation::Increment(1));
         commit(&mut region);
-        // As it was before the last increment.
+        // Stage the state from before the last increment.
         region.overlay.stage_joined(&k, joined).unwrap();
         commit(&mut region);
         let view = region.view();
@@ -58,8 +58,8 @@ fn a_state_that_was_joined_into_a_table_that_is_dropped_is_gone_with_it() {
     assert_eq!(region.view().get(&other).unwrap(), None);
 }
 
-/// Seed 1551052: the disk had lied about the end of catching up, and not about the file that told of it. Then
-/// the item may still be in the journal, or in the state already.
+/// A faulty disk may lose the end of a transfer but keep the removal of its record. The item may then be in
+/// the journal or in the state.
 #[test]
 fn a_state_that_has_seen_more_than_there_is_opens_only_where_the_region_catches_up() {
     for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
@@ -84,7 +84,7 @@ fn opens_only_where_the_region_catches_up(options: OverlayOptions) {
     open(&disk, Begun::Before, options).unwrap();
 }
 
-/// Everything of a region that another one pulls, in pieces of at most so many.
+/// Pulls all item keys and counts the idempotency records, in pages of `items_max`.
 fn pulled(region: &HandDriven, items_max: usize) -> (Vec<ItemKey>, usize) {
     let view = region.view();
     let limits = ListingLimits { items_max, bytes_max: 1 << 20, row_bytes_max: 1 << 20 };
@@ -167,8 +167,8 @@ fn a_region_that_takes_what_another_shows_has_it_after_a_restart() {
     }
 }
 
-/// Nobody remembers the removal any more. The giver has applied all of its cut, so what it does not show
-/// of that was removed, whether or not it shows something of the item.
+/// The tombstone is collected. The donor has applied everything within its horizon, so any such write that it
+/// lacks was removed.
 #[test]
 fn an_old_copy_gives_up_what_was_removed_within_the_givers_cut_and_nothing_else() {
     let mut there = HandDriven::begin(SEALS_EACH_GROUP);
@@ -203,7 +203,7 @@ fn an_old_copy_gives_up_what_was_removed_within_the_givers_cut_and_nothing_else(
     }
 }
 
-/// Others may have removed most of a large table since.
+/// Peers may have deleted most of a large table since the copy was made.
 #[test]
 fn what_an_old_copy_gives_up_fits_in_groups_however_much_it_is() {
     let mut there = HandDriven::begin(NEVER_SEALS);
@@ -240,7 +240,7 @@ fn what_an_old_copy_gives_up_fits_in_groups_however_much_it_is() {
     assert!(items.iter().all(|item| shown(&here.view(), item).is_none()));
 }
 
-/// Seed 417187: the giver went on from a backup, and had yet to catch up itself.
+/// The donor was restored from a backup and has not caught up yet.
 #[test]
 fn of_an_old_copy_nothing_is_taken_that_was_removed_here_and_is_forgotten() {
     let mut here = HandDriven::begin(SEALS_EACH_GROUP);
@@ -260,7 +260,7 @@ fn of_an_old_copy_nothing_is_taken_that_was_removed_here_and_is_forgotten() {
     here.put(&anew, 2);
     commit(&mut here);
     let now = here.view();
-    // What the copy has written since it was put back is nothing of that.
+    // Writes that the copy made after its restore are kept.
     let mut copy = here.other_region("copy");
     let late = item(table, "late");
     let written = copy.decide(9_000, Command::new(late.clone(), Operation::Put(3.into())), None);
@@ -282,7 +282,7 @@ fn of_an_old_copy_nothing_is_taken_that_was_removed_here_and_is_forgotten() {
     assert_eq!(view.get(&gone).unwrap(), now.get(&gone).unwrap());
 }
 
-/// What was left would have looked like a removal that all know of.
+/// Pruning without the join would look like a deletion known to all regions.
 #[test]
 fn an_old_copy_keeps_what_was_replaced_where_it_cannot_take_what_stands_there_instead() {
     let mut there = HandDriven::begin(SEALS_EACH_GROUP);
@@ -314,7 +314,7 @@ fn an_old_copy_keeps_what_was_replaced_where_it_cannot_take_what_stands_there_in
     }
 }
 
-/// The cut may have grown since the head was given, and removals been forgotten that lie beyond it.
+/// The horizon may advance after the head is sent, so later parts may lack more tombstones.
 #[test]
 fn each_part_says_up_to_where_removals_are_forgotten_in_it() {
     let mut there = HandDriven::begin(SEALS_EACH_GROUP);

@@ -1,4 +1,4 @@
-//! What the index names, wherever the rows lie.
+//! These tests check the contested index across layers and the state.
 
 use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::TableId;
@@ -7,7 +7,7 @@ use super::*;
 use crate::OverlayOptions;
 use crate::hand_driven::{HandDriven, NEVER_SEALS, SEALS_EACH_GROUP, item};
 
-/// The keys of contested items of `table`, or of all.
+/// Returns the contested keys of `table`, or of all tables.
 fn contested(region: &HandDriven, table: Option<TableId>, from: Option<&ItemKey>) -> Vec<String> {
     let view = region.view();
     let table = table.and_then(|id| view.catalog().by_id(&id).cloned());
@@ -20,7 +20,7 @@ fn contested(region: &HandDriven, table: Option<TableId>, from: Option<&ItemKey>
     keys
 }
 
-/// Switches a flag on here, and off in the region `there` at the same time.
+/// Switches a flag on here and, concurrently, off in the region `there`.
 fn contend(region: &mut HandDriven, item: &ItemKey, there: &str) {
     let mut other = region.other_region(there);
     region.operate(item, Operation::Switch(true));
@@ -50,7 +50,7 @@ fn an_item_is_named_while_it_is_contested_and_no_longer() {
         assert_eq!(contested(&region, Some(table), None), [""; 0], "not durable yet");
         commit(&mut region);
         assert_eq!(contested(&region, Some(table), None), ["k"]);
-        // A deletion ends both sides.
+        // A deletion supersedes both writes.
         region.operate(&k, Operation::Delete);
         commit(&mut region);
         assert_eq!(contested(&region, Some(table), None), [""; 0]);

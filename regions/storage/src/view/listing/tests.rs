@@ -1,4 +1,4 @@
-//! Spans as they are listed, and items as they are told.
+//! These tests check the bounds and the content of listed pages.
 
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
@@ -27,7 +27,7 @@ fn keys(listing: &Listing) -> Vec<&str> {
     listing.items.iter().map(|(key, _)| key.as_str()).collect()
 }
 
-/// Lists all of a table, piece by piece.
+/// Lists a whole table, page by page.
 fn pieces(view: &View, table: TableId, limits: ListingLimits) -> Vec<Vec<String>> {
     let mut rest = Some(Span::of(table));
     let mut pieces = Vec::new();
@@ -66,7 +66,7 @@ fn pieces_are_bounded_and_together_everything() {
     assert_eq!(by_items, [vec!["a", "b"], vec!["c", "d"], vec!["e"]]);
     let by_bytes = pieces(&view, table, ListingLimits { bytes_max: 1, ..LIMITS });
     assert_eq!(by_bytes, [["a"], ["b"], ["c"], ["d"], ["e"]]);
-    // One that ends with the span leaves nothing behind.
+    // A page that ends exactly with the span leaves no remainder.
     let exact = pieces(&view, table, ListingLimits { items_max: 5, ..LIMITS });
     assert_eq!(exact, [["a", "b", "c", "d", "e"]]);
 }
