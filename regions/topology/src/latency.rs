@@ -1,9 +1,8 @@
-//! Round trips between the fifteen [`places`](crate::places), as they were once measured.
+//! The latency matrix holds measured round trips between the fifteen [`places`](crate::places).
 //!
-//! The figures are pings between cloud regions of 2020-06-05; `data/aws-rtt-ms-2020-06-05.tsv`
-//! says where they come from. The compiler reads that table, so that a damaged or
-//! incomplete one does not build and a lookup cannot fail. They serve demonstrations, simulations
-//! and benchmarks; a running region measures its own links and never looks here.
+//! The figures are pings between cloud regions; `data/aws-rtt-ms-2020-06-05.tsv` gives their source. The
+//! compiler parses that table, so a damaged or incomplete one does not build and a lookup cannot fail. Only
+//! demos, simulations and benchmarks use them. A running region measures its own links.
 
 mod items;
 mod table;
@@ -13,7 +12,7 @@ use std::time::Duration;
 pub use self::items::ROUND_TRIPS;
 use crate::places::{COUNT, Place};
 
-/// The round trip from one place to another: what `ping` reported.
+/// The round-trip time between two places, as `ping` reported it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rtt {
     /// The shortest.
@@ -22,14 +21,14 @@ pub struct Rtt {
     pub avg: Duration,
     /// The longest.
     pub max: Duration,
-    /// The standard deviation, as `ping` computes it: where it is small, no finer than its rounding.
+    /// The standard deviation. Small values are limited by the rounding of `ping`.
     pub mdev: Duration,
 }
 
 /// Measured round trips from every place to every place, itself included.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LatencyMatrix {
-    /// By the index of the place from which the ping was sent, then of the one that answered.
+    /// The round trips, indexed by sender and then by receiver.
     rtts: [[Rtt; COUNT]; COUNT],
 }
 
@@ -37,19 +36,18 @@ static MEASURED: LatencyMatrix =
     LatencyMatrix { rtts: table::parse(include_str!("../data/aws-rtt-ms-2020-06-05.tsv")) };
 
 impl LatencyMatrix {
-    /// The measurements that this crate carries.
+    /// Returns the built-in measurements.
     pub fn measured() -> &'static Self {
         &MEASURED
     }
 
-    /// The round trip as measured by `from`. The other direction was measured apart and differs by
-    /// less than a hundredth.
+    /// Returns the round trip measured by `from`. The reverse was measured separately and differs by less
+    /// than 1 %.
     pub fn rtt(&self, from: &Place, to: &Place) -> Rtt {
         self.rtts[from.index][to.index]
     }
 
-    /// Half the mean round trip: what one direction takes if both take the same, which pings
-    /// cannot tell.
+    /// Returns half the mean round trip. This assumes symmetric paths, which pings cannot verify.
     pub fn one_way(&self, from: &Place, to: &Place) -> Duration {
         self.rtt(from, to).avg / 2
     }

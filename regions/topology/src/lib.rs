@@ -1,13 +1,12 @@
-//! Where regions are and how one is set up.
+//! This crate describes the settings and locations of regions.
 //!
-//! - [`settings`]: everything an operator may say about one region, with its unit, default and
-//!   allowed range; read from a file and the environment, and refused as a whole when any of it is
-//!   wrong.
-//! - [`places`]: fifteen places in the world that a region can be named after, with coordinates.
-//! - [`latency`]: the round trips that were measured between them.
+//! - [`settings`]: every setting of a region, with its unit, default and range. They come from a file and the
+//!   environment, and one invalid value refuses them all.
+//! - [`places`]: fifteen places with coordinates that a region can be named after.
+//! - [`latency`]: the measured round trips between them.
 //!
-//! The only I/O is reading the settings file. Nothing here watches it for changes, and nothing
-//! opens the addresses or directories that it names.
+//! The only I/O is reading the settings file. The crate neither watches it nor opens the addresses or
+//! directories in it.
 
 pub mod latency;
 pub mod places;

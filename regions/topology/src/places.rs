@@ -1,13 +1,12 @@
-//! Fifteen places in the world, each with a region's name and its position on a map.
+//! Fifteen known places give regions a name and a position on the map.
 //!
-//! The names are those of this product, the provider's name says which measurements in
-//! [`crate::latency`] belong to it. Coordinates are those of the city that the provider names,
-//! rounded to a hundredth of a degree: good enough to draw, not to say where a building stands.
-//! A region need not be named after a place; then it has no position and no measured latency.
+//! The provider's name links each place to its measurements in [`crate::latency`]. Coordinates locate the
+//! provider's city to a hundredth of a degree, enough for a map but not for a building. A region with any
+//! other name has no built-in position or latency.
 
 use tombolo_causality::RegionId;
 
-/// How many places there are.
+/// The number of places.
 pub(crate) const COUNT: usize = 15;
 
 /// A place where a region may be.
@@ -18,7 +17,7 @@ pub struct Place {
     pub name: &'static str,
     /// The provider's name of the same place, such as `us-east-1`.
     pub aws: &'static str,
-    /// The city, for people.
+    /// The city's display name.
     pub city: &'static str,
     /// Degrees north of the equator, approximate.
     pub latitude: f64,
@@ -28,7 +27,7 @@ pub struct Place {
     pub(crate) index: usize,
 }
 
-/// All places, in the order in which they are listed to people.
+/// All places, in display order.
 pub static PLACES: [Place; COUNT] = numbered([
     place("us-east", "us-east-1", "Ashburn, Virginia", 39.04, -77.49),
     place("us-east-ohio", "us-east-2", "Columbus, Ohio", 39.96, -83.00),
@@ -47,7 +46,7 @@ pub static PLACES: [Place; COUNT] = numbered([
     place("au-southeast", "ap-southeast-2", "Sydney", -33.87, 151.21),
 ]);
 
-/// The place that `region` is named after, if it is one of the fifteen.
+/// Returns the place that `region` is named after, if any.
 pub fn find(region: RegionId) -> Option<&'static Place> {
     PLACES.iter().find(|place| place.name == region.as_str())
 }

@@ -1,12 +1,11 @@
-//! Everything that an operator may say about one region.
+//! This module loads and validates the settings of one region.
 //!
-//! A TOML file comes first, environment variables go before it, and what neither says has a
-//! default. Settings are taken as a whole or refused as a whole, with an error that names the
-//! setting, what was given, where, and what would do. Unknown names are refused: a typing error
-//! must not pass for a default.
+//! Environment variables override the TOML file, which overrides the defaults. One invalid value refuses all
+//! settings. The error gives the setting, its value, its source and the allowed values. Unknown names are
+//! refused, so that a typo cannot pass for a default.
 //!
-//! What there is to set is data ([`reference()`]), declared once in the section tables. Settings are
-//! read at start and never change while a region runs.
+//! The section tables declare each setting once, as data ([`reference()`]). Settings are read at start and
+//! never change while a region runs.
 
 mod address;
 mod backup;
@@ -58,57 +57,58 @@ use section::{Section, SectionValues};
 /// The settings of one region, by section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// Which region this is.
+    /// This region's name and data directory.
     pub region: Region,
-    /// Which regions there are.
+    /// The cluster and its members.
     pub cluster: Cluster,
-    /// Where this region listens.
+    /// The listening addresses.
     pub listen: Listen,
-    /// What is taken of applications.
+    /// The limits of the application API.
     pub http: Http,
-    /// What is taken of operators.
+    /// The admin listener and the console.
     pub admin: Admin,
-    /// What the region takes the time to be.
+    /// The clock offset, for tests.
     pub clock: Clock,
-    /// How writes are gathered and decided.
+    /// The queueing, grouping and stamping of writes.
     pub leader: Leader,
-    /// How much of one item there may be.
+    /// The limits of one item.
     pub items: Items,
-    /// `[requests]`.
+    /// The records of idempotent requests.
     pub requests: Requests,
     /// The log of changes.
     pub journal: Journal,
-    /// What is durable in the journal and not yet in the state file.
+    /// The changes that are in the journal but not yet in the state file.
     pub overlay: Overlay,
     /// The state file.
     pub state: State,
-    /// Where copies of the region may be written.
+    /// The location of backups.
     pub backup: Backup,
-    /// How changes travel between regions.
+    /// The shipping of changes between regions.
     pub replication: Replication,
-    /// What is said about the region's work.
+    /// The log level and format.
     pub log: Log,
-    /// Where else it tells of its work.
+    /// The export of traces.
     pub telemetry: Telemetry,
     origins: Origins,
 }
 
 impl Settings {
-    /// Whether this region votes and holds no data.
+    /// Returns true if this region votes and holds no data.
     pub fn is_witness(&self) -> bool {
         self.cluster.witnesses.iter().any(|witness| witness.name == self.region.name)
     }
 
-    /// The region's degrees north and east: as set, or those of the place that it is named after.
+    /// Returns the configured latitude and longitude, or else those of the place that the region is named
+    /// after.
     pub fn coordinates(&self) -> Option<(f64, f64)> {
         let place = crate::places::find(self.region.name);
         self.admin.coordinates.degrees().or(place.map(|place| (place.latitude, place.longitude)))
     }
 
-    /// Reads the file at `path`, lays `environment` over it (`TOMBOLO__SECTION__KEY`; other
-    /// variables are none of its business) and checks the whole.
+    /// Reads the file at `path`, applies the `TOMBOLO__SECTION__KEY` variables in `environment`, and
+    /// validates the result. Other variables are ignored.
     ///
-    /// Reads at most 1 MiB. The environment is handed in, usually as [`std::env::vars_os`].
+    /// Reads at most 1 MiB. The caller usually passes [`std::env::vars_os`].
     pub fn load(
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -116,7 +116,7 @@ impl Settings {
         Self::of(&Layers::gather(path, environment)?)
     }
 
-    /// The same for a file whose text is at hand. Reads nothing: `path` is for errors to name.
+    /// Loads settings from a file's `text`, without I/O. `path` appears only in messages.
     pub fn parse(
         text: &str,
         path: &Path,
@@ -134,7 +134,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// The defaults for region `name`, alone in its cluster.
+    /// Returns the defaults for region `name`, alone in its cluster.
     pub fn for_region(name: RegionId, data_dir: impl Into<PathBuf>) -> Self {
         let listen = Listen::default();
         Self {
@@ -158,8 +158,8 @@ impl Settings {
         }
     }
 
-    /// Whether every value is in its range and all go together. [`load`](Self::load) has checked;
-    /// whoever sets fields checks again.
+    /// Checks all ranges and the rules between settings. [`load`](Self::load) does this; call it again after
+    /// changing a field.
     pub fn check(&self) -> Result<(), SettingsError> {
         for entry in self.sections().into_iter().flat_map(|section| section.entries) {
             if let Some(value) = entry.value {
@@ -171,13 +171,13 @@ impl Settings {
         rules::check(self)
     }
 
-    /// The settings as a file that [`load`](Self::load) reads back to the same. Times are written
-    /// in whole units, and a `data_dir` that is not Unicode cannot be written faithfully.
+    /// Renders a file that [`load`](Self::load) reads back to equal settings. Durations are truncated to
+    /// whole units, and a non-Unicode `data_dir` is written lossily.
     pub fn to_toml(&self) -> String {
         render::toml(self, render::Comments::None)
     }
 
-    /// The same file with every setting explained.
+    /// Renders the file with a comment on every setting.
     pub fn to_explained_toml(&self) -> String {
         render::toml(self, render::Comments::Reference)
     }
@@ -223,7 +223,7 @@ impl Settings {
     }
 }
 
-/// The sections with the values that they have when nothing is said.
+/// Returns the sections with their default values.
 fn sections_by_default() -> [SectionValues; 16] {
     [
         Region::without_values(),
@@ -245,7 +245,7 @@ fn sections_by_default() -> [SectionValues; 16] {
     ]
 }
 
-/// Section by section, its name and what it accepts.
+/// The name and settings of each section.
 const SECTIONS: [(&str, &[Fact]); 16] = [
     (Region::NAME, Region::FACTS),
     (Cluster::NAME, Cluster::FACTS),
@@ -265,7 +265,7 @@ const SECTIONS: [(&str, &[Fact]); 16] = [
     (Telemetry::NAME, Telemetry::FACTS),
 ];
 
-/// Everything that a file or a variable can set.
+/// Returns every setting that a file or a variable can set.
 fn facts() -> impl Iterator<Item = &'static Fact> + Clone {
     SECTIONS.iter().flat_map(|(_, facts)| facts.iter())
 }

@@ -1,7 +1,7 @@
-//! The measured round trips as items to load: a line each of `{"key":…,"value":…}`.
+//! This module exports the round trips as loadable items, one `{"key":…,"value":…}` per line.
 //!
-//! One item for each ordered pair of two places, `from/to`, in the order of [`PLACES`]; the figures
-//! are those of the table to the microsecond, and each item says where they come from.
+//! Each ordered pair of distinct places has one item, `from/to`, in the order of [`PLACES`]. It holds the
+//! table's figures to the microsecond, and their source.
 
 use core::fmt::Write as _;
 use std::time::Duration;
@@ -9,22 +9,22 @@ use std::time::Duration;
 use super::{LatencyMatrix, Rtt};
 use crate::places::{COUNT, PLACES};
 
-/// How many there are: 15 places with 14 others each.
+/// The number of items: 15 places with 14 others each.
 pub const ROUND_TRIPS: usize = COUNT * (COUNT - 1);
 
-/// From the first line of the table.
+/// The source given in the table's first line.
 const SOURCE: &str =
     "github vitorenesduarte/fantoch@aea6e324 latency_aws/2020_06_05 (MIT/Apache-2.0)";
 
 impl LatencyMatrix {
-    /// All [`ROUND_TRIPS`], a line each.
+    /// Returns all [`ROUND_TRIPS`] items, one per line.
     pub fn to_items(&self) -> String {
         let mut lines = String::new();
         for from in &PLACES {
             for to in PLACES.iter().filter(|to| to.index != from.index) {
                 let Rtt { min, avg, max, mdev } = self.rtt(from, to);
                 let [min, avg, max, mdev] = [min, avg, max, mdev].map(milliseconds);
-                // Names have nothing in them that JSON escapes, and memory takes what is written.
+                // The names need no JSON escaping, and writing to a string cannot fail.
                 writeln!(
                     lines,
                     "{{\"key\":\"{from}/{to}\",\"value\":{{\"from\":\"{from}\",\"to\":\"{to}\",\
@@ -40,7 +40,7 @@ impl LatencyMatrix {
     }
 }
 
-/// With as many decimals as it needs, at most three.
+/// Formats milliseconds with up to three decimals.
 fn milliseconds(duration: Duration) -> String {
     let micros = duration.as_micros();
     let digits = format!("{}.{:03}", micros / 1_000, micros % 1_000);

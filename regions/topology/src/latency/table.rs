@@ -1,9 +1,8 @@
-//! Reads the table of measurements while the crate is compiled.
+//! This parser reads the table of measurements at compile time.
 //!
-//! The form: lines that begin with `#`, one line of column names, then for each ordered pair of
-//! places one line of `from to min avg max mdev`, separated by tabs, in milliseconds with at most
-//! three decimals. Every pair must be there exactly once. Whatever else is a panic in a constant,
-//! and so an error of the compiler: none of this runs in a region.
+//! The table has `#` comment lines, one header line, and exactly one line of `from to min avg max mdev` for
+//! each ordered pair of places. Fields are tab-separated, and times are milliseconds with at most three
+//! decimals. Anything else panics in a constant, which is a compile error. None of this runs in a region.
 
 #![expect(clippy::panic, reason = "evaluated by the compiler, where a panic is an error message")]
 
@@ -14,7 +13,7 @@ use crate::places::{COUNT, PLACES};
 
 const COLUMNS: &str = "from\tto\tmin\tavg\tmax\tmdev";
 
-/// The table in `text`, by the index of the two places.
+/// Parses `text` into a matrix indexed by the two places.
 pub(super) const fn parse(text: &str) -> [[Rtt; COUNT]; COUNT] {
     let mut lines = Bytes(text.as_bytes());
     let mut line = lines.up_to(b'\n');
@@ -59,11 +58,11 @@ const fn complete(found: &[[Option<Rtt>; COUNT]; COUNT]) -> [[Rtt; COUNT]; COUNT
     rtts
 }
 
-/// What is left to read.
+/// The unread input.
 struct Bytes<'a>(&'a [u8]);
 
 impl<'a> Bytes<'a> {
-    /// What comes before the next `end`, or all that is left; `end` itself is skipped.
+    /// Returns the bytes before the next `end`, or all the rest, and skips `end`.
     const fn up_to(&mut self, end: u8) -> &'a [u8] {
         let mut length = 0;
         while length < self.0.len() && self.0[length] != end {

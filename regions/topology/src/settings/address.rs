@@ -1,12 +1,12 @@
-//! The address at which a peer is dialled: a host by name or number, and a port.
+//! A peer address consists of a host name or IP address, and a port.
 //!
-//! Names are not resolved here; only the form is checked.
+//! This module checks only the syntax and resolves no names.
 
 use std::fmt;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
-/// `host:port`, where an IPv6 host stands in brackets.
+/// A `host:port` address, with an IPv6 host in brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerAddress {
     host: String,
@@ -29,7 +29,7 @@ impl PeerAddress {
         &self.host
     }
 
-    /// The port. 0 says that it is not known yet, which only a region's own address may say.
+    /// The port. 0 means not yet known, and is valid only in a region's own address.
     pub fn port(&self) -> u16 {
         self.port
     }
@@ -40,7 +40,7 @@ impl FromStr for PeerAddress {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (host, port) = text.rsplit_once(':').ok_or(PeerAddressError)?;
-        // The standard parser would take a sign.
+        // The standard parser would accept a sign.
         if !port.bytes().all(|b| b.is_ascii_digit()) {
             return Err(PeerAddressError);
         }
@@ -56,7 +56,7 @@ impl FromStr for PeerAddress {
 }
 
 fn is_host_name(host: &str) -> bool {
-    // The underscore is not a host name's, but container networks use it.
+    // Underscores are invalid in host names, but container networks use them.
     let letters = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'_');
     (1..=PeerAddress::HOST_BYTES_MAX).contains(&host.len()) && host.bytes().all(letters)
 }

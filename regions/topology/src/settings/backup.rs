@@ -1,4 +1,4 @@
-//! `[backup]`: where backups may be written.
+//! `[backup]` restricts the location of backups.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -8,11 +8,11 @@ use super::field::written_as_text;
 use super::reference::Allowed;
 use super::section::section;
 
-/// The directory below which backups may be written, or that there is none.
+/// The optional root directory for backups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct BackupDirectory(Option<PathBuf>);
 
-/// A text that is no absolute path.
+/// A text that is not an absolute path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not an absolute path")]
 pub struct BackupDirectoryError;
@@ -20,7 +20,7 @@ pub struct BackupDirectoryError;
 const DIRECTORY: Allowed = Allowed::Form("an absolute path, or an empty text for none");
 
 impl BackupDirectory {
-    /// The directory.
+    /// Returns the directory, if one is set.
     pub fn path(&self) -> Option<&Path> {
         self.0.as_deref()
     }
@@ -47,10 +47,10 @@ impl fmt::Display for BackupDirectory {
 written_as_text!(BackupDirectory);
 
 section! {
-    /// Where copies of the region may be written.
+    /// The location of backups.
     "backup" Backup {
-        /// The directory below which `POST /v1/backups` may write. It must be there; without it
-        /// backups are refused.
+        /// The directory below which `POST /v1/backups` may write. It must exist. If it is not set, backups
+        /// are refused.
         "directory" directory: BackupDirectory [None] = BackupDirectory::default(), DIRECTORY;
     }
 }

@@ -1,8 +1,7 @@
-//! `[cluster]`: which regions there are and how they reach one another.
+//! `[cluster]` lists the regions and their addresses.
 //!
-//! Every region is given the same list, itself included; the same file thus serves all of them but
-//! for `[region]` and `[listen]`. The order matters: the first region orders the definitions of
-//! tables.
+//! Every region gets the same list, itself included, so their files need differ only in `[region]` and
+//! `[listen]`. The order matters: the first region is the sequencer.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,7 +17,7 @@ use super::members;
 use super::reference::{Allowed, Fact, Unit};
 use super::section::{Entry, Section, SectionValues};
 
-/// What keeps apart clusters that can reach each other: 1 to 64 of `[a-z0-9-]`.
+/// The id that separates clusters on one network: 1 to 64 of `[a-z0-9-]`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ClusterId(String);
 
@@ -58,8 +57,7 @@ impl fmt::Display for ClusterId {
 
 written_as_text!(ClusterId, SessionSecret);
 
-/// What only the regions of a cluster know, so that nobody else can make session tokens: at most
-/// 256 bytes, which may be none.
+/// The shared secret that prevents forged session tokens: 0 to 256 bytes.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct SessionSecret(String);
 
@@ -95,7 +93,7 @@ impl fmt::Display for SessionSecret {
     }
 }
 
-/// Stays out of logs.
+/// Keeps the secret out of logs.
 impl fmt::Debug for SessionSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0.is_empty() { "none" } else { "…" })
@@ -107,46 +105,25 @@ impl fmt::Debug for SessionSecret {
 pub struct Member {
     /// Its name.
     pub name: RegionId,
-    /// Where its peers dial it. A region ignores its own.
+    /// The address that its peers dial. A region ignores its own.
     pub replication: PeerAddress,
 }
 
-/// Which regions there are.
+/// The cluster and its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cluster {
-    /// What keeps apart clusters that can reach each other.
+    /// The id that separates clusters on one network.
     pub id: ClusterId,
-    /// What makes session tokens impossible to forge.
-    pub session_secret: SessionSecret,
-    /// Whether this region comes to a cluster that is there already.
-    pub joins: bool,
-    /// The regions that vote and hold no data.
-    pub witnesses: Vec<Member>,
-    /// All regions that hold data. The first founds the agreement.
-    pub regions: Vec<Member>,
-}
-
-const ID: Fact = Fact {
-    key: "cluster.id",
-    unit: Unit::None,
-    allowed: Allowed::Form("1 to 64 of a-z, 0-9 and -"),
-    meaning: "What keeps apart clusters that can reach each other; the same in all regions.",
-};
-pub(super) const SESSION_SECRET: Fact = Fact {
-    key: "cluster.session_secret",
-    unit: Unit::None,
-    allowed: Allowed::Form("text of at most 256 bytes"),
-    meaning: "What makes session tokens impossible to forge; the same in all regions. Without it, \
-              whoever knows the cluster's id can make one, which gives access to nothing and can \
-              only make a region wait. Changing it ends all sessions.",
+    /// The secret that signs session tokens. All regions use the same. Without it, anyone \
+              who knows the cluster's id can forge a token, which grants no access and can only \
+              make a region wait. Changing it ends all sessions.",
 };
 const JOINS: Fact = Fact {
     key: "cluster.joins",
     unit: Unit::None,
     allowed: Allowed::Form("true or false"),
-    meaning: "Whether this region comes to a cluster that is there already: true where it was added, \
-              false where the cluster began with it. On an empty directory it then waits for a member, \
-              however long none answers, instead of taking itself for a first region.",
+    meaning: "True if this region is added to an existing cluster. On an empty directory it then \
+              waits until a member answers, instead of founding a cluster.",
 };
 const WITNESSES: Fact = Fact {
     key: "cluster.witnesses",
@@ -169,7 +146,7 @@ impl Cluster {
     /// The most regions that a cluster has.
     pub const REGIONS_MAX: usize = 9;
 
-    /// A cluster of `region` alone.
+    /// Creates a cluster of one region.
     pub(super) fn of_one(name: RegionId, replication: PeerAddress) -> Self {
         Self { regions: vec![Member { name, replication }], ..Self::of_none() }
     }
@@ -185,17 +162,17 @@ impl Cluster {
         }
     }
 
-    /// The region that orders table definitions: the first that is listed.
+    /// Returns the sequencer: the first listed region.
     pub fn orderer(&self) -> Option<RegionId> {
         self.regions.first().map(|member| member.name)
     }
 
-    /// All regions but `region`, in their order.
+    /// Returns all regions except `region`, in order.
     pub fn peers(&self, region: RegionId) -> impl Iterator<Item = &Member> {
         self.regions.iter().filter(move |member| member.name != region)
     }
 
-    /// Whether the list makes a cluster, seen from `region`.
+    /// Checks that the list is a valid cluster for `region`.
     pub(super) fn check(&self, region: RegionId) -> Result<(), SettingsError> {
         let count = self.regions.len();
         if !(1..=Self::REGIONS_MAX).contains(&count) {
@@ -218,7 +195,7 @@ impl Cluster {
         }
     }
 
-    /// Takes over what the file and the environment say.
+    /// Applies the values from the file and the environment.
     pub(super) fn overlay(&mut self, layers: &Layers) -> Result<(), SettingsError> {
         layers.set(&ID, &mut self.id)?;
         layers.set(&SESSION_SECRET, &mut self.session_secret)?;
@@ -230,7 +207,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The section as its defaults have it: who the members are has none.
+    /// Returns the section's defaults. The member list has none.
     pub(super) fn default_values() -> SectionValues {
         Self::of_none().values()
     }
@@ -238,10 +215,10 @@ impl Cluster {
 
 impl Section for Cluster {
     const NAME: &'static str = "cluster";
-    const ABOUT: &'static str = "Which regions there are; the same list in the same order in each.";
+    const ABOUT: &'static str = "The regions of the cluster. Each region lists them in the same order.";
     const FACTS: &'static [Fact] = &[ID, SESSION_SECRET, JOINS, WITNESSES, REGIONS];
 
-    /// All but the members with their values; the settings of a member without one, since there may be several.
+    /// Returns the values. The per-member settings have none, since there may be several members.
     fn values(&self) -> SectionValues {
         let own = [
             (&ID, self.id.value(Unit::None)),

@@ -1,4 +1,4 @@
-//! A region's position on the console's map.
+//! Coordinates place a region on the console's map.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,7 +15,7 @@ pub struct Coordinates(String);
 pub struct CoordinatesError;
 
 impl Coordinates {
-    /// Degrees north and east, if a position is set.
+    /// Returns the degrees north and east, if a position is set.
     pub fn degrees(&self) -> Option<(f64, f64)> {
         let within = |text: &str, limit: f64| {
             text.trim().parse::<f64>().ok().filter(|degrees| degrees.abs() <= limit)

@@ -1,4 +1,4 @@
-//! The settings that a region runs with, each with its source. Secrets are hidden.
+//! This module lists a running region's settings with their sources, and hides secrets.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ pub struct EffectiveSetting {
     pub value: String,
     /// The source of the value.
     pub origin: Origin,
-    /// Whether the value normally differs between regions.
+    /// True if the value normally differs between regions.
     pub is_per_region: bool,
     /// The setting's description.
     pub meaning: &'static str,
@@ -58,7 +58,7 @@ impl PartialEq for Origins {
 impl Eq for Origins {}
 
 impl Settings {
-    /// Every setting, in the order of the example file.
+    /// Returns every setting, in the order of the example file.
     pub fn effective(&self) -> Vec<EffectiveSetting> {
         let entries = self.sections().into_iter().flat_map(|section| section.entries);
         let mut values: BTreeMap<_, _> =

@@ -1,14 +1,13 @@
-//! Why settings were refused, in words that an operator can act on.
+//! Settings errors tell an operator what to fix.
 //!
-//! Each error names the setting, shows what was given and where, and says what would do. Text from
-//! outside is shortened and escaped before it is kept, so that an error stays one readable length
-//! whatever the file holds.
+//! Each gives the setting, its value, its source and the allowed values. Input is truncated and escaped, so
+//! that an error stays readable whatever the file holds.
 
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-/// Where a value came from.
+/// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Origin {
@@ -30,24 +29,24 @@ impl fmt::Display for Origin {
     }
 }
 
-/// Why a region cannot start with what it was given.
+/// The reason why settings were refused.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SettingsError {
-    /// The file is absent or the system would not let it be read.
+    /// The file is missing or cannot be read.
     #[error("the settings file {} cannot be read", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The file is longer than any honest settings file.
+    /// The file exceeds the size limit.
     #[error("the settings file {} is longer than the {bytes_max} bytes allowed", path.display())]
     TooLong {
         /// The file.
         path: PathBuf,
-        /// The most that is read.
+        /// The limit.
         bytes_max: u64,
     },
     /// The file is not TOML.
@@ -55,10 +54,10 @@ pub enum SettingsError {
     NotToml {
         /// The file.
         path: PathBuf,
-        /// The parser's words, with line and column where it knows them.
+        /// The parser's message, with line and column if known.
         cause: String,
     },
-    /// The file is text in another encoding than TOML's.
+    /// The file is text, but not UTF-8.
     #[error("the settings file {} is {encoding}; save it as UTF-8", path.display())]
     Encoding {
         /// The file.
@@ -77,9 +76,9 @@ pub enum SettingsError {
     Unknown {
         /// The name as it was given.
         name: String,
-        /// Where it was given.
+        /// The source of the name.
         origin: Origin,
-        /// The known setting whose name is most like it, if any is.
+        /// The most similar known setting, if any.
         nearest: Option<&'static str>,
     },
     /// A setting without a default was not given.
@@ -92,9 +91,9 @@ pub enum SettingsError {
         key: String,
         /// The file that was read.
         path: PathBuf,
-        /// The environment variable that would do as well.
+        /// The environment variable that can also set it.
         variable: String,
-        /// What would do.
+        /// The allowed values.
         allowed: String,
     },
     /// An entry of a list lacks one of its settings.
@@ -102,9 +101,9 @@ pub enum SettingsError {
     MissingInList {
         /// The setting, with the entry's position from 0.
         key: String,
-        /// Where the list was given.
+        /// The source of the list.
         origin: Origin,
-        /// What would do.
+        /// The allowed values.
         allowed: String,
     },
     /// The value has the wrong type, form or size.
@@ -114,23 +113,23 @@ pub enum SettingsError {
         key: String,
         /// The value, shortened.
         given: String,
-        /// Where it was given.
+        /// The source of the value.
         origin: Origin,
-        /// What would do.
+        /// The allowed values.
         allowed: String,
     },
-    /// Each value would do by itself, but not this one beside another.
+    /// The value is in range, but too small for another setting.
     #[error("{key} = {given} must be at least {needed}, from {beside}: {reason}")]
     TooSmallBeside {
         /// The setting that is too small.
         key: &'static str,
         /// Its value, in the unit of its name.
         given: u64,
-        /// The least that would do, in the same unit.
+        /// The required minimum, in the same unit.
         needed: u64,
-        /// How that follows from other settings.
+        /// The formula that derives the minimum from other settings.
         beside: &'static str,
-        /// Why.
+        /// The reason for the rule.
         reason: &'static str,
     },
     /// Two listeners would contend for one port.
@@ -146,9 +145,9 @@ pub enum SettingsError {
     /// The cluster has no members, or too many.
     #[error("cluster.regions lists {count} regions; allowed: 1 to {max}")]
     RegionCount {
-        /// How many are listed.
+        /// The number of listed regions.
         count: usize,
-        /// The most that are allowed.
+        /// The limit.
         max: usize,
     },
     /// One region is listed twice.
@@ -163,7 +162,7 @@ pub enum SettingsError {
         /// This region.
         name: String,
     },
-    /// A region that comes to a cluster knows none of it.
+    /// A joining region lists no peer.
     #[error(
         "cluster.joins is true, and cluster.regions lists no other region to join; add a member"
     )]
@@ -180,8 +179,8 @@ fn did_you_mean(nearest: Option<&str>) -> String {
     nearest.map(|name| format!("; did you mean {name}?")).unwrap_or_default()
 }
 
-/// `text` fit to be shown: without control characters, at most `chars_max` of it. Line ends stay,
-/// because parsers point at columns.
+/// Replaces control characters and truncates `text` to `chars_max`. Keeps line ends, because parsers point at
+/// columns.
 pub(super) fn readable(text: &str, chars_max: usize) -> String {
     let shown = |c: char| if c.is_control() && c != '\n' { '\u{fffd}' } else { c };
     let mut readable: String = text.chars().take(chars_max).map(shown).collect();
@@ -191,7 +190,7 @@ pub(super) fn readable(text: &str, chars_max: usize) -> String {
     readable
 }
 
-/// `text` as a quoted and escaped value, at most 80 characters of it.
+/// Quotes and escapes the first 80 characters of `text`.
 pub(super) fn quoted(text: &str) -> String {
     format!("{:?}", readable(text, 80))
 }

@@ -1,4 +1,4 @@
-//! How a value of each type is read from what was given and written back.
+//! Each setting type converts from a raw value and back to TOML.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -13,10 +13,10 @@ use super::reference::Unit;
 
 /// A type that a setting can have.
 pub(super) trait Field: Sized {
-    /// The value, or nothing where what was given is not of this type. Ranges are not looked at.
+    /// Parses the value, or returns `None` if its type is wrong. Does not check ranges.
     fn parse(given: &Given<'_>, unit: Unit) -> Option<Self>;
 
-    /// The value as the settings file has it.
+    /// Converts the value to TOML.
     fn value(&self, unit: Unit) -> toml::Value;
 }
 

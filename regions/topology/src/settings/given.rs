@@ -1,4 +1,4 @@
-//! What was given for one setting, with where it came from.
+//! A raw setting pairs an unparsed value with its source.
 
 use config::{Value, ValueKind};
 
@@ -6,7 +6,7 @@ use super::error::{Origin, SettingsError, quoted, readable};
 use super::field::Field;
 use super::reference::{Allowed, Fact};
 
-/// What was given for one setting.
+/// The unparsed value of one setting.
 #[derive(Debug, Clone)]
 pub(super) struct Given<'a> {
     pub(super) value: &'a Value,
@@ -14,7 +14,7 @@ pub(super) struct Given<'a> {
 }
 
 impl<'a> Given<'a> {
-    /// The value of `fact`, shown as `key` if it is refused.
+    /// Parses the value and checks its range. An error refers to it as `key`.
     pub(super) fn parse<T: Field>(&self, fact: &Fact, key: &str) -> Result<T, SettingsError> {
         let allowed = match fact.allowed {
             Allowed::Range { .. } | Allowed::Around { .. } => {
@@ -26,7 +26,7 @@ impl<'a> Given<'a> {
         value.ok_or_else(|| self.refuse(key, fact.allowed()))
     }
 
-    /// The error that says what would have done.
+    /// Builds the error that lists the allowed values.
     pub(super) fn refuse(&self, key: &str, allowed: String) -> SettingsError {
         let given = match &self.value.kind {
             ValueKind::String(text) => quoted(text),
@@ -42,7 +42,7 @@ impl<'a> Given<'a> {
         }
     }
 
-    /// A whole number. The environment has it as text, and files may have it in quotes.
+    /// Reads an integer, also from text: variables are text, and files may quote numbers.
     pub(super) fn integer(&self) -> Option<i64> {
         match &self.value.kind {
             ValueKind::I64(number) => Some(*number),
@@ -51,7 +51,7 @@ impl<'a> Given<'a> {
         }
     }
 
-    /// True or false, also as text and in any case.
+    /// Reads a boolean, also from text in any letter case.
     pub(super) fn boolean(&self) -> Option<bool> {
         match &self.value.kind {
             ValueKind::Boolean(value) => Some(*value),
@@ -60,7 +60,6 @@ impl<'a> Given<'a> {
         }
     }
 
-    /// Text.
     pub(super) fn text(&self) -> Option<&'a str> {
         match &self.value.kind {
             ValueKind::String(text) => Some(text),
@@ -68,14 +67,14 @@ impl<'a> Given<'a> {
         }
     }
 
-    /// The elements of an array.
+    /// Returns the elements of an array.
     pub(super) fn elements(&self) -> Option<impl Iterator<Item = Given<'a>>> {
         let ValueKind::Array(elements) = &self.value.kind else { return None };
         let origin = self.origin.clone();
         Some(elements.iter().map(move |value| Given { value, origin: origin.clone() }))
     }
 
-    /// The names and values of a table.
+    /// Returns the entries of a table, sorted by name.
     pub(super) fn members(&self) -> Option<Vec<(&'a str, Given<'a>)>> {
         let ValueKind::Table(table) = &self.value.kind else { return None };
         let given = |value| Given { value, origin: self.origin.clone() };

@@ -1,5 +1,5 @@
-//! `[clock]`, `[leader]`, `[items]`, `[journal]`, `[overlay]`, `[state]`: how writes are stamped,
-//! decided, made durable and kept.
+//! `[clock]`, `[leader]`, `[items]`, `[requests]`, `[journal]`, `[overlay]` and `[state]` control the write
+//! path and storage.
 
 use std::time::Duration;
 
@@ -7,101 +7,97 @@ use super::reference::Allowed;
 use super::section::{range, section};
 
 section! {
-    /// What the region takes the time to be. For tests: in earnest the machine's clock is set right.
+    /// The region's clock, for tests only. In production, set the machine's clock correctly.
     "clock" Clock {
-        /// What is added to the machine's clock. All regions of one process have the same.
+        /// The offset added to the machine's clock. All regions in one process share it.
         "offset_ms" offset_ms: i64 [Milliseconds] = 0, Allowed::Around { max: 31 * 86_400_000 };
     }
 }
 
 section! {
-    /// How writes are gathered and decided.
+    /// The queueing, grouping and stamping of writes.
     "leader" Leader {
-        /// Commands that wait to be decided; past it requests are answered 503 with Retry-After.
+        /// The most commands that wait to be decided. Further requests get 503 with Retry-After.
         "mailbox_commands_max" mailbox_commands_max: usize [Count] = 1_024, range(1, 1 << 20);
-        /// Changes that share one write to the journal.
+        /// The most changes in one write to the journal.
         "group_changes_max" group_changes_max: usize [Count] = 512, range(1, 65_536);
-        /// Bytes of changes that share one write to the journal.
+        /// The most bytes of changes in one write to the journal.
         "group_bytes_max" group_bytes_max: usize [Bytes] = 4 << 20, range(64 << 10, 64 << 20);
-        /// How far the clock that stamps changes may run ahead of the machine's, following other
-        /// regions; and how far two regions' clocks may differ before one of them is shown as wrong.
+        /// The maximum clock skew. The clock that stamps changes follows other regions at most this far ahead
+        /// of the machine's. If two regions' clocks differ by more, one is reported as wrong.
         "clock_skew_ms_max" clock_skew_max: Duration [Milliseconds] = Duration::from_secs(1),
             range(10, 3_600_000);
     }
 }
 
 section! {
-    /// How much of one item there may be.
+    /// The limits of one item.
     "items" Items {
-        /// Values that may stand side by side in a `siblings` table; a put that would leave more
-        /// is answered 409.
+        /// The most concurrent values of an item in a `siblings` table. A put that would leave more gets 409.
         "siblings_max" siblings_max: usize [Count] = 100, range(1, 1_000);
-        /// Conflicts of one item, open and settled; the next write to it lets go of the earliest
-        /// beyond, first of those that were settled.
+        /// The most conflicts of one item, open and settled. The next write to the item drops the oldest
+        /// beyond this limit, settled ones first.
         "conflicts_max" conflicts_max: usize [Count] = 100, range(1, 1_000);
-        /// Bytes of the lost values of one item, one of any size aside; and of what stands side by
-        /// side in a `siblings` table: a put that would leave more there is answered 409. One with an
-        /// `Idempotency-Key` may leave no more there than `http.value_bytes_max`.
+        /// The most bytes of an item's losing values, apart from one value of any size. It also limits an
+        /// item's values in a `siblings` table: a put that would leave more gets 409. A put with an
+        /// `Idempotency-Key` may leave at most `http.value_bytes_max` there.
         "conflict_bytes_max" conflict_bytes_max: usize [Bytes] = 4 << 20,
             range(1 << 10, 64 << 20);
-        /// How long a conflict is kept; the next write to its item after that lets it go. One that
-        /// was restored stays until somebody has written on top.
+        /// The time for which a conflict is kept. After that, the next write to its item drops it. A restored
+        /// conflict stays until its value is overwritten.
         "conflict_retention_s" conflict_retention: Duration [Seconds] =
             Duration::from_hours(30 * 24), range(1, 10 * 366 * 86_400);
-        /// How often removals are forgotten that every region has applied; until then
-        /// an item that was deleted takes room. The region that orders tables sees to
-        /// it for all.
+        /// The interval between garbage collections of the tombstones that every region has applied. A
+        /// deleted item takes space until then. The sequencer (the first member) starts them for all regions.
         "removals_forgotten_every_ms" removals_forgotten_every: Duration [Milliseconds] =
             Duration::from_mins(10), range(100, 31_622_400_000);
     }
 }
 
 section! {
-    /// What is remembered of requests with an Idempotency-Key.
+    /// The records of requests with an Idempotency-Key.
     "requests" Requests {
-        /// How long a repetition is answered as the first was.
+        /// The time for which a retry gets the original answer.
         "idempotency_ttl_s" idempotency_ttl: Duration [Seconds] = Duration::from_hours(24),
             range(1, 366 * 86_400);
-        /// Memory for what is remembered of them, about 400 bytes for each beside the value that
-        /// it was answered with; past it new keys are answered 429, and none is forgotten early.
+        /// The memory for these records: about 400 bytes each, plus the value in the answer. When it is full,
+        /// new keys get 429. No record is dropped early.
         "idempotency_bytes_max" idempotency_bytes_max: usize [Bytes] = 256 << 20,
             range(1 << 10, 16 << 30);
     }
 }
 
 section! {
-    /// The log of changes: what makes a write durable, and what is shipped to other regions.
+    /// The log of changes. It makes writes durable and feeds replication.
     "journal" Journal {
-        /// The length of one file, reserved when it is begun.
+        /// The size of one journal file, reserved when the file is created.
         "segment_bytes" segment_bytes: u64 [Bytes] = 16 << 20, range(128 << 10, 1 << 30);
-        /// What all files together may take. Past it a peer that is away needs a snapshot when it
+        /// The total size of all journal files. Beyond it, an absent peer needs a state transfer when it
         /// returns.
         "journal_bytes_max" journal_bytes_max: u64 [Bytes] = 8 << 30, range(512 << 10, 16 << 40);
     }
 }
 
 section! {
-    /// What is durable in the journal and not yet in the state file, held in memory.
+    /// The in-memory changes that are durable in the journal but not yet in the state file.
     "overlay" Overlay {
         /// The size at which a layer is sealed and handed to the materializer.
         "seal_bytes" seal_bytes: usize [Bytes] = 64 << 20, range(64 << 10, 4 << 30);
-        /// Sealed layers that wait to be materialized; past it writes are answered 503 with
-        /// Retry-After.
+        /// The most sealed layers that wait to be materialized. Beyond it, writes get 503 with Retry-After.
         "sealed_layers_max" sealed_layers_max: usize [Count] = 2, range(1, 64);
-        /// What a layer may stand for in the journal before it is sealed: what a restart reads
-        /// again, for each layer that is not in the state file.
+        /// The journal bytes after which a layer is sealed. A restart replays this much for each layer that
+        /// is not in the state file.
         "replay_bytes" replay_bytes: usize [Bytes] = 64 << 20, range(64 << 10, 4 << 30);
-        /// Memory for the states of the items that were written last, which the next writes to
-        /// them find without a search.
+        /// The memory for caching recently written items, so that the next write to one needs no search.
         "recent_bytes_max" recent_bytes_max: usize [Bytes] = 64 << 20, range(0, 1 << 40);
     }
 }
 
 section! {
-    /// The state file: every item as it stands.
+    /// The state file, which holds every item.
     "state" State {
-        /// Memory for its pages. What is written takes half as much again until it is in the file, and
-        /// three times that while the disk takes nothing.
+        /// The memory for the file's pages. Pending writes take half as much again, and three times that
+        /// while the disk accepts no writes.
         "cache_bytes" cache_bytes: usize [Bytes] = 64 << 20, range(1 << 20, 1 << 40);
     }
 }

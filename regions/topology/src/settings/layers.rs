@@ -1,7 +1,7 @@
-//! Gathers what the file and the environment say, before any of it is believed.
+//! This module merges the file and the environment before any value is parsed.
 //!
-//! The file comes first, then the environment, setting by setting. Every name is checked before
-//! the layers are merged. At most [`FILE_BYTES_MAX`] of a file are read.
+//! The environment overrides the file, setting by setting. Every name is checked before the merge. At most
+//! [`FILE_BYTES_MAX`] of a file are read.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -16,7 +16,7 @@ use super::given::Given;
 use super::names;
 use super::reference::{Fact, PREFIX, SEPARATOR, variable};
 
-/// The longest settings file that is read. An honest one has a few kilobytes.
+/// The size limit of a settings file. A normal one has a few kilobytes.
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// File and environment, merged; all names in it are known.
@@ -27,7 +27,7 @@ pub(super) struct Layers {
 }
 
 impl Layers {
-    /// Reads the file at `path` and lays `environment` over it.
+    /// Reads the file at `path` and merges `environment` into it.
     pub(super) fn gather(
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -35,8 +35,7 @@ impl Layers {
         Self::of(&read(path)?, path, environment)
     }
 
-    /// Lays `environment` over `text`, which is that of the file at `path`. A byte order mark before
-    /// it is passed over.
+    /// Merges `environment` into `text`, the content of `path`. Skips a leading byte order mark.
     pub(super) fn of(
         text: &str,
         path: &Path,
@@ -60,7 +59,7 @@ impl Layers {
         Ok(Self { merged: merged.cache, path: path.to_owned() })
     }
 
-    /// What was given for `section.setting`.
+    /// Returns the raw value of `section.setting`, if it is set.
     pub(super) fn find(&self, key: &str) -> Option<Given<'_>> {
         let mut value = &self.merged;
         for part in key.split('.') {
@@ -75,7 +74,7 @@ impl Layers {
         Some(Given { value, origin })
     }
 
-    /// Puts what was given for `fact` into `field`; leaves it where nothing was.
+    /// Parses a setting into `field`. Leaves `field` unchanged if the setting is absent.
     pub(super) fn set<T: Field>(&self, fact: &Fact, field: &mut T) -> Result<(), SettingsError> {
         if let Some(given) = self.find(fact.key) {
             *field = given.parse(fact, fact.key)?;
@@ -83,7 +82,7 @@ impl Layers {
         Ok(())
     }
 
-    /// What was given for a setting that has no default.
+    /// Parses a setting that has no default.
     pub(super) fn required<T: Field>(&self, fact: &Fact) -> Result<T, SettingsError> {
         let missing = || SettingsError::Missing {
             key: fact.key.to_owned(),
@@ -114,8 +113,7 @@ fn read(path: &Path) -> Result<String, SettingsError> {
     })
 }
 
-/// Whether a file begins as UTF-16 does: with its byte order mark, or with a character of ASCII in
-/// two bytes.
+/// Returns true if the file starts with a UTF-16 byte order mark or a two-byte ASCII character.
 fn is_utf_16(bytes: &[u8]) -> bool {
     matches!(
         bytes,

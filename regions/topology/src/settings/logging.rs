@@ -1,4 +1,4 @@
-//! `[log]`: what is said about the region's work, and in which form.
+//! `[log]` sets the level and format of the region's log.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,27 +7,27 @@ use super::field::written_as_text;
 use super::reference::Allowed;
 use super::section::section;
 
-/// How much is said.
+/// The verbosity of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {
-    /// What needs a person.
+    /// Problems that need an operator.
     Error,
-    /// Also what may soon.
+    /// Also problems that may soon need one.
     Warn,
-    /// Also starts, stops, links and what operators did.
+    /// Also starts, stops, link changes and operator actions.
     Info,
-    /// Also decisions, one by one.
+    /// Also individual decisions.
     Debug,
     /// Everything.
     Trace,
 }
 
-/// How it is written.
+/// The format of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Lines for people.
+    /// Human-readable lines.
     Text,
-    /// One JSON object a line, for collectors.
+    /// One JSON object per line, for collectors.
     Json,
 }
 
@@ -36,13 +36,13 @@ pub enum LogFormat {
 #[error("not one of the known words")]
 pub struct UnknownWord;
 
-/// Words for the variants of an enum, both ways. Read in any case.
+/// Converts between enum variants and words. Parsing ignores letter case.
 macro_rules! words {
     ($name:ident: $($variant:ident = $word:literal),+) => {
         impl $name {
             const WORDS: &'static [&'static str] = &[$($word),+];
 
-            /// The word for it in the settings.
+            /// Returns the word used in the settings.
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $word),+ }
             }
@@ -72,11 +72,11 @@ words!(LogFormat: Text = "text", Json = "json");
 written_as_text!(LogLevel, LogFormat);
 
 section! {
-    /// What is said about the region's work.
+    /// The region's log.
     "log" Log {
-        /// How much is said.
+        /// The least severe level that is logged.
         "level" level: LogLevel [None] = LogLevel::Info, Allowed::OneOf(LogLevel::WORDS);
-        /// Lines for people, or one JSON object a line.
+        /// The format: human-readable lines, or one JSON object per line.
         "format" format: LogFormat [None] = LogFormat::Text, Allowed::OneOf(LogFormat::WORDS);
     }
 }

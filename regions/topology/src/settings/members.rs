@@ -1,4 +1,4 @@
-//! Reads the list of regions: an array of tables in the file, one line of text in a variable.
+//! This module parses the list of regions from an array of tables or from one line of text.
 
 use super::SettingsError;
 use super::address::PeerAddress;
@@ -21,18 +21,18 @@ const REPLICATION: Fact = Fact {
     key: "cluster.regions.replication",
     unit: Unit::None,
     allowed: Allowed::Form(PeerAddress::FORM),
-    meaning: "Where the other regions dial it. A region ignores its own.",
+    meaning: "The address that the other regions dial. A region ignores its own.",
 };
 
 /// The settings of one member.
 pub(super) const FACTS: &[Fact] = &[NAME, REPLICATION];
 
-/// The values of `member`, in the order of [`FACTS`].
+/// Returns the values of `member`, in the order of [`FACTS`].
 pub(super) fn values(member: &Member) -> [toml::Value; 2] {
     [member.name.value(NAME.unit), member.replication.value(REPLICATION.unit)]
 }
 
-/// The members that were given for `list`, in their order.
+/// Parses the members of `list`, in order.
 pub(super) fn parse(given: &Given<'_>, list: &Fact) -> Result<Vec<Member>, SettingsError> {
     let refused = || given.refuse(list.key, list.allowed());
     if let Some(text) = given.text() {
@@ -58,7 +58,7 @@ impl Field for Vec<Member> {
     }
 }
 
-/// `name=host:port`.
+/// Parses `name=host:port`.
 fn from_text(member: &str) -> Option<Member> {
     let (name, replication) = member.trim().split_once('=')?;
     Some(Member { name: name.parse().ok()?, replication: replication.parse().ok()? })

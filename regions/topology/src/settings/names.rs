@@ -1,7 +1,6 @@
-//! Refuses names that no setting has, with a guess at which was meant.
+//! This module refuses unknown setting names and suggests the intended one.
 //!
-//! Besides being kind to operators this keeps names from the merger of layers, which would take
-//! `a[4000000000]` for an index and make room for it.
+//! It also protects the merge of layers, which would read `a[4000000000]` as an index and allocate for it.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -11,7 +10,7 @@ use super::nearest::nearest;
 use super::reference::{PREFIX, SEPARATOR};
 use super::{facts, section_names};
 
-/// Refuses a file in which anything is not a known setting of a known section.
+/// Refuses a file with an unknown section or setting.
 pub(super) fn check_file(file: &toml::Table, path: &Path) -> Result<(), SettingsError> {
     for (section, value) in file {
         let origin = || Origin::File(path.to_owned());
@@ -37,8 +36,8 @@ pub(super) fn check_file(file: &toml::Table, path: &Path) -> Result<(), Settings
     Ok(())
 }
 
-/// The variables that set something, as the merger wants them. Others that begin with the prefix
-/// are refused: a typing error there must not pass for a default.
+/// Collects the variables of known settings. Refuses others with the prefix, so that a typo cannot pass for a
+/// default.
 pub(super) fn known_variables(
     environment: impl IntoIterator<Item = (OsString, OsString)>,
 ) -> Result<config::Map<String, String>, SettingsError> {

@@ -1,12 +1,12 @@
-//! Guesses which setting was meant by a name that does not exist.
+//! This module suggests a setting for an unknown name.
 //!
-//! A right name in the wrong section is the first guess, then the known name that takes the fewest
-//! single-letter edits. A name that resembles none gets no guess: a wrong one misleads.
+//! It prefers the same name in another section, then the smallest edit distance. A name that resembles none
+//! gets no suggestion, since a wrong one misleads.
 
 /// Longer names are not compared: no setting has one, and the cost grows with the length.
 const CHARS_MAX: usize = 96;
 
-/// The one of `known` that `name` most likely meant. Names are dotted: `section.setting`.
+/// Returns the most likely match for `name` in `known`. Names have the form `section.setting`.
 pub(super) fn nearest(
     name: &str,
     known: impl Iterator<Item = &'static str> + Clone,
@@ -31,7 +31,7 @@ fn last_part(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
 }
 
-/// The Levenshtein distance, by the usual table of which only one row is kept.
+/// Computes the Levenshtein distance, keeping one row of the table.
 fn edits(from: &str, to: &str) -> usize {
     let to: Vec<char> = to.chars().collect();
     let mut row: Vec<usize> = (0..=to.len()).collect();

@@ -1,25 +1,24 @@
-//! What there is to set: each setting's key, unit, allowed values and meaning, as data.
+//! The reference holds each setting's key, unit, allowed values and meaning as data.
 //!
-//! The sections declare their settings in one table each (see `section.rs`); from it come the
-//! structs, their defaults, what loading accepts, the example file and any printed reference, so
-//! that none of them can tell another story.
+//! Each section declares its settings in one table (see `section.rs`). The structs, defaults, validation,
+//! example file and printed reference all derive from it, so they cannot disagree.
 
 use std::fmt;
 
 use super::error::{Origin, SettingsError};
 use super::sections_by_default;
 
-/// What a number counts. The key says it as well: `_bytes`, `_ms`, `_s`.
+/// The unit of a number. The key repeats it: `_bytes`, `_ms`, `_s`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unit {
     /// Not a quantity: a name, an address, a level.
     None,
-    /// Pieces of what the key names.
+    /// A count of the things in the key.
     Count,
     /// Bytes.
     Bytes,
-    /// Thousandths of a second.
+    /// Milliseconds.
     Milliseconds,
     /// Seconds.
     Seconds,
@@ -36,30 +35,30 @@ impl fmt::Display for Unit {
     }
 }
 
-/// Which values a setting takes.
+/// The allowed values of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Allowed {
     /// A whole number, both ends included.
     Range {
-        /// The least.
+        /// The minimum.
         min: u64,
-        /// The most.
+        /// The maximum.
         max: u64,
     },
-    /// A whole number that may be below zero.
+    /// A whole number from `-max` to `max`.
     Around {
-        /// The most, and below zero the least.
+        /// The largest absolute value.
         max: u64,
     },
     /// One of these words.
     OneOf(&'static [&'static str]),
-    /// Text of this form, described.
+    /// A text of the described form.
     Form(&'static str),
 }
 
 impl Allowed {
-    /// Whether it is a range and `number` lies in it.
+    /// Returns true if this is a range that contains `number`.
     pub(super) fn has(&self, number: i64) -> bool {
         match self {
             Self::Range { min, max } => {
@@ -88,17 +87,17 @@ impl fmt::Display for Allowed {
 pub struct SettingDoc {
     /// `section.setting`; within `[[cluster.regions]]`, `cluster.regions.setting`.
     pub key: &'static str,
-    /// What its number counts.
+    /// The unit.
     pub unit: Unit,
-    /// The default as TOML; `None` where there is none and it must be given.
+    /// The default as TOML, or `None` if the setting is required.
     pub default: Option<String>,
-    /// Which values it takes.
+    /// The allowed values.
     pub range: Allowed,
-    /// What it does, in a sentence or two.
+    /// A short description.
     pub meaning: &'static str,
 }
 
-/// Every setting, in the order of the example file.
+/// Returns every setting, in the order of the example file.
 pub fn reference() -> impl Iterator<Item = SettingDoc> {
     sections_by_default().into_iter().flat_map(|section| section.entries).map(|entry| SettingDoc {
         key: entry.fact.key,
@@ -119,18 +118,17 @@ pub(super) struct Fact {
 }
 
 impl Fact {
-    /// The key without its section.
+    /// Returns the key without its section.
     pub(super) fn name(&self) -> &'static str {
         self.key.rsplit('.').next().unwrap_or(self.key)
     }
 
-    /// The environment variable that sets it.
+    /// Returns the setting's environment variable.
     pub(super) fn variable(&self) -> String {
         variable(self.key)
     }
 
-    /// Refuses a number out of range that the program itself has set. Other types cannot hold a
-    /// value that is not allowed.
+    /// Refuses an out-of-range number set by the program. Other types cannot hold invalid values.
     pub(super) fn check(&self, value: &toml::Value) -> Result<(), SettingsError> {
         match value {
             toml::Value::Integer(number) if !self.allowed.has(*number) => {
@@ -145,18 +143,18 @@ impl Fact {
         }
     }
 
-    /// What would do, with its unit.
+    /// Describes the allowed values, with their unit.
     pub(super) fn allowed(&self) -> String {
         format!("{} {}", self.allowed, self.unit).trim_end().to_owned()
     }
 }
 
-/// The environment variable of `key`.
+/// Returns the environment variable of `key`.
 pub(super) fn variable(key: &str) -> String {
     format!("{PREFIX}{SEPARATOR}{}", key.replace('.', SEPARATOR)).to_ascii_uppercase()
 }
 
-/// What the variables of all settings begin with, before the first [`SEPARATOR`].
+/// The prefix of all settings variables, before the first [`SEPARATOR`].
 pub(super) const PREFIX: &str = "TOMBOLO";
-/// What stands between prefix, section and setting in a variable.
+/// The separator between prefix, section and setting in a variable.
 pub(super) const SEPARATOR: &str = "__";

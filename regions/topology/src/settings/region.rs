@@ -1,5 +1,5 @@
-//! `[region]`: which region this is, and where it keeps its data. The only section without
-//! defaults, since no guess at either is safe.
+//! `[region]` sets this region's name and data directory. It is the only section without defaults, since no
+//! guess is safe.
 
 use std::path::PathBuf;
 
@@ -11,12 +11,12 @@ use super::layers::Layers;
 use super::reference::{Allowed, Fact, Unit};
 use super::section::{Entry, Section, SectionValues};
 
-/// Which region this is.
+/// This region's name and data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Region {
-    /// The name that all regions of the cluster know this one by.
+    /// The name of this region in the cluster.
     pub name: RegionId,
-    /// The directory that holds everything this region keeps. One process at a time uses it.
+    /// The directory for all of this region's data. Only one process may use it at a time.
     pub data_dir: PathBuf,
 }
 
@@ -35,12 +35,12 @@ const DATA_DIR: Fact = Fact {
 };
 
 impl Region {
-    /// What was given; both settings are required.
+    /// Loads both settings, which are required.
     pub(super) fn load(layers: &Layers) -> Result<Self, SettingsError> {
         Ok(Self { name: layers.required(&NAME)?, data_dir: layers.required(&DATA_DIR)? })
     }
 
-    /// The section as it is without values.
+    /// Returns the section without values.
     pub(super) fn without_values() -> SectionValues {
         let entries = Self::FACTS.iter().map(|fact| Entry { fact, value: None });
         SectionValues { name: Self::NAME, about: Self::ABOUT, entries: entries.collect() }
@@ -49,7 +49,7 @@ impl Region {
 
 impl Section for Region {
     const NAME: &'static str = "region";
-    const ABOUT: &'static str = "Which region this is.";
+    const ABOUT: &'static str = "The name and the data directory of this region.";
     const FACTS: &'static [Fact] = &[NAME, DATA_DIR];
 
     fn values(&self) -> SectionValues {

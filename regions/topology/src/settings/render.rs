@@ -1,4 +1,4 @@
-//! Writes settings as a file that loads to the same settings, bare or with every setting explained.
+//! This module renders settings as a TOML file that loads back unchanged, with or without comments.
 
 use super::cluster::{Cluster, Member, REGIONS};
 use super::reference::Fact;
@@ -7,23 +7,22 @@ use super::{Settings, members};
 
 const COLUMNS: usize = 100;
 
-/// What is written beside the values.
+/// The comments to write with the values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comments {
-    /// Nothing.
     None,
-    /// What each setting means and which values it takes.
+    /// Each setting's meaning and allowed values.
     Reference,
 }
 
-/// The settings as TOML, sections in their order.
+/// Renders all sections in order.
 pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
     let mut out = Output { text: String::new(), comments };
     if comments == Comments::Reference {
         out.comment(
             "Every setting of a region with its default. Only [region] is required; whatever else \
              is left out has the value shown here. Each setting can also be given as an \
-             environment variable, which goes before the file: TOMBOLO__HTTP__WORKERS is workers \
+             environment variable, which overrides the file: TOMBOLO__HTTP__WORKERS is workers \
              in [http]. Several regions in one variable: \
              TOMBOLO__CLUSTER__REGIONS=us-east=host:port,eu-west=host:port.",
         );
@@ -58,7 +57,7 @@ impl Output {
         self.text.push('\n');
     }
 
-    /// `words` in comment lines of at most [`COLUMNS`].
+    /// Writes `words` as comment lines of at most [`COLUMNS`].
     fn comment(&mut self, words: &str) {
         if self.comments == Comments::None {
             return;
@@ -89,7 +88,7 @@ impl Output {
         self.line(&format!("{} = {value}", fact.name()));
     }
 
-    /// One table each; only the first is explained.
+    /// Writes one table per member and comments only the first.
     fn members(&mut self, members: &[Member]) {
         for (index, member) in members.iter().enumerate() {
             self.line("");

@@ -1,4 +1,4 @@
-//! What settings ask of each other: values that would each do alone, but not together.
+//! These rules refuse values that are valid alone but not together.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use tombolo_datatypes::ItemLimits;
 
 use super::{Settings, SettingsError};
 
-/// What a change takes beside its values: key, ids, vectors.
+/// The overhead of a change beyond its values: key, ids and vectors.
 pub(super) const CHANGE_MARGIN_BYTES: u64 = 64 << 10;
 
-/// Refuses the first setting that is too small beside another.
+/// Refuses the first setting that is too small for another.
 pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
     let Settings { http, leader, journal, replication, .. } = settings;
     let value_bytes_max = number(http.value_bytes_max);
@@ -110,7 +110,7 @@ mod tests {
         Settings::for_region(RegionId::new("us-east").unwrap(), "/data")
     }
 
-    /// The setting that is refused after `change`, and the least that would have done.
+    /// Returns the setting that is refused after `change`, and its minimum.
     fn refused(change: impl FnOnce(&mut Settings)) -> (&'static str, u64) {
         let mut settings = defaults();
         change(&mut settings);

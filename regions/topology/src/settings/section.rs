@@ -1,20 +1,18 @@
-//! The table in which a section declares its settings, and what follows from it.
-//!
-//! One row a setting:
+//! The `section!` macro declares a section's settings as a table, with one row per setting:
 //!
 //! ```text
 //! /// What it does.
 //! "key_with_unit" field: Type [Unit] = default, allowed;
 //! ```
 //!
-//! makes a documented field, its default, its entry in the reference, its loading with checks and
-//! its writing back. Times are [`Duration`](std::time::Duration) in the field and a number in the
-//! unit of the key outside. serde derives are left out on purpose: their errors cannot say where a
-//! value came from, nor what would have done.
+//! A row generates a documented field, its default, its reference entry, and the code to load, check and
+//! render it. A time is a [`Duration`](std::time::Duration) in the field and a number in the key's unit
+//! outside. The macro avoids serde derives, whose errors give neither a value's source nor the allowed
+//! values.
 
 use super::reference::{Allowed, Fact};
 
-/// A section with the values that it has.
+/// A section with its values.
 #[derive(Debug)]
 pub(super) struct SectionValues {
     pub(super) name: &'static str,
@@ -22,23 +20,23 @@ pub(super) struct SectionValues {
     pub(super) entries: Vec<Entry>,
 }
 
-/// A setting with its value, or without where there is no default.
+/// A setting with its value, if it has one.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) fact: &'static Fact,
     pub(super) value: Option<toml::Value>,
 }
 
-/// What every section can do.
+/// A section of the settings file.
 pub(super) trait Section {
-    /// Its name in brackets.
+    /// The section's TOML name.
     const NAME: &'static str;
-    /// What its settings have in common.
+    /// The section's description.
     const ABOUT: &'static str;
-    /// Its settings, in the order in which they are shown.
+    /// Its settings, in display order.
     const FACTS: &'static [Fact];
 
-    /// Its settings with their values.
+    /// Returns its settings with their values.
     fn values(&self) -> SectionValues;
 }
 
@@ -73,7 +71,7 @@ macro_rules! section {
         }
 
         impl $name {
-            /// Takes over what the file and the environment say.
+            /// Applies the values from the file and the environment.
             pub(super) fn overlay(
                 &mut self,
                 layers: &$crate::settings::layers::Layers,

@@ -1,4 +1,4 @@
-//! `[listen]`, `[http]`: where clients and peers find this region, and what it takes of clients.
+//! `[listen]` and `[http]` set this region's addresses and its limits for clients.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -16,60 +16,59 @@ const fn loopback(port: u16) -> SocketAddr {
 }
 
 section! {
-    /// Where this region listens. Until regions authenticate each other, only where nobody but
-    /// they can connect.
+    /// The addresses on which this region listens. Regions do not yet authenticate each other, so use a
+    /// network that only they can reach.
     "listen" Listen {
-        /// Where applications connect.
+        /// The address for applications.
         "api" api: SocketAddr [None] = loopback(7_401), ADDRESS;
-        /// Where operators and metrics collectors connect.
+        /// The address for operators and metrics collectors.
         "admin" admin: SocketAddr [None] = loopback(7_402), ADDRESS;
-        /// Where the other regions connect.
+        /// The address for other regions.
         "replication" replication: SocketAddr [None] = loopback(7_403), ADDRESS;
     }
 }
 
 section! {
-    /// What is taken of applications.
+    /// The limits of the application API.
     "http" Http {
-        /// Threads that answer requests; 0 takes one for each core.
+        /// The number of threads that answer requests. 0 means one per core.
         "workers" workers: usize [Count] = 0, range(0, Http::WORKERS_MAX as u64);
-        /// The longest value; a longer one is answered 413.
+        /// The largest value. A larger one gets 413.
         "value_bytes_max" value_bytes_max: usize [Bytes] = 1 << 20, range(1 << 10, 16 << 20);
-        /// How long a request's body may take to arrive.
+        /// The timeout for receiving a request's body.
         "body_timeout_ms" body_timeout: Duration [Milliseconds] = Duration::from_secs(10),
             range(100, 600_000);
-        /// Connections at a time, of all applications together; more wait to be accepted.
+        /// The most open connections of all applications together. Further ones wait to be accepted.
         "connections_max" connections_max: usize [Count] = 10_000, range(1, 1_000_000);
-        /// How long a connection stays open between requests.
+        /// The time for which a connection stays open between requests.
         "keep_alive_s" keep_alive: Duration [Seconds] = Duration::from_secs(75), range(1, 3_600);
-        /// How long a client may take nothing of its answer; then the connection is closed.
+        /// The time after which a connection is closed if the client reads nothing of its answer.
         "stall_timeout_ms" stall_timeout: Duration [Milliseconds] = Duration::from_mins(1),
             range(100, 3_600_000);
-        /// Memory for long answers that their clients have yet to take; past it reads with long
-        /// answers are refused with 503.
+        /// The memory for large answers that clients have not yet read. When it is full, reads with large
+        /// answers get 503.
         "unsent_bytes_max" unsent_bytes_max: usize [Bytes] = 256 << 20, range(1 << 20, 2 << 30);
-        /// How long a request may wait here for what its session has seen, whatever it asks for.
+        /// The longest time that a request waits here for its session's changes, even if it asks for more.
         "wait_ms_max" wait_max: Duration [Milliseconds] = Duration::from_secs(10),
             range(0, 600_000);
-        /// How long a write may wait for other regions to hold it, whatever it asks for.
+        /// The longest time that a write waits for other regions to hold it, even if it asks for more.
         "timeout_ms_max" timeout_max: Duration [Milliseconds] = Duration::from_mins(1),
             range(0, 600_000);
-        /// Requests that wait for other regions at a time; past it they are answered 503 with
-        /// Retry-After.
+        /// The most requests that wait for other regions at a time. Further ones get 503 with Retry-After.
         "waiting_requests_max" waiting_requests_max: usize [Count] = 1_024, range(1, 1_048_576);
-        /// Pages of other sites that browsers may let call this region (CORS). Only the listener
-        /// for applications is opened to them, never the one for operators.
+        /// The origins whose pages may call this region from a browser (CORS). This applies only to the
+        /// application listener, never to the admin listener.
         "cors_allow_origins" cors_allow_origins: Vec<WebOrigin> [None] = Vec::new(), ORIGINS;
     }
 }
 
 impl Http {
-    /// The most threads that answer applications: the server library takes no more.
+    /// The most worker threads that the server library supports.
     pub const WORKERS_MAX: usize = 512;
 }
 
 impl Listen {
-    /// Whether each listener can have its port.
+    /// Checks that no two listeners share a port on one address.
     pub(super) fn check(&self) -> Result<(), SettingsError> {
         let listeners = [
             ("listen.api", self.api),
@@ -90,7 +89,7 @@ impl Listen {
     }
 }
 
-/// Whether two listeners would contend: `0.0.0.0` and `[::]` stand for every address.
+/// Returns true if two listeners would contend. `0.0.0.0` and `[::]` cover every address.
 fn collide(one: SocketAddr, other: SocketAddr) -> bool {
     let everywhere = one.ip().is_unspecified() || other.ip().is_unspecified();
     one.port() != 0 && one.port() == other.port() && (everywhere || one.ip() == other.ip())

@@ -1,62 +1,59 @@
-//! `[replication]`: how changes travel to the other regions, and what is taken from them.
+//! `[replication]` controls the links between regions.
 
 use std::time::Duration;
 
 use super::section::{range, section};
 
 section! {
-    /// How changes travel between regions.
+    /// The shipping of changes between regions.
     "replication" Replication {
-        /// How often a region tells each peer how far it has come, when it has nothing else to say.
+        /// The interval at which a region reports its progress to each peer on an idle link.
         "heartbeat_ms" heartbeat: Duration [Milliseconds] = Duration::from_millis(100),
             range(10, 10_000);
-        /// How long a peer may be silent before its circuit breaker opens.
+        /// The time that a peer may be silent before its circuit breaker opens.
         "silence_ms_max" silence_max: Duration [Milliseconds] = Duration::from_secs(1),
             range(100, 600_000);
-        /// How long dialling a peer may take.
+        /// The timeout for dialling a peer.
         "dial_timeout_ms" dial_timeout: Duration [Milliseconds] = Duration::from_secs(2),
             range(50, 60_000);
-        /// How long after a failure a peer is dialled again, at first. It doubles from one failure
-        /// to the next, with jitter.
+        /// The first delay before dialling a peer again after a failure. It doubles with each failure, with
+        /// jitter.
         "backoff_ms_min" backoff_min: Duration [Milliseconds] = Duration::from_millis(50),
             range(1, 60_000);
-        /// How long after a failure a peer is dialled again, at most. A link that the peer ends sooner
-        /// than that, since it refuses what it is sent, is a failure.
+        /// The longest delay before dialling a peer again. A link also counts as a failure if the peer
+        /// refuses its data and closes it within this time.
         "backoff_ms_max" backoff_max: Duration [Milliseconds] = Duration::from_secs(5),
             range(10, 600_000);
-        /// The size that a batch of changes aims at, before compression. One large change may
-        /// exceed it.
+        /// The target size of a batch of changes, before compression. One large change may exceed it.
         "batch_bytes" batch_bytes: usize [Bytes] = 256 << 10, range(4 << 10, 16 << 20);
-        /// What may be under way to one peer and not yet acknowledged, of each life of this region.
+        /// The most unacknowledged bytes in flight to one peer, for each incarnation of this region.
         "window_bytes_max" window_bytes_max: usize [Bytes] = 8 << 20, range(4 << 10, 1 << 30);
-        // What regions compare and catch up with is listed a mebibyte at a time, and keys beside that.
-        /// The longest frame that is taken from a peer, after decompression; a longer one closes
-        /// the connection.
+        // The minimum fits the lists of comparisons and state transfers: a mebibyte at a time, plus keys.
+        /// The largest frame accepted from a peer, after decompression. A larger one closes the connection.
         "frame_bytes_max" frame_bytes_max: usize [Bytes] = 24 << 20, range(2 << 20, 256 << 20);
-        /// Memory for what waits here for changes that it depends on. Past it the furthest are dropped and
-        /// asked for again.
+        /// The memory for changes that wait for their dependencies. When it is full, those furthest ahead are
+        /// dropped and requested again.
         "held_back_bytes_max" held_back_bytes_max: usize [Bytes] = 256 << 20,
             range(64 << 10, 16 << 30);
-        /// How hard batches are compressed, in zstd's levels.
+        /// The zstd level at which batches are compressed.
         "compression_level" compression_level: i32 [None] = 1, range(1, 19);
-        /// How long a region that starts waits for every peer to say how far it knows it, before it
-        /// goes on under a new incarnation.
+        /// The time that a starting region waits for every peer to report how many of its changes that peer
+        /// has. After that, it starts a new incarnation.
         "identity_check_ms" identity_check: Duration [Milliseconds] = Duration::from_secs(2),
             range(100, 600_000);
-        /// How long a table's definition waits to be confirmed by all regions.
+        /// The time that a table definition waits for all regions to confirm it.
         "definition_timeout_ms" definition_timeout: Duration [Milliseconds] =
             Duration::from_secs(5), range(100, 600_000);
-        /// Requests at a time that each peer answers for this region, and this region for each
-        /// peer; past it they are not forwarded.
+        /// The most forwarded requests in flight with each peer, in each direction. Further ones are not
+        /// forwarded.
         "forwards_in_flight_max" forwards_in_flight_max: usize [Count] = 256, range(1, 65_536);
-        /// How long a peer may take to answer a forwarded request, beside what the request itself
-        /// waits for.
+        /// The timeout for a peer's answer to a forwarded request, in addition to the request's own wait.
         "forward_timeout_ms" forward_timeout: Duration [Milliseconds] = Duration::from_secs(3),
             range(50, 600_000);
-        /// Connections at a time that have not yet said who they are.
+        /// The most connections that have not yet identified themselves.
         "unauthenticated_connections_max" unauthenticated_connections_max: usize [Count] = 64,
             range(1, 65_536);
-        /// How long a connection may take to say who it is.
+        /// The timeout for a new connection to identify itself.
         "hello_timeout_ms" hello_timeout: Duration [Milliseconds] = Duration::from_secs(5),
             range(100, 60_000);
     }

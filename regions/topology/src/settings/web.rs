@@ -1,4 +1,4 @@
-//! `[admin]`, `[telemetry]`: what browsers may do with a region, and where it tells of its work.
+//! `[admin]` and `[telemetry]` control browser access and the export of traces.
 
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -9,9 +9,8 @@ use super::field::written_as_text;
 use super::reference::Allowed;
 use super::section::{range, section};
 
-/// Where a page comes from, as a browser's `Origin` header says it: scheme, host and, where it is
-/// not the scheme's own, port. `*` stands for every page. Equal where they mean the same, however they were
-/// written.
+/// A browser's `Origin`: scheme, host and any non-default port. `*` matches every page. Equivalent spellings
+/// compare equal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebOrigin(String);
 
@@ -19,14 +18,14 @@ pub struct WebOrigin(String);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostName(String);
 
-/// Where an OpenTelemetry collector takes traces over HTTP, or that none is told.
+/// The OpenTelemetry collector that receives traces over HTTP, if any.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OtlpEndpoint {
     /// Nothing is exported.
     Off,
-    /// To this collector.
+    /// Traces go to this collector.
     Collector {
-        /// Its host: a name, or an address (of IPv6 without brackets).
+        /// Its host name or IP address, without brackets.
         host: String,
         /// Its port.
         port: u16,
@@ -35,16 +34,16 @@ pub enum OtlpEndpoint {
     },
 }
 
-/// A text that is not of the form that is asked for.
+/// A malformed origin, host name or endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not of the form that is asked for")]
 pub struct WebTextError;
 
 /// The longest name of a host, in bytes.
 const HOST_BYTES_MAX: usize = 253;
-/// The port on which collectors take OTLP over HTTP.
+/// The default port of OTLP over HTTP.
 const OTLP_PORT: u16 = 4_318;
-/// The path on which they take traces.
+/// The default path for traces.
 const OTLP_PATH: &str = "/v1/traces";
 
 pub(super) const ORIGINS: Allowed = Allowed::Form(
@@ -60,7 +59,7 @@ const ENDPOINT: Allowed = Allowed::Form(
 );
 
 impl WebOrigin {
-    /// Whether every page is meant.
+    /// Returns true for the wildcard `*`.
     pub fn is_any(&self) -> bool {
         self.0 == "*"
     }
@@ -73,7 +72,7 @@ impl HostName {
     }
 }
 
-/// Whether `text`, in lower case, is a scheme (RFC 3986, section 3.1).
+/// Returns true if `text` is a lower-case scheme (RFC 3986, section 3.1).
 fn is_scheme(text: &str) -> bool {
     let is_letter = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b"+-.".contains(&b);
     text.starts_with(|first: char| first.is_ascii_lowercase()) && text.bytes().all(is_letter)
@@ -87,7 +86,7 @@ fn is_host_name(text: &str) -> bool {
     text.len() <= HOST_BYTES_MAX && text.split('.').all(is_label)
 }
 
-/// The host and the port of `authority`, an IPv6 host without its brackets.
+/// Splits `authority` into host and port, and strips the brackets of an IPv6 host.
 fn host_and_port(authority: &str) -> Option<(&str, Option<u16>)> {
     let (host, port) = if let Some(rest) = authority.strip_prefix('[') {
         let (host, port) = rest.split_once(']')?;
@@ -117,7 +116,7 @@ impl FromStr for WebOrigin {
         if !is_scheme(scheme) {
             return Err(WebTextError);
         }
-        // An address of IPv6 has many forms, of which browsers write the shortest.
+        // Browsers send the shortest form of an IPv6 address.
         let host = host.parse().map_or(host.to_owned(), |ip: Ipv6Addr| format!("[{ip}]"));
         let own_port = match scheme {
             "http" => Some(80),
@@ -184,13 +183,12 @@ impl fmt::Display for OtlpEndpoint {
 written_as_text!(OtlpEndpoint);
 
 section! {
-    /// What is taken of operators.
+    /// The admin listener and the console.
     "admin" Admin {
-        /// Names under which the admin listener is called beside its own address and those of the
-        /// loopback interface, such as a proxy's. Calls that change anything are refused under any
-        /// other name (403).
+        /// Further host names of the admin listener, such as a proxy's. Its own address and loopback are
+        /// always allowed. Under any other name, calls that change anything get 403.
         "hosts_allowed" hosts_allowed: Vec<HostName> [None] = Vec::new(), HOSTS;
-        /// Whether the console refuses every change. The REST calls of the admin listener stay open.
+        /// If true, the console refuses every change. The REST calls of the admin listener stay open.
         "console_read_only" console_read_only: bool [None] = false, Allowed::Form("true or false");
         /// The region's position on the console's map. A region named after a known place needs none.
         "coordinates" coordinates: Coordinates [None] = Coordinates::default(),
@@ -199,11 +197,11 @@ section! {
 }
 
 section! {
-    /// Where a region tells of its work beside its log and its metrics.
+    /// The export of traces.
     "telemetry" Telemetry {
-        /// The OpenTelemetry collector that is sent a trace of each write, over HTTP.
+        /// The OpenTelemetry collector that receives a trace of each write over HTTP.
         "otlp_endpoint" otlp_endpoint: OtlpEndpoint [None] = OtlpEndpoint::Off, ENDPOINT;
-        /// Traces that wait to be sent; past it they are dropped, and counted.
+        /// The most traces that wait to be sent. Further ones are dropped and counted.
         "otlp_queue_traces_max" otlp_queue_traces_max: usize [Count] = 4_096, range(1, 1 << 20);
     }
 }

@@ -1,4 +1,4 @@
-//! Files and variables that are not settings at all: bounded, and answered in few words.
+//! Malformed files and variables cause bounded work and short errors.
 
 use std::ffi::OsString;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What is taken from the file, the environment and the defaults, and written back.
+//! Settings load from the file, the environment and the defaults, and render back.
 
 use std::time::Duration;
 

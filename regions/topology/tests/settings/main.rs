@@ -1,5 +1,4 @@
-//! Settings as an operator meets them: a file, the environment, and what is said when either is
-//! wrong.
+//! These tests use settings as an operator does: through a file, the environment and error messages.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
 mod hostile;

@@ -1,4 +1,4 @@
-//! The reference, the example file and the settings tell one story.
+//! The reference, the example file and the settings must agree.
 
 use std::collections::BTreeSet;
 

@@ -1,10 +1,10 @@
-//! What is said of settings that cannot be taken, word for word.
+//! These tests pin the exact messages for invalid settings.
 
 use tombolo_topology::{Settings, SettingsError};
 
 use crate::{load, load_bytes, us_east};
 
-/// What is said of `more`, with the directory of the file cut away.
+/// Returns the error message for `more`, without the file's directory.
 fn refusal(more: &str, variables: &[(&str, &str)]) -> String {
     let said = load(more, variables).unwrap_err().to_string();
     match (said.find("in /"), said.find("tombolo.toml")) {
