@@ -1,6 +1,5 @@
-//! Measures what the relay adds beyond the distance it is asked for: single bytes go back and
-//! forth over a direct connection and over links of several lengths, and the round trips are
-//! compared.
+//! This example measures the relay's overhead beyond the configured delay. It compares single-byte round
+//! trips over a direct connection and over links with several delays.
 //!
 //! ```text
 //! cargo run --release -p tombolo-wan --example accuracy
@@ -34,13 +33,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Round trips over a connection to an echo, in ascending order.
+/// Measures round trips to an echo server and returns them in ascending order.
 fn round_trips(address: SocketAddr) -> Result<Vec<Duration>, Box<dyn Error>> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_nodelay(true)?;
     let mut byte = [0];
     let mut times = Vec::new();
-    // The first one pays for the handshake.
+    // Skip the first round, which includes the handshake.
     for round in 0..=ROUNDS {
         let sent = Instant::now();
         stream.write_all(&byte)?;
@@ -64,7 +63,7 @@ fn relayed(shape: LinkShape) -> Result<Vec<Duration>, Box<dyn Error>> {
     round_trips(wan.address("here", "there")?)
 }
 
-/// Sends back what comes over its one connection, until that ends.
+/// Starts an echo server for one connection.
 fn echo() -> Result<SocketAddr, Box<dyn Error>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let address = listener.local_addr()?;

@@ -1,9 +1,9 @@
-//! Wakes tasks at an instant, within a fraction of a millisecond.
+//! These timers wake tasks with sub-millisecond precision.
 //!
-//! tokio's timers count whole milliseconds and round up, which would add 0.5 ms to 1 ms to every
-//! delivery. Here one thread waits on a condition variable for the earliest of all set bells: it
-//! is late by what the kernel and the scheduler need (0.12 ms, median, on two cores), never
-//! early. It sleeps without a timer while no bell is set, and never spins.
+//! tokio rounds timers up to whole milliseconds, which would add 0.5 ms to 1 ms to every delivery. Here one
+//! thread waits on a condition variable for the earliest deadline. It is never early, and late only by
+//! scheduling latency (median 0.12 ms on two cores). It never spins, and sleeps indefinitely while no timer
+//! is set.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -13,14 +13,14 @@ use std::task::{Context, Poll, Waker};
 use std::thread::{Builder, JoinHandle};
 use std::time::Instant;
 
-/// The thread and what it waits for. Dropping it ends the thread; bells left over stay silent.
+/// The thread that fires timers. Dropping it stops the thread, and pending timers never fire.
 #[derive(Debug)]
 pub(crate) struct Alarm {
     agenda: Arc<Agenda>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the alarm and its bells share; cheap to hand to every task.
+/// The deadlines that the timer thread and the timers share.
 #[derive(Debug, Default)]
 pub(crate) struct Agenda {
     entries: Mutex<Entries>,
@@ -29,14 +29,13 @@ pub(crate) struct Agenda {
 
 #[derive(Debug, Default)]
 struct Entries {
-    /// Ordered by time; the bell's number tells apart those of one instant.
+    /// The wakers by deadline. The timer's number breaks ties.
     set: BTreeMap<(Instant, u64), Waker>,
     bells: u64,
     closed: bool,
 }
 
-/// One task's place in the agenda. It keeps its setting between polls, so that a task that is
-/// woken for another reason does not cost the alarm thread a wake-up.
+/// One task's timer. It keeps its deadline between polls, so unrelated polls do not wake the timer thread.
 #[derive(Debug)]
 pub(crate) struct Bell {
     agenda: Arc<Agenda>,
@@ -74,7 +73,7 @@ impl Agenda {
         Bell { agenda: Arc::clone(self), number: entries.bells, set: None }
     }
 
-    /// No code that holds this lock can panic half-way, so a poisoned one is still whole.
+    /// Ignores lock poisoning: no panic leaves the entries half updated.
     fn lock(&self) -> MutexGuard<'_, Entries> {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -107,15 +106,14 @@ impl Agenda {
 }
 
 impl Bell {
-    /// Completes at this instant or a little later. Dropped before and called again with the
-    /// same instant, it goes on as if nothing had happened.
+    /// Completes at `at` or slightly later. Cancel safe: another call with the same instant resumes the wait.
     pub(crate) async fn rings_at(&mut self, at: Instant) {
         poll_fn(|context| self.poll(at, context)).await;
     }
 
     fn poll(&mut self, at: Instant, context: &Context<'_>) -> Poll<()> {
         let mut entries = self.agenda.lock();
-        // Asked under the lock, so that what the alarm has found due is due here as well.
+        // Read the clock under the lock, so that a timer that has fired is also due here.
         let past = Instant::now() >= at;
         if let Some(before) = self.set.filter(|before| past || *before != at) {
             entries.set.remove(&(before, self.number));
@@ -168,7 +166,7 @@ mod tests {
         tokio::join!(after(60), after(5), after(30), after(0));
     }
 
-    /// Sends its number when it is woken.
+    /// A waker that sends its number.
     struct Numbered(u32, mpsc::Sender<u32>);
 
     impl Wake for Numbered {
@@ -218,8 +216,8 @@ mod tests {
         assert!(alarm.agenda.lock().set.is_empty());
     }
 
-    /// Whoever polls a bell may be held up on the way to the lock until the alarm has rung it. Set
-    /// again, it would stand before all later bells, for which nobody would wake the alarm.
+    /// A timer may fire while its poller waits for the lock. If it were set again, it would precede all later
+    /// timers, and none of them would wake the thread.
     #[test]
     fn a_bell_that_is_rung_while_it_is_polled_is_not_set_again() {
         let agenda = Arc::new(Agenda::default());

@@ -1,14 +1,13 @@
-//! One connection through a link, from its handshake to its end.
+//! This module relays one connection from its handshake to its close.
 //!
 //! ```text
 //!   accepted ─ SYN crosses ─ upstream connected ─ SYN-ACK crosses ─ both pumps ─ both ended
 //!       └── client gone in a cut: forgotten          severed, reset at any time: both reset ──┘
 //! ```
 //!
-//! The kernel has accepted the client before the relay hears of it, so the handshake's round
-//! trip is paid by the client's first bytes instead. A client that gives up while a cut keeps
-//! its handshake from crossing was never connected as far as the other end can know: it is
-//! forgotten with all it wrote, and does not come knocking when the cut is healed.
+//! The kernel accepts the client before the relay sees it, so the client's first bytes pay for the
+//! handshake's round trip. If a client disconnects while a cut blocks its handshake, the relay discards it
+//! and its data. The server never sees it, even after the cut heals.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -22,7 +21,7 @@ use crate::lane::{End, Lane};
 use crate::link::Link;
 use crate::pump::{self, Delivered, ResetArrived};
 
-/// Carries the connection until it ends or is severed.
+/// Relays the connection until it closes or is severed.
 pub(crate) async fn carry(
     mut client: TcpStream,
     link: &Link,
@@ -38,8 +37,7 @@ pub(crate) async fn carry(
     if !crossed {
         return reset(&client);
     }
-    // Not raced with anything: a socket dropped while it connects may be connected already, and
-    // would then end like a stream instead of with a reset.
+    // Never cancel the connect: the socket may already be connected, and would then close without a reset.
     let mut upstream = connect(link).await;
     let crossed = tokio::select! {
         _ = severed.changed() => false,
@@ -69,14 +67,14 @@ async fn connect(link: &Link) -> Option<TcpStream> {
         .ok()
 }
 
-/// Completes when the client is gone before its handshake has crossed. Until then what it sends
-/// is gathered in `early`, for only so can its end be seen.
+/// Completes if the client disconnects during the handshake. Buffers its data in `early`, because only
+/// reading reveals the end of the stream.
 async fn given_up(client: &TcpStream, link: &Link, early: &mut Lane) {
     let shape = link.path.condition().borrow().shape;
     loop {
         match early.end() {
             Some(End::Reset) => return,
-            // Closing one direction at once is good manners where there is contact.
+            // An early half-close is legitimate unless the link is cut.
             Some(End::Fin) => {
                 return tokio::select! {
                     () = link.path.until_cut() => {}
@@ -96,7 +94,7 @@ async fn given_up(client: &TcpStream, link: &Link, early: &mut Lane) {
     }
 }
 
-/// Both directions until both have ended, or one was reset.
+/// Relays both directions until both close or one is reset.
 async fn exchange(
     client: &mut TcpStream,
     upstream: &mut TcpStream,
@@ -110,7 +108,7 @@ async fn exchange(
     let back = pump::pump(upstream_read, client_write, &link.way_back, Lane::default(), agenda);
     match tokio::try_join!(there, back)? {
         (Delivered::All, Delivered::All) => Ok(()),
-        // Who wrote to an end that was gone hears of it as late as everything else.
+        // The reset for a write to a closed peer takes the path's delay too.
         (Delivered::InVain, _) => {
             link.way_back.cross(agenda).await;
             Err(ResetArrived)
@@ -122,7 +120,7 @@ async fn exchange(
     }
 }
 
-/// Makes the close that follows a reset rather than an end of stream.
+/// Makes the next close send a reset instead of an end of stream.
 fn reset(stream: &TcpStream) {
     if let Err(error) = stream.set_zero_linger() {
         tracing::debug!(%error, "closed without a reset");

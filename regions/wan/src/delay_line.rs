@@ -1,21 +1,18 @@
-//! When the bytes sent into a path come out of it: the one decision of this crate, as a pure
-//! function of (now, bytes).
+//! The delay line computes when bytes leave a path. It uses no clock, socket or connection.
 //!
-//! Guarantees: bytes come out in the order they went in, never earlier than
-//! [`LinkShape::delay_min`] later, and never faster than the path's bandwidth. Knows no clock,
-//! no socket and no connection.
+//! Bytes leave in order, no earlier than [`LinkShape::delay_min`] after they enter, and no faster than the
+//! bandwidth.
 
 use std::time::{Duration, Instant};
 
 use crate::jitter::Jitter;
 use crate::shape::LinkShape;
 
-/// A drawn deviation holds for this many standard deviations of time.
+/// The lifetime of a jitter sample, in standard deviations.
 ///
-/// Were it drawn anew for every piece, pieces in close succession would all queue behind the
-/// latest of them and the mean delay would drift towards its maximum. Real jitter is congestion
-/// and lasts longer than one packet; so does this one, and the mean is within a twentieth of a
-/// deviation of the delay at any rate of sending.
+/// With a new sample for each chunk, close chunks would queue behind the slowest, and the mean delay would
+/// drift towards its maximum. Real jitter comes from congestion, which outlasts a packet. Holding a sample
+/// keeps the mean within a twentieth of a deviation of the delay at any sending rate.
 const DEVIATION_HOLD: u32 = 10;
 
 /// One path's schedule, shared by all connections on it.
@@ -25,9 +22,9 @@ pub(crate) struct DelayLine {
     jitter: Jitter,
     deviation: f64,
     deviation_until: Option<Instant>,
-    /// When the last byte so far will have been put on the cable.
+    /// The time at which the last admitted byte finishes transmission.
     busy_until: Option<Instant>,
-    /// When the last byte so far comes out.
+    /// The arrival time of the last admitted byte.
     last_due: Option<Instant>,
 }
 
@@ -43,8 +40,8 @@ impl DelayLine {
         }
     }
 
-    /// Takes in bytes sent at `now` and says when the last of them comes out. No bytes at all
-    /// are a signal (a handshake, an end of stream): it travels and queues like bytes do.
+    /// Admits bytes sent at `now` and returns the arrival time of the last one. Zero bytes stand for a
+    /// signal, such as a handshake or a close, which queues like data.
     pub(crate) fn admit(&mut self, now: Instant, bytes: usize) -> Instant {
         let free = self.busy_until.map_or(now, |busy| busy.max(now));
         let departure = free + self.shape.transmission(bytes);
@@ -55,8 +52,7 @@ impl DelayLine {
         due
     }
 
-    /// Forgets all that was taken in and goes on with this shape. Whoever still holds bytes
-    /// admits them again.
+    /// Clears the schedule and switches to `shape`. Callers must readmit the bytes in flight.
     pub(crate) fn restart(&mut self, shape: LinkShape) {
         self.shape = shape;
         self.deviation_until = None;
@@ -64,8 +60,8 @@ impl DelayLine {
         self.last_due = None;
     }
 
-    /// The delay with its present jitter, which is symmetric even where the delay is shorter
-    /// than three deviations, so that the mean is right there too.
+    /// Returns the delay with the current jitter. The jitter is clamped symmetrically, so the mean holds even
+    /// for delays below three deviations.
     fn travel(&mut self, now: Instant) -> Duration {
         let LinkShape { delay, jitter, .. } = self.shape;
         if jitter.is_zero() {
@@ -92,7 +88,7 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// What comes out, as times since the start, for what goes in: (time since the start, bytes).
+    /// Maps (send time, bytes) pairs to arrival times, all relative to the start.
     fn dues(shape: LinkShape, sent: &[(Duration, usize)]) -> Vec<Duration> {
         let start = Instant::now();
         let mut line = DelayLine::new(shape, 1);
@@ -131,7 +127,7 @@ mod tests {
             let due: Duration = dues(shape, &sent).into_iter().sum();
             let at: Duration = sent.iter().map(|(at, _)| *at).sum();
             let mean_ms = (due.as_secs_f64() - at.as_secs_f64()) * 1e3 / 200_000.0;
-            // Were it drawn anew for every piece, the dense sender's mean would be above 13 ms.
+            // With a new sample for each chunk, the dense sender's mean would exceed 13 ms.
             assert!((mean_ms - 10.0).abs() < 0.2, "every {gap:?}: {mean_ms} ms");
         }
     }

@@ -1,16 +1,15 @@
-//! What can go wrong with a relay as a whole. What goes wrong with one connection ends that
-//! connection, as it would on a real link.
+//! These errors concern the whole relay. An error on one connection only closes that connection.
 
 use std::io;
 use std::net::SocketAddr;
 
 use crate::shape::ShapeError;
 
-/// Why a relay was not started or an instruction to it was refused.
+/// A failure to start or control a relay.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum WanError {
-    /// The plan links a place that it does not name.
+    /// A link refers to a place that the plan does not define.
     #[error("the plan has a link of {place}, but no such place")]
     UnknownPlace {
         /// The name in the link.
@@ -19,45 +18,45 @@ pub enum WanError {
     /// The plan has a path in one direction only; a connection needs both.
     #[error("there is a path from {from} to {to}, but none back")]
     NoWayBack {
-        /// Where the path begins.
+        /// The source place.
         from: String,
-        /// Where it ends.
+        /// The destination place.
         to: String,
     },
-    /// The plan gives a port to a link that it does not have, or the relay was asked about one.
+    /// A port assignment or a call refers to a link that the plan does not define.
     #[error("there is no link from {from} to {to}")]
     UnknownLink {
-        /// Where the link would begin.
+        /// The source place.
         from: String,
-        /// Where it would end.
+        /// The destination place.
         to: String,
     },
-    /// A path cannot have this shape.
+    /// A path's shape is invalid.
     #[error("the path from {from} to {to} cannot be shaped like this")]
     Shape {
-        /// Where the path begins.
+        /// The source place.
         from: String,
-        /// Where it ends.
+        /// The destination place.
         to: String,
-        /// What is wrong with it.
+        /// The violated limit.
         source: ShapeError,
     },
     /// The listener of a link could not be opened.
     #[error("cannot listen at {address} for the link from {from} to {to}")]
     Listen {
-        /// Where the link begins.
+        /// The source place.
         from: String,
-        /// Where it ends.
+        /// The destination place.
         to: String,
-        /// The address; port 0 stands for any.
+        /// The requested address. Port 0 means any port.
         address: SocketAddr,
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The system gave no thread or no reactor to run the relay.
+    /// A thread or the runtime could not be started.
     #[error("cannot run the relay")]
     Run {
-        /// What the system says.
+        /// The underlying error.
         source: io::Error,
     },
 }

@@ -1,13 +1,12 @@
-//! A seeded source of standard normal deviates, cut off at three.
+//! This generator draws seeded standard normal deviates, clamped to ±3.
 //!
-//! The same seed gives the same deviates on every machine: only additions and one
-//! multiplication by a power of two are used, no logarithm or cosine of a system's library.
+//! A seed gives the same deviates on every machine, because they need only addition and scaling by a power of
+//! two, and no system math library.
 
-/// Deviates beyond this are drawn in to it. It happens to about three in a thousand, and to both
-/// sides alike, so the mean stays zero.
+/// The clamp for deviates. It affects about three in a thousand, symmetrically, so the mean stays zero.
 const DEVIATION_MAX: f64 = 3.0;
 
-/// `SplitMix64` (Steele, Lea and Flood, 2014) and the sum of twelve of its numbers.
+/// A `SplitMix64` generator (Steele, Lea and Flood, 2014).
 #[derive(Debug)]
 pub(crate) struct Jitter {
     state: u64,
@@ -26,14 +25,14 @@ impl Jitter {
         z ^ (z >> 31)
     }
 
-    /// A number of standard deviations, in -3 to 3, its mean 0. The sum of twelve uniform
-    /// numbers has variance 1 and is as near to normal as a network's jitter will ever be.
+    /// Draws a deviate between -3 and 3 with mean 0. The sum of twelve uniform numbers has variance 1 and is
+    /// close enough to normal.
     pub(crate) fn deviation(&mut self) -> f64 {
         let sum: f64 = (0..12).map(|_| self.uniform()).sum();
         (sum - 6.0).clamp(-DEVIATION_MAX, DEVIATION_MAX)
     }
 
-    /// A number in 0 to 1: the 32 upper bits, which convert without loss.
+    /// Draws a number between 0 and 1 from the upper 32 bits, which convert exactly.
     fn uniform(&mut self) -> f64 {
         let upper = self.next_u64() >> 32;
         f64::from(u32::try_from(upper).unwrap_or(u32::MAX)) / 4_294_967_296.0

@@ -1,22 +1,20 @@
-//! What one direction of one connection holds: bytes, when they are due, and how the stream
-//! ends.
+//! A lane buffers one direction of a connection: its bytes, their due times and the end of the stream.
 //!
-//! Pure: no clock and no socket. Bytes leave in the order they came, whatever their due times.
-//! Never holds more than its reader lets in ([`Lane::room`] counts the marks as well as the
-//! bytes, so a peer that writes single bytes gains nothing); its buffer is at most twice that,
-//! and gives its memory back when it runs empty.
+//! It uses no clock or socket. Bytes leave in order, whatever their due times. [`Lane::room`] bounds the
+//! content and counts bookkeeping too, so single-byte writes cannot inflate it. The allocation is at most
+//! twice that bound, and shrinks when the lane empties.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
 use std::time::Instant;
 
-/// An empty lane keeps this much of its buffer.
+/// The buffer capacity that an empty lane retains.
 const IDLE_CAPACITY_BYTES: usize = 64 * 1024;
 
-/// How a stream ends.
+/// The way in which a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The sender has closed its direction; the other one may go on.
+    /// The sender has closed its direction; the other may continue.
     Fin,
     /// The sender has dropped the connection.
     Reset,
@@ -31,9 +29,9 @@ struct Mark {
 #[derive(Debug, Default)]
 pub(crate) struct Lane {
     bytes: VecDeque<u8>,
-    /// The first this many bytes have arrived and wait only for the receiver to take them.
+    /// The number of leading bytes that have arrived and wait for the receiver.
     ripe_bytes: usize,
-    /// The rest, piece by piece.
+    /// The due times and sizes of the bytes still in flight.
     marks: VecDeque<Mark>,
     end: Option<(Instant, End)>,
 }
@@ -47,12 +45,12 @@ impl Lane {
         }
     }
 
-    /// Nothing follows. Only the first end counts.
+    /// Ends the stream. Only the first call counts.
     pub(crate) fn finish(&mut self, due: Instant, end: End) {
         self.end.get_or_insert((due, end));
     }
 
-    /// How many bytes may be pushed within this window; none after the end.
+    /// Returns the free space in the window, or zero after the end of the stream.
     pub(crate) fn room(&self, window_bytes: usize) -> usize {
         let held = self.bytes.len() + self.marks.len() * size_of::<Mark>();
         if self.end.is_some() { 0 } else { window_bytes.saturating_sub(held) }
@@ -62,7 +60,7 @@ impl Lane {
         self.end.map(|(_, end)| end)
     }
 
-    /// Lets arrive what is due by `now`, and says how many bytes there are for the receiver.
+    /// Marks the bytes due by `now` as arrived, and returns the number ready for the receiver.
     pub(crate) fn ripen(&mut self, now: Instant) -> usize {
         while let Some(mark) = self.marks.pop_front_if(|mark| mark.due <= now) {
             self.ripe_bytes += mark.bytes;
@@ -70,12 +68,12 @@ impl Lane {
         self.ripe_bytes
     }
 
-    /// The end of the stream, once it is due by `now` and all bytes are gone.
+    /// Returns the end of the stream once it is due and all bytes are consumed.
     pub(crate) fn end_due(&self, now: Instant) -> Option<End> {
         self.end.filter(|(due, _)| self.bytes.is_empty() && *due <= now).map(|(_, end)| end)
     }
 
-    /// When something arrives next, if anything is on the way.
+    /// Returns the next arrival time, if anything is in flight.
     pub(crate) fn next_due(&self) -> Option<Instant> {
         match self.marks.front() {
             Some(mark) => Some(mark.due),
@@ -83,14 +81,14 @@ impl Lane {
         }
     }
 
-    /// The bytes that have arrived.
+    /// Returns the bytes that have arrived.
     pub(crate) fn ripe(&self) -> [IoSlice<'_>; 2] {
         let (head, tail) = self.bytes.as_slices();
         let from_head = self.ripe_bytes.min(head.len());
         [IoSlice::new(&head[..from_head]), IoSlice::new(&tail[..self.ripe_bytes - from_head])]
     }
 
-    /// The receiver has taken this many of the bytes that have arrived.
+    /// Removes bytes that the receiver has accepted.
     pub(crate) fn consume(&mut self, bytes: usize) {
         let bytes = bytes.min(self.ripe_bytes);
         self.bytes.drain(..bytes);
@@ -101,8 +99,7 @@ impl Lane {
         }
     }
 
-    /// Sends everything on its way again, in order: `admit` gives the new due time of so many
-    /// bytes. What has arrived stays where it is.
+    /// Reschedules everything in flight, in order. `admit` maps a byte count to its new due time.
     pub(crate) fn renew(&mut self, mut admit: impl FnMut(usize) -> Instant) {
         for mark in &mut self.marks {
             mark.due = admit(mark.bytes);

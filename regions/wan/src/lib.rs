@@ -1,6 +1,5 @@
-//! A relay that gives the TCP links between places on one machine the distance between two
-//! places on the globe: delay, jitter, bandwidth and loss of contact. For the demo, the
-//! benchmarks and the tests; neither end knows of it.
+//! This crate emulates a wide-area network on one machine. A transparent TCP relay adds delay, jitter,
+//! bandwidth limits and partitions for the demo, the benchmarks and the tests.
 //!
 //! ```text
 //!   us-east ──► 127.0.0.1:p  [ us-east → eu-west ] ──►  eu-west's real address
@@ -8,19 +7,18 @@
 //!                              Path: DelayLine, contact, counters
 //! ```
 //!
-//! Each *link* `(from, to)` is a loopback listener: `from` is told its address as the address of
-//! `to`. Each *path* `from → to` is one direction of the cable, shared by all connections that
-//! use it: by those `from` opened on their way out, and by those `to` opened on their way back.
-//! [`Wan`] runs all of it on a thread of its own, so that the load of the program around it is
-//! not measured as distance.
+//! A *link* `(from, to)` is a loopback listener that `from` dials to reach `to`. A *path* `from → to` carries
+//! all traffic in that direction, whichever side opened the connection. [`Wan`] runs on its own threads, so
+//! load in the host program does not appear as delay.
 //!
-//! Guarantees: bytes are delivered in order, all of them, never earlier than
-//! [`LinkShape::delay_min`] after they were sent; opening a connection costs a round trip, as a
-//! handshake does; what each direction of a connection holds is bounded, and beyond that the
-//! sender is pushed back; dropping the [`Wan`] closes every socket and ends both threads.
+//! Guarantees:
 //!
-//! Deliberately absent: single lost packets (TCP would hide them behind a delay), encryption,
-//! and any knowledge of what is carried.
+//! - All bytes arrive in order, no earlier than [`LinkShape::delay_min`] after they were sent.
+//! - Opening a connection costs one round trip.
+//! - Each direction of a connection has a bounded buffer and applies backpressure.
+//! - Dropping the [`Wan`] closes every socket and stops both threads.
+//!
+//! Deliberately absent: packet loss (TCP would turn it into delay), encryption and knowledge of the payload.
 
 mod alarm;
 mod connection;

@@ -1,6 +1,6 @@
-//! One link: the loopback listener that stands for a place as seen from another place.
+//! A link accepts one place's connections to another on a loopback listener.
 //!
-//! Bounded: beyond [`CONNECTIONS_MAX`] connections new ones wait in the kernel's backlog.
+//! Beyond [`CONNECTIONS_MAX`] connections, new ones wait in the kernel's backlog.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,32 +14,32 @@ use crate::alarm::Agenda;
 use crate::connection;
 use crate::path::Path;
 
-/// Most connections of one link at a time.
+/// The most concurrent connections per link.
 const CONNECTIONS_MAX: usize = 1024;
-/// How long to leave the listener alone after it failed (out of file descriptors, mostly).
+/// The pause after a failed accept, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What a link has done so far.
+/// The traffic counters of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LinkCounters {
-    /// Bytes delivered in this direction, by whichever side their connections were opened.
+    /// Bytes delivered in this direction, whichever side opened the connection.
     pub carried_bytes: u64,
     /// Connections accepted on this link's listener since the start.
     pub connections_accepted: u64,
-    /// Those of them that have not ended.
+    /// Accepted connections that are still open.
     pub connections_open: u64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Link {
-    /// Where the listener is.
+    /// The listener's address.
     pub(crate) address: SocketAddr,
-    /// Where the place itself is.
+    /// The destination's real address.
     pub(crate) upstream: SocketAddr,
     pub(crate) path: Arc<Path>,
     pub(crate) way_back: Arc<Path>,
-    /// Counts the severings; a connection ends when it changes.
+    /// A counter whose every increment resets the open connections.
     severed: watch::Sender<u64>,
     slots: Arc<Semaphore>,
     accepted: AtomicU64,
@@ -63,7 +63,7 @@ impl Link {
         }
     }
 
-    /// Drops the connections of this link with a reset to both ends.
+    /// Resets both ends of every connection on this link.
     pub(crate) fn sever(&self) {
         self.severed.send_modify(|times| *times += 1);
     }
@@ -76,12 +76,12 @@ impl Link {
         }
     }
 
-    /// Accepts for as long as the relay runs.
+    /// Accepts connections until the relay stops.
     pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, agenda: Arc<Agenda>) {
         loop {
             match listener.accept().await {
                 Ok((client, _)) => {
-                    // Never closed: the semaphore is the link's own.
+                    // The link owns the semaphore and never closes it.
                     let Ok(slot) = Arc::clone(&self.slots).acquire_owned().await else { return };
                     self.spawn(client, slot, &agenda);
                 }

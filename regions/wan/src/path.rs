@@ -1,8 +1,7 @@
-//! One direction between two places: its shape, whether there is contact, and what it carried.
+//! A path models one direction between two places: its shape, its connectivity and its traffic.
 //!
-//! Shared by every connection that uses the direction, so its bandwidth and its order are those
-//! of one cable. Every change of condition counts as a new sending of all that is on the way:
-//! what was lost in a cut is sent again once it is healed, as TCP would.
+//! All connections in that direction share its bandwidth and its order. Every change of conditions resends
+//! the bytes in flight, as TCP would retransmit them after a cut.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,20 +13,19 @@ use crate::alarm::Agenda;
 use crate::delay_line::DelayLine;
 use crate::shape::LinkShape;
 
-/// Whether bytes get through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Contact {
     Open,
-    /// A black hole: what is sent is held, nothing is refused.
+    /// A black hole: bytes are held, never refused.
     Cut,
 }
 
-/// What is in force on a path.
+/// The current conditions of a path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Condition {
     pub(crate) shape: LinkShape,
     pub(crate) contact: Contact,
-    /// Counts the changes; bytes admitted under an earlier edition are admitted again.
+    /// Incremented on every change. Bytes from an earlier revision are readmitted.
     pub(crate) edition: u64,
 }
 
@@ -60,13 +58,12 @@ impl Path {
         self.condition.subscribe()
     }
 
-    /// When bytes sent at `now` are due at the other end.
+    /// Admits bytes sent at `now` and returns their arrival time.
     pub(crate) fn admit(&self, now: Instant, bytes: usize) -> Instant {
         self.line.lock().unwrap_or_else(PoisonError::into_inner).admit(now, bytes)
     }
 
-    /// Waits until a signal sent now, a handshake's for instance, has crossed; in a cut until it
-    /// is healed and the signal sent again has crossed.
+    /// Waits until a signal sent now, such as a handshake, arrives. After a cut heals, the signal is resent.
     pub(crate) async fn cross(&self, agenda: &Arc<Agenda>) {
         let mut condition = self.condition();
         let mut bell = agenda.bell();
@@ -80,7 +77,7 @@ impl Path {
         }
     }
 
-    /// Waits until there is no contact.
+    /// Waits until the path is cut.
     pub(crate) async fn until_cut(&self) {
         // The sender lives as long as `self`, so this cannot end without a cut.
         let mut condition = self.condition();

@@ -1,6 +1,6 @@
-//! What a relay is started with: places, the paths between them, and where it should listen.
+//! A plan describes a relay's places, paths and ports.
 //!
-//! Built freely in any order; judged as a whole when the relay starts.
+//! It can be built in any order, and is validated when the relay starts.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,10 +8,10 @@ use std::net::SocketAddr;
 use crate::error::WanError;
 use crate::shape::LinkShape;
 
-/// A direction between two places, by their names: from, to.
+/// The names of a path's source and destination.
 pub(crate) type Ends = (String, String);
 
-/// The places and the distances between them. Said twice, the last word counts.
+/// The places and the paths between them. A later setting overrides an earlier one.
 #[derive(Clone, Debug)]
 pub struct WanPlan {
     pub(crate) seed: u64,
@@ -21,40 +21,40 @@ pub struct WanPlan {
 }
 
 impl WanPlan {
-    /// A plan without places. The seed decides the jitter: the same seed draws the same numbers.
+    /// Creates an empty plan. The seed makes the jitter reproducible.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { seed, places: BTreeMap::new(), paths: BTreeMap::new(), ports: BTreeMap::new() }
     }
 
-    /// A place and the address where it really listens.
+    /// Adds a place with its real listening address.
     #[must_use]
     pub fn place(mut self, name: &str, address: SocketAddr) -> Self {
         self.places.insert(name.to_owned(), address);
         self
     }
 
-    /// A link between two places, of the same shape in both directions.
+    /// Links two places with the same shape in both directions.
     #[must_use]
     pub fn link(self, a: &str, b: &str, shape: LinkShape) -> Self {
         self.one_way(a, b, shape).one_way(b, a, shape)
     }
 
-    /// The shape of one direction, where the two differ.
+    /// Sets the shape of one direction.
     #[must_use]
     pub fn one_way(mut self, from: &str, to: &str, shape: LinkShape) -> Self {
         self.paths.insert((from.to_owned(), to.to_owned()), shape);
         self
     }
 
-    /// The loopback port where `from` finds `to`; any free one if not said.
+    /// Sets the loopback port at which `from` reaches `to`. The default is any free port.
     #[must_use]
     pub fn listen(mut self, from: &str, to: &str, port: u16) -> Self {
         self.ports.insert((from.to_owned(), to.to_owned()), port);
         self
     }
 
-    /// Refuses a plan that cannot be carried out.
+    /// Validates the plan.
     pub(crate) fn check(&self) -> Result<(), WanError> {
         for ((from, to), shape) in &self.paths {
             for place in [from, to] {

@@ -1,8 +1,7 @@
-//! Carries one direction of one connection along a path.
+//! The pump relays one direction of a connection along a path.
 //!
-//! One loop, woken by a socket, by the alarm or by a change of the path's condition; asleep
-//! without a timer while the connection is idle. Reads no more than the window has room for,
-//! which is how a slow receiver or a cut pushes back on the sender.
+//! Its loop wakes for a socket, a timer or a change of conditions, and sets no timer while idle. It reads
+//! only as much as fits in the window, so a slow receiver or a cut applies backpressure.
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
@@ -20,26 +19,24 @@ use crate::path::{Contact, Path};
 const SCRATCH_BYTES: usize = 64 * 1024;
 
 thread_local! {
-    /// Where a read lands before it joins a lane: one for the relay's thread, not one for each
-    /// connection.
+    /// The read buffer that all connections on the relay's thread share.
     static SCRATCH: RefCell<Box<[u8]>> = RefCell::new(vec![0; SCRATCH_BYTES].into_boxed_slice());
 }
 
-/// How a direction came to its end without resetting the connection.
+/// The outcome of a direction that ended without a reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Delivered {
     /// Everything was delivered, the sender's end of stream included.
     All,
-    /// The receiver was gone before everything was delivered. What it had sent before is still
-    /// carried by the other direction.
+    /// The receiver closed early. The other direction still delivers the bytes that it had sent.
     InVain,
 }
 
-/// The sender dropped the connection, and the news has arrived.
+/// The sender's reset has reached the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ResetArrived;
 
-/// Carries everything from `source` to `sink`, beginning with what the lane already holds.
+/// Relays all data from `source` to `sink`, starting with the content of `lane`.
 pub(crate) async fn pump(
     source: ReadHalf<'_>,
     mut sink: WriteHalf<'_>,
@@ -67,7 +64,7 @@ pub(crate) async fn pump(
                 return Ok(if shut.is_ok() { Delivered::All } else { Delivered::InVain });
             }
         }
-        // While bytes wait for the receiver, later ones could not overtake them: no alarm.
+        // Later bytes cannot overtake those that wait for the receiver, so no timer is needed.
         let next = lane.next_due().filter(|_| open && !ripe);
         tokio::select! {
             Ok(()) = changes.changed() => {}
@@ -85,8 +82,8 @@ pub(crate) async fn pump(
     }
 }
 
-/// Takes up to `room` bytes, or the end of the stream, from a socket that is ready into the
-/// lane. `admit` says when so many bytes are due.
+/// Reads up to `capacity` bytes, or the end of the stream, into the lane. `admit` maps a byte count to its
+/// due time.
 pub(crate) fn take_in(
     source: &TcpStream,
     lane: &mut Lane,
@@ -104,7 +101,7 @@ pub(crate) fn take_in(
     });
 }
 
-/// Gives the receiver as much as it takes of what has arrived.
+/// Writes as many arrived bytes as the receiver accepts.
 fn hand_over(sink: &TcpStream, lane: &mut Lane) -> io::Result<usize> {
     match sink.try_write_vectored(&lane.ripe()) {
         Ok(bytes) => {

@@ -1,7 +1,7 @@
-//! The thread of the sockets: a reactor of its own and every task on it.
+//! The relay thread runs all sockets and tasks on a runtime of its own.
 //!
-//! Started and stopped by plain calls, from inside another reactor too. The runtime is built and
-//! dropped on the thread, and with it every listener, connection and task.
+//! The thread builds and drops that runtime itself, so it can be started and stopped from inside another
+//! runtime.
 
 use std::io;
 use std::net;
@@ -15,10 +15,10 @@ use tokio::sync::oneshot;
 use crate::alarm::Agenda;
 use crate::link::Link;
 
-/// A link and the listener it accepts on, not blocking.
+/// A link and its non-blocking listener.
 pub(crate) type Served = (Arc<Link>, net::TcpListener);
 
-/// The running thread; dropping it ends it and waits for that.
+/// The running thread. Dropping it stops and joins the thread.
 #[derive(Debug)]
 pub(crate) struct Relay {
     stop: Option<oneshot::Sender<()>>,
@@ -26,16 +26,16 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
-    /// Returns when all links are served, or with what the system refused.
+    /// Starts the thread and waits until it serves all links or fails.
     pub(crate) fn start(links: Vec<Served>, agenda: Arc<Agenda>) -> io::Result<Self> {
         let (stop, stopped) = oneshot::channel();
         let (report, reported) = mpsc::sync_channel(1);
         let thread = Builder::new().name("wan-relay".to_owned()).spawn(move || {
             match serve(links, &agenda) {
                 Ok(runtime) => {
-                    // Refused only if the starter is gone, and then `stopped` says so too.
+                    // The send fails only if the caller is gone, and then `stopped` completes too.
                     report.send(Ok(())).ok();
-                    // An error is the other end's being dropped: it means the same.
+                    // A dropped sender also means stop.
                     runtime.block_on(stopped).ok();
                 }
                 Err(error) => drop(report.send(Err(error))),

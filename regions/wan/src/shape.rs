@@ -1,85 +1,84 @@
-//! The shape of one path: how long its bytes travel, how much that varies, how many fit.
+//! A shape sets a path's delay, jitter and bandwidth.
 //!
-//! Plain data, checked once by [`LinkShape::check`]; every later computation can then not
-//! overflow. The limits that keep the relay's memory bounded are derived here.
+//! [`LinkShape::check`] validates it once, so later arithmetic cannot overflow. The relay's buffer limits
+//! derive from it.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-/// Longest delay and largest jitter of a path: far beyond any cable, short enough to wait for.
+/// The limit for delay and jitter, far beyond any real link.
 const TIME_MAX: Duration = Duration::from_mins(1);
 
-/// Most bytes taken from a socket at once.
+/// The largest read from a socket.
 const PIECE_BYTES_MAX: u64 = 64 * 1024;
-/// Fewest bytes taken at once, however slow the path: about one Ethernet packet.
+/// The smallest read limit, however slow the path: about one Ethernet packet.
 const PIECE_BYTES_MIN: u64 = 1_460;
-/// On a path of limited bandwidth a piece is what it carries in this time, so that the first
-/// byte of a piece is not kept waiting for the last one.
+/// The transmission time of a chunk under limited bandwidth, short so that its first byte does not wait long
+/// for its last.
 const PIECE_TIME_MS: u64 = 2;
 
-/// What one direction of a connection may hold where bandwidth is unlimited.
+/// The window per direction of a connection if bandwidth is unlimited.
 const WINDOW_BYTES_UNLIMITED: u64 = 4 * 1024 * 1024;
-/// The bounds of the same where bandwidth is limited.
+/// The bounds of the window if bandwidth is limited.
 const WINDOW_BYTES_MIN: u64 = 64 * 1024;
 const WINDOW_BYTES_MAX: u64 = 64 * 1024 * 1024;
-/// Longest queue in front of a path of limited bandwidth, as a router's buffer would be.
+/// The longest queueing delay under limited bandwidth, like a router's buffer.
 const QUEUE_TIME: Duration = Duration::from_millis(50);
 
-/// How one path treats the bytes it carries. The default is no distance at all.
+/// The delay, jitter and bandwidth of a path. The default adds no delay and no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkShape {
-    /// Mean time from sending to delivery, one way.
+    /// The mean one-way delay.
     pub delay: Duration,
-    /// Standard deviation of that time: normally distributed, cut off at three deviations and
-    /// at twice the delay.
+    /// The standard deviation of the delay, which is normally distributed and clamped at three deviations and
+    /// at twice the mean.
     pub jitter: Duration,
-    /// What the path carries; `None` is as fast as the machine. All connections share it.
+    /// The bandwidth that all connections share. `None` means unlimited.
     pub bandwidth_bytes_per_s: Option<NonZeroU64>,
 }
 
-/// Why a [`LinkShape`] is refused.
+/// The reason that a [`LinkShape`] is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ShapeError {
-    /// The delay is longer than anyone would wait for.
+    /// The delay exceeds the limit.
     #[error("a delay of {delay:?} is longer than {max:?}")]
     DelayTooLong {
-        /// The delay asked for.
+        /// The requested delay.
         delay: Duration,
-        /// The longest possible.
+        /// The limit.
         max: Duration,
     },
-    /// The jitter is larger than anyone would wait for.
+    /// The jitter exceeds the limit.
     #[error("a jitter of {jitter:?} is larger than {max:?}")]
     JitterTooLarge {
-        /// The jitter asked for.
+        /// The requested jitter.
         jitter: Duration,
-        /// The largest possible.
+        /// The limit.
         max: Duration,
     },
 }
 
 impl LinkShape {
-    /// A path with this one-way delay, without jitter, as fast as the machine.
+    /// Returns a shape with this one-way delay, no jitter and unlimited bandwidth.
     #[must_use]
     pub const fn with_delay(delay: Duration) -> Self {
         Self { delay, jitter: Duration::ZERO, bandwidth_bytes_per_s: None }
     }
 
-    /// The same path with this standard deviation of its delay.
+    /// Sets the standard deviation of the delay.
     #[must_use]
     pub const fn jitter(self, jitter: Duration) -> Self {
         Self { jitter, ..self }
     }
 
-    /// The same path with this bandwidth.
+    /// Sets the bandwidth.
     #[must_use]
     pub const fn bandwidth(self, bytes_per_s: NonZeroU64) -> Self {
         Self { bandwidth_bytes_per_s: Some(bytes_per_s), ..self }
     }
 
-    /// No byte is delivered earlier than this after it was sent: the delay less three standard
-    /// deviations.
+    /// Returns the shortest possible delay: the mean minus three standard deviations.
     #[must_use]
     pub const fn delay_min(&self) -> Duration {
         self.delay.saturating_sub(self.jitter.saturating_mul(3))
@@ -96,8 +95,7 @@ impl LinkShape {
         Ok(())
     }
 
-    /// How long the path is busy with this many bytes; rounded up, so that it is never faster
-    /// than its bandwidth.
+    /// Returns the transmission time of `bytes`, rounded up so that the bandwidth is never exceeded.
     pub(crate) fn transmission(&self, bytes: usize) -> Duration {
         self.bandwidth_bytes_per_s.map_or(Duration::ZERO, |bandwidth| {
             let nanos = (bytes as u128 * 1_000_000_000).div_ceil(u128::from(bandwidth.get()));
@@ -105,7 +103,7 @@ impl LinkShape {
         })
     }
 
-    /// Most bytes to take from a socket at once.
+    /// Returns the size limit for one socket read.
     pub(crate) fn piece_bytes(&self) -> usize {
         let bytes = self.bandwidth_bytes_per_s.map_or(PIECE_BYTES_MAX, |bandwidth| {
             (bandwidth.get() / 1000)
@@ -115,8 +113,8 @@ impl LinkShape {
         saturating_usize(bytes)
     }
 
-    /// Most bytes that one direction of a connection holds before its sender is pushed back:
-    /// what is on the way (bandwidth × delay) and a short queue.
+    /// Returns the bytes that one direction buffers before backpressure: bandwidth × delay plus a short
+    /// queue.
     pub(crate) fn window_bytes(&self) -> usize {
         let bytes = self.bandwidth_bytes_per_s.map_or(WINDOW_BYTES_UNLIMITED, |bandwidth| {
             let time = self.delay + self.jitter + QUEUE_TIME;

@@ -1,7 +1,7 @@
-//! The running relay: started from a plan, steered while it runs, gone when dropped.
+//! This handle starts, controls and stops a relay.
 //!
-//! Two threads of its own: one with a reactor for all sockets, one for the alarm. Every method
-//! is a plain call from any thread and takes effect without waiting for the sockets.
+//! The relay has one thread for sockets and one for timers. Any thread may call its methods, which do not
+//! wait for the sockets.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -16,22 +16,21 @@ use crate::plan::{Ends, WanPlan};
 use crate::relay::Relay;
 use crate::shape::LinkShape;
 
-/// A relay between places. Dropping it closes every socket and waits for its two threads, which
-/// takes no longer than their next wake-up.
+/// A running relay. Dropping it closes every socket and joins both threads at their next wake-up.
 #[derive(Debug)]
 pub struct Wan {
     links: BTreeMap<Ends, Arc<Link>>,
-    // The order is that of dropping: the tasks end before the alarm that wakes them.
+    // Drop order matters: the tasks must end before the timer thread that wakes them.
     _relay: Relay,
     _alarm: Alarm,
 }
 
 impl Wan {
-    /// Opens all listeners and begins to relay. Every link has contact.
+    /// Opens all listeners and starts relaying, with no link cut.
     ///
-    /// Fails if the plan has a hole ([`WanError::UnknownPlace`], [`WanError::NoWayBack`],
-    /// [`WanError::UnknownLink`], [`WanError::Shape`]) or the system refuses a socket or a
-    /// thread; nothing is left running then.
+    /// Fails if the plan is invalid ([`WanError::UnknownPlace`], [`WanError::NoWayBack`],
+    /// [`WanError::UnknownLink`], [`WanError::Shape`]) or the system refuses a socket or a thread. A failure
+    /// leaves nothing running.
     pub fn start(plan: &WanPlan) -> Result<Self, WanError> {
         plan.check()?;
         let mut seeds = Jitter::new(plan.seed);
@@ -44,7 +43,7 @@ impl Wan {
         let mut served = Vec::new();
         for (ends, path) in &paths {
             let back = (ends.1.clone(), ends.0.clone());
-            // `check` has seen both the place and the way back.
+            // `check` has verified the place and the return path.
             let (Some(upstream), Some(way_back)) = (plan.places.get(&ends.1), paths.get(&back))
             else {
                 continue;
@@ -61,23 +60,23 @@ impl Wan {
         Ok(Self { links, _relay: relay, _alarm: alarm })
     }
 
-    /// Where `from` finds `to`.
+    /// Returns the address that `from` dials to reach `to`.
     pub fn address(&self, from: &str, to: &str) -> Result<SocketAddr, WanError> {
         self.one(from, to).map(|link| link.address)
     }
 
-    /// All links as (from, to), in the order of their names.
+    /// Returns all links as (from, to), sorted by name.
     pub fn links(&self) -> impl Iterator<Item = (&str, &str)> {
         self.links.keys().map(|(from, to)| (from.as_str(), to.as_str()))
     }
 
-    /// What the link from `from` to `to` has done so far.
+    /// Returns the counters of the link from `from` to `to`.
     pub fn counters(&self, from: &str, to: &str) -> Result<LinkCounters, WanError> {
         self.one(from, to).map(Link::counters)
     }
 
-    /// Makes a black hole of both directions. Connections stay open, new ones are accepted and
-    /// hang; what is sent is held, and beyond the window the sender is pushed back.
+    /// Turns both directions into a black hole. Connections stay open, and new ones hang. Sent bytes are held
+    /// until the window fills and blocks the sender.
     pub fn cut(&self, a: &str, b: &str) -> Result<(), WanError> {
         for link in self.both(a, b)? {
             link.path.set_contact(Contact::Cut);
@@ -85,8 +84,7 @@ impl Wan {
         Ok(())
     }
 
-    /// Restores contact in both directions. What was held is sent again and arrives after the
-    /// delay; so do the handshakes of clients that are still waiting.
+    /// Heals both directions. Held bytes and pending handshakes are resent and arrive after the delay.
     pub fn heal(&self, a: &str, b: &str) -> Result<(), WanError> {
         for link in self.both(a, b)? {
             link.path.set_contact(Contact::Open);
@@ -94,22 +92,21 @@ impl Wan {
         Ok(())
     }
 
-    /// [`Wan::cut`] in one direction. Open connections still carry the other one (a real sender
-    /// there, without acknowledgements, would stop once its window is full); new connections
-    /// hang whichever side opens them.
+    /// Applies [`Wan::cut`] to one direction. New connections hang, whichever side opens them. Open ones
+    /// still carry the other direction, although real TCP would stall there without acknowledgements.
     pub fn cut_one_way(&self, from: &str, to: &str) -> Result<(), WanError> {
         self.one(from, to)?.path.set_contact(Contact::Cut);
         Ok(())
     }
 
-    /// [`Wan::heal`] in one direction.
+    /// Applies [`Wan::heal`] to one direction.
     pub fn heal_one_way(&self, from: &str, to: &str) -> Result<(), WanError> {
         self.one(from, to)?.path.set_contact(Contact::Open);
         Ok(())
     }
 
-    /// Drops the connections between two places, whichever side opened them, with a reset to
-    /// both ends and the loss of what was on the way. New ones are carried at once.
+    /// Resets both ends of all connections between two places and discards the bytes in flight. New
+    /// connections are unaffected.
     pub fn sever(&self, a: &str, b: &str) -> Result<(), WanError> {
         for link in self.both(a, b)? {
             link.sever();
@@ -117,7 +114,7 @@ impl Wan {
         Ok(())
     }
 
-    /// Gives both directions another shape. What is on the way counts as sent at this moment.
+    /// Changes the shape of both directions. Bytes in flight count as sent now.
     pub fn slow(&self, a: &str, b: &str, shape: LinkShape) -> Result<(), WanError> {
         let links = self.both(a, b)?;
         check(a, b, shape)?;
@@ -127,7 +124,7 @@ impl Wan {
         Ok(())
     }
 
-    /// [`Wan::slow`] in one direction.
+    /// Applies [`Wan::slow`] to one direction.
     pub fn slow_one_way(&self, from: &str, to: &str, shape: LinkShape) -> Result<(), WanError> {
         let link = self.one(from, to)?;
         check(from, to, shape)?;

@@ -1,4 +1,4 @@
-//! Cutting, healing, severing and reshaping while connections are open.
+//! These tests cut, heal, sever and reshape links with open connections.
 
 use std::io::{ErrorKind, Write};
 use std::num::NonZeroU64;

@@ -1,4 +1,4 @@
-//! What arrives, in which order, and how early at most.
+//! These tests check the content, the order and the minimum delay of deliveries.
 
 use std::io::{ErrorKind, Write};
 use std::net::Shutdown;
@@ -21,7 +21,7 @@ fn an_echo_takes_the_delay_of_each_direction() {
     server.write_all(b"pong").unwrap();
     assert_eq!(receive(&mut client, 4), b"pong");
     assert!(sent.elapsed() >= ms(50));
-    // What is delivered is counted a moment later, on the relay's thread.
+    // The relay's thread counts bytes shortly after it delivers them.
     world.pass_time();
     assert_eq!(world.wan.counters("a", "b").unwrap().carried_bytes, 4);
     assert_eq!(world.wan.counters("b", "a").unwrap().carried_bytes, 4);
@@ -127,7 +127,7 @@ fn a_reset_takes_the_delay_and_stays_a_reset() {
     server.write_all(b"never read").unwrap();
     client.peek(&mut [0]).unwrap();
     let dropped = Instant::now();
-    // Closed with bytes unread: the kernel resets the connection.
+    // Closing with unread bytes makes the kernel reset the connection.
     drop(client);
     assert_eq!(read_error(&mut server), ErrorKind::ConnectionReset);
     assert!(dropped.elapsed() >= ms(20));

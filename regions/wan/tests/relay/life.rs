@@ -1,4 +1,4 @@
-//! How a relay starts, what it refuses, and what is left when it is dropped.
+//! These tests check a relay's startup, errors and shutdown.
 
 use std::io::{ErrorKind, Read};
 use std::net::TcpStream;
@@ -15,7 +15,7 @@ fn dropping_the_relay_closes_every_socket() {
     let address = world.wan.address("a", "b").unwrap();
     drop(world.wan);
     for stream in [&mut client, &mut server] {
-        // An end of stream or a reset, at the kernel's choice.
+        // The kernel may report either an end of stream or a reset.
         assert!(matches!(stream.read(&mut [0]), Ok(0) | Err(_)));
     }
     assert_eq!(TcpStream::connect(address).unwrap_err().kind(), ErrorKind::ConnectionRefused);

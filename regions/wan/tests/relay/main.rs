@@ -1,5 +1,5 @@
-//! The relay as two places see it: over real sockets, from outside. Times are only bounded from
-//! below; the exact ones are asserted where they are decided, in the crate's own tests.
+//! These tests use the relay over real sockets. They assert lower bounds on time; the unit tests assert exact
+//! times.
 
 #[cfg(test)]
 mod contact;

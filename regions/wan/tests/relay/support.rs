@@ -1,4 +1,4 @@
-//! Two or three places on this machine and the sockets at both ends of a connection.
+//! This fixture links three local places and opens connections between them.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -11,7 +11,7 @@ pub(crate) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// A failing test ends instead of hanging.
+/// Makes a failing test end instead of hanging.
 const PATIENCE: Duration = Duration::from_mins(1);
 
 pub(crate) fn listener() -> (TcpListener, SocketAddr) {
@@ -20,7 +20,7 @@ pub(crate) fn listener() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-/// A port without a listener. While the socket lives, only a bind that names the port gets it.
+/// Reserves a port without listening. While the socket lives, only an explicit bind can take the port.
 pub(crate) fn reserved_port() -> (TcpSocket, SocketAddr) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
@@ -29,7 +29,7 @@ pub(crate) fn reserved_port() -> (TcpSocket, SocketAddr) {
     (socket, address)
 }
 
-/// Places `a`, `b` and `c`, each linked with each; `b` and `c` listen.
+/// A full mesh of the places `a`, `b` and `c`, of which `b` and `c` listen.
 pub(crate) struct World {
     pub(crate) wan: Wan,
     b: TcpListener,
@@ -37,7 +37,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// `a` and `b` are this far apart; `c` is 5 ms from both.
+    /// Links `a` and `b` with these shapes. `c` is 5 ms from both.
     pub(crate) fn new(there: LinkShape, back: LinkShape) -> Self {
         let (b, b_address) = listener();
         let (c, c_address) = listener();
@@ -53,17 +53,17 @@ impl World {
         Self { wan: Wan::start(&plan).unwrap(), b, c }
     }
 
-    /// As `new`, both directions alike.
+    /// Links `a` and `b` with the same delay in both directions.
     pub(crate) fn apart(delay: Duration) -> Self {
         Self::new(LinkShape::with_delay(delay), LinkShape::with_delay(delay))
     }
 
-    /// `a`'s end of a connection to `b`, which may not have crossed yet.
+    /// Connects from `a` to `b`. The handshake may still be in flight at return.
     pub(crate) fn connect(&self) -> TcpStream {
         patient(TcpStream::connect(self.wan.address("a", "b").unwrap()).unwrap())
     }
 
-    /// `b`'s end of the next connection.
+    /// Accepts the next connection at `b`.
     pub(crate) fn accept(&self) -> TcpStream {
         patient(self.b.accept().unwrap().0)
     }
@@ -73,8 +73,7 @@ impl World {
         (client, self.accept())
     }
 
-    /// Lets time pass for the relay: a connection from `a` to `c` and an answer, which takes
-    /// 20 ms of distance, all through the same thread as every other link.
+    /// Lets 20 ms pass on the relay's thread by exchanging a request and a reply between `a` and `c`.
     pub(crate) fn pass_time(&self) {
         let mut client = patient(TcpStream::connect(self.wan.address("a", "c").unwrap()).unwrap());
         client.write_all(b"?").unwrap();
@@ -91,21 +90,21 @@ fn patient(stream: TcpStream) -> TcpStream {
     stream
 }
 
-/// Exactly so many bytes.
+/// Reads exactly `bytes` bytes.
 pub(crate) fn receive(stream: &mut TcpStream, bytes: usize) -> Vec<u8> {
     let mut received = vec![0; bytes];
     stream.read_exact(&mut received).unwrap();
     received
 }
 
-/// Everything until the end of the stream.
+/// Reads to the end of the stream.
 pub(crate) fn receive_all(stream: &mut TcpStream) -> Vec<u8> {
     let mut received = Vec::new();
     stream.read_to_end(&mut received).unwrap();
     received
 }
 
-/// There is neither a byte nor an end to be read now.
+/// Returns true if a read would block.
 pub(crate) fn is_silent(stream: &mut TcpStream) -> bool {
     stream.set_nonblocking(true).unwrap();
     let read = stream.read(&mut [0]);
@@ -113,12 +112,12 @@ pub(crate) fn is_silent(stream: &mut TcpStream) -> bool {
     read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
-/// How reading fails; waits for it.
+/// Waits for a read to fail and returns the error kind.
 pub(crate) fn read_error(stream: &mut TcpStream) -> ErrorKind {
     stream.read(&mut [0]).unwrap_err().kind()
 }
 
-/// So many bytes of which no two neighbouring stretches are alike.
+/// Generates bytes in which every four-byte word is distinct.
 pub(crate) fn pattern(bytes: usize) -> Vec<u8> {
     let mut pattern = vec![0; bytes];
     for (stretch, number) in pattern.chunks_exact_mut(4).zip(0u32..) {
