@@ -1,4 +1,4 @@
-//! The agreement: its state in `GET /v1/members`, promotion, and a witness's health checks.
+//! These handlers report the agreement, promote a region and serve a witness's health checks.
 
 use std::io;
 use std::net::TcpListener;
@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 use crate::context::ApiContext;
 use crate::problem::Problem;
 
-/// Connections to a witness's health checks at a time. Further ones wait.
+/// The most concurrent connections to a witness's health checks. Further ones wait.
 const WITNESS_CONNECTIONS_MAX: usize = 64;
 
 /// The agreement on tables and members, as far as this region knows.

@@ -1,7 +1,7 @@
 //! The API checks each request and dispatches it to its handler.
 //!
-//! Routing is ours ([`crate::route`]) and hangs below whatever else an application mounts, as its
-//! default service. A request is answered without a lock, a log line or a middleware.
+//! It is the default service and does its own routing ([`crate::route`]). A request passes no lock, log line
+//! or middleware.
 
 mod console_backend;
 mod forwarded;
@@ -55,7 +55,6 @@ struct Shared {
 }
 
 impl Api {
-    /// The API of `region`, bounded as the region's settings say.
     pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
         let settings = region.settings();
         let [_, of_admin] = &connections;
@@ -71,8 +70,7 @@ impl Api {
         }))
     }
 
-    /// Answers a request that has come in by `door`. By that of operators, what changes anything is refused
-    /// when it names another host or comes from another site's page.
+    /// Answers an HTTP request, and records its metrics and its span.
     pub(crate) async fn answer(
         &self,
         door: Door,
@@ -158,18 +156,18 @@ impl Api {
             let names = &self.cx().region.settings().admin.hosts_allowed;
             own_hosts::check(headers, own_host, names)?;
         }
-        // Only now: what names nothing, or is not for this listener, is that whoever asks.
+        // Check the token last, so that unknown routes stay 404.
         token?;
         let rests_on_state = route.rests_on_state();
         self.check_state(rests_on_state)?;
         check_parameters(request.query(), route.class(), verb)?;
         let answered = self.dispatch(request, route, verb).await;
-        // A read may have looked at a view in which the first items already were.
+        // A state transfer may have begun during the read, which then saw a partial state.
         self.check_state(rests_on_state && verb.is_safe())?;
         if rests_on_state { self.0.sending.begin(answered?, verb) } else { answered }
     }
 
-    /// Refuses what rests on the region's state while that is of no moment.
+    /// Refuses a request for data during a state transfer.
     fn check_state(&self, rests_on_state: bool) -> Result<(), Problem> {
         if rests_on_state && self.cx().region.is_catching_up() {
             return Err(SubmitError::CatchingUp.into());

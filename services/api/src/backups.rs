@@ -1,7 +1,6 @@
-//! Backups of the region: written while it runs, to a directory of the machine it runs on.
+//! This handler backs up the running region to a directory on its machine.
 //!
-//! The answer comes when the backup is durable, however long that takes; it is written to its end
-//! where the asker has gone. One is written at a time.
+//! One backup runs at a time. It is answered once it is durable, and continues if the client leaves.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,26 +18,25 @@ use crate::region::vector_object;
 use crate::request::ApiRequest;
 use crate::rfc3339;
 
-/// Where a backup is to be written.
+/// The destination of a backup.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = BackupRequest)]
 pub(crate) struct Asked {
-    /// An absolute path below the setting `backup.directory`, of a directory that is empty or not
-    /// there.
+    /// The absolute path of an empty or missing directory below the setting `backup.directory`.
     path: String,
 }
 
-/// A backup that is durable.
+/// A durable backup.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Backup)]
 pub(crate) struct Body {
     path: String,
-    /// All that the region showed when it began, and nothing else.
+    /// Exactly the changes that were visible when the backup began.
     vector: BTreeMap<String, u64>,
-    /// The digest of that, as of `/v1/digests`.
+    /// Their digest, as `/v1/digests` computes it.
     digest: String,
-    /// The items of that digest.
+    /// The number of items in the digest.
     items: u64,
     /// The length of its state file.
     bytes: u64,

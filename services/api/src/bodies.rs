@@ -1,7 +1,6 @@
-//! Request bodies as they are read, without a server: for tools that try what the contract takes.
+//! These functions give tools the server's body parsers without a server.
 //!
-//! The same readers that answer requests, over bytes that are already there. How much of a body is
-//! taken, and how long it may take to arrive, is bounded before these are reached.
+//! The caller must bound the size of a body.
 
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, Operation};
@@ -12,7 +11,7 @@ use crate::body::parse_json;
 use crate::problem::Problem;
 use crate::{definition, patch};
 
-/// What a body is refused with.
+/// The error for a refused body.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{status} {code}: {detail}")]
 pub struct BodyRefusal {
@@ -20,21 +19,21 @@ pub struct BodyRefusal {
     pub status: u16,
     /// The stable code of the contract.
     pub code: &'static str,
-    /// What is wrong with it, for people.
+    /// The explanation for people.
     pub detail: String,
 }
 
-/// What the body of a PATCH asks of an item of `data_type`.
+/// Parses the body of a PATCH of an item of `data_type`.
 pub fn parse_patch(body: &[u8], data_type: DataType) -> Result<Operation, BodyRefusal> {
     patch::parse(&json(body)?, data_type).map_err(|problem| refusal(&problem))
 }
 
-/// What the body of a table's PUT defines, in a cluster of `regions`.
+/// Parses the body of a table's PUT, in a cluster of `regions`.
 pub fn parse_definition(body: &[u8], regions: &[RegionId]) -> Result<TableShape, BodyRefusal> {
     definition::parse(&json(body)?, regions).map_err(|problem| refusal(&problem))
 }
 
-/// The change that the body of a PATCH asks of a multi-leader table, in a cluster of `regions`.
+/// Parses the body of a multi-leader table's PATCH, in a cluster of `regions`.
 pub fn parse_alteration(body: &[u8], regions: &[RegionId]) -> Result<TableOperation, BodyRefusal> {
     definition::alteration::parse(&json(body)?, Strategy::MultiLeader, regions)
         .map_err(|problem| refusal(&problem))

@@ -1,4 +1,4 @@
-//! A request's body: declared as JSON, bounded in bytes and in time, and read whole.
+//! This module reads a request's whole body, within limits of size and time.
 
 mod encoding;
 
@@ -16,30 +16,28 @@ use tombolo_datatypes::JsonText;
 pub(crate) use self::encoding::parse_json;
 use crate::problem::Problem;
 
-/// How much of a body is taken.
+/// The limits of a request body.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BodyLimits {
     /// The longest body, in bytes.
     pub(crate) bytes_max: usize,
-    /// How long it may take to arrive.
+    /// The longest time for it to arrive.
     pub(crate) timeout: Duration,
 }
 
-/// What a body is declared to be.
+/// The declared media type of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Media {
-    /// Not declared.
     Undeclared,
     /// `application/json`.
     Json,
     /// `application/merge-patch+json`.
     MergePatch,
-    /// Something else.
     Other,
 }
 
 impl Media {
-    /// What the headers say, parameters such as a charset aside.
+    /// Reads `Content-Type`, ignoring parameters such as a charset.
     pub(crate) fn declared(headers: &HeaderMap) -> Self {
         let Some(value) = headers.get(header::CONTENT_TYPE) else { return Self::Undeclared };
         let value = value.to_str().unwrap_or_default();
@@ -53,7 +51,7 @@ impl Media {
         }
     }
 
-    /// Refuses what is declared to be something else than JSON.
+    /// Refuses any declared media type other than JSON.
     pub(crate) fn check_json_or_undeclared(headers: &HeaderMap) -> Result<(), Problem> {
         match Self::declared(headers) {
             Self::Json | Self::Undeclared => Ok(()),
@@ -61,7 +59,7 @@ impl Media {
         }
     }
 
-    /// The refusal that names the header to send.
+    /// Returns the error that names the expected media type.
     pub(crate) fn refused() -> Problem {
         Problem::MediaType { expected: "application/json" }
     }
@@ -77,7 +75,7 @@ pub(crate) async fn read_json(
     parse_json(&body)
 }
 
-/// Leaves no payload where it was read to its end.
+/// Reads the whole body. On success it leaves `payload` empty.
 pub(crate) async fn read(
     headers: &HeaderMap,
     payload: &mut Payload,
@@ -98,11 +96,11 @@ pub(crate) async fn read(
     Ok(body)
 }
 
-/// Memory grows with what has arrived, never with what is announced.
+/// Collects the chunks. Memory grows with the bytes received, never with the declared length.
 async fn gather(payload: &mut Payload, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut chunks = pin!(BodyStream::new(payload));
-    // The first look comes before actix-http has handed over what arrived with the head. It looks again at
-    // once: to be woken for that would have it go through the whole connection once more.
+    // The first poll precedes the bytes that arrived with the head, and actix-http polls again at once. A
+    // real waker would make it process the whole connection once more.
     let mut is_first = true;
     let mut next = async || {
         let look = |task: &mut Context<'_>| {

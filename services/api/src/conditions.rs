@@ -1,5 +1,4 @@
-//! `If-Match` and `If-None-Match`: a write that is done only where the item, or the table, is as its
-//! author saw it.
+//! This module parses `If-Match` and `If-None-Match` into conditions on an item or a table.
 
 use actix_web::http::header::{HeaderMap, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use tombolo_causality::VersionVector;
@@ -10,15 +9,15 @@ use tombolo_replication::leader::Condition;
 use crate::entity_tags::{self, EntityTag};
 use crate::problem::Problem;
 
-/// Tells the version that a tag names, where it names one.
+/// A function that decodes the version in an entity tag.
 type VersionOf<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
 
-/// The condition of a write to an item, where it has one.
+/// Parses the condition of a write to an item.
 pub(crate) fn read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     read_with(headers, &|tag| decode_version(tag).ok())
 }
 
-/// The same where another function than [`decode_version`] tells the version that a tag names.
+/// Parses the condition of a write, decoding tags with `version_of`.
 pub(crate) fn read_with(
     headers: &HeaderMap,
     version_of: VersionOf<'_>,
@@ -34,12 +33,12 @@ pub(crate) fn read_with(
     }
 }
 
-/// What an item must be, for whoever reads it.
+/// Parses the `If-Match` of a read of an item.
 pub(crate) fn of_reader(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     of_reader_with(headers, &|tag| decode_version(tag).ok())
 }
 
-/// The same where another function than [`decode_version`] tells the version that a tag names.
+/// Parses the `If-Match` of a read, decoding tags with `version_of`.
 pub(crate) fn of_reader_with(
     headers: &HeaderMap,
     version_of: VersionOf<'_>,
@@ -47,7 +46,7 @@ pub(crate) fn of_reader_with(
     headers.contains_key(IF_MATCH).then(|| matching(headers, version_of)).transpose()
 }
 
-/// Whether a reader has what is tagged `current` already, as it says (RFC 9110, section 13.1.2).
+/// Returns true if `If-None-Match` matches the tag `current` (RFC 9110, section 13.1.2).
 pub(crate) fn has_already(headers: &HeaderMap, current: &str) -> bool {
     if !headers.contains_key(IF_NONE_MATCH) {
         return false;
@@ -59,8 +58,8 @@ pub(crate) fn has_already(headers: &HeaderMap, current: &str) -> bool {
     })
 }
 
-/// A tag that no version was ever written as matches nothing, and is no mistake of form: it may
-/// come from another store that was here before. A weak one never matches (RFC 9110, section 13.1.1).
+/// Parses `If-Match`. A tag that is no version never matches, but is no error: it may come from a store that
+/// served this address before. A weak tag never matches (RFC 9110, section 13.1.1).
 fn matching(headers: &HeaderMap, version_of: VersionOf<'_>) -> Result<Condition, Problem> {
     let tags = entity_tags::read(headers, &IF_MATCH);
     let tags = tags.map_err(|_| bad(&IF_MATCH, "it is not ASCII"))?;

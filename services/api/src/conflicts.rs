@@ -1,8 +1,6 @@
-//! Conflicts: listed page by page, and settled.
+//! These handlers list and settle conflicts.
 //!
-//! A page looks at a bounded number of items and answers a bounded number of bytes, from one view;
-//! where a bound ends it, it says where to go on. That is done away from the threads that answer
-//! requests.
+//! A page is read from one view on a blocking thread. It ends with a cursor at a limit of items or bytes.
 
 mod page;
 mod record;

@@ -1,4 +1,4 @@
-//! How many connections a listener has, and how many it takes.
+//! Each listener counts its open connections.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
@@ -6,12 +6,12 @@ use std::sync::Arc;
 /// The connections of one listener.
 #[derive(Debug)]
 pub(crate) struct Connections {
-    /// The most at a time. More wait to be accepted.
+    /// The most concurrent connections. Further ones wait to be accepted.
     pub(crate) limit: usize,
     open: AtomicUsize,
 }
 
-/// Counts a connection for as long as it lives.
+/// A guard that counts one connection until it is dropped.
 #[derive(Debug)]
 pub(crate) struct OpenConnection(Arc<Connections>);
 
@@ -20,13 +20,11 @@ impl Connections {
         Arc::new(Self { limit, open: AtomicUsize::new(0) })
     }
 
-    /// Counts one more.
     pub(crate) fn open(self: &Arc<Self>) -> OpenConnection {
         self.open.fetch_add(1, Ordering::Relaxed);
         OpenConnection(Arc::clone(self))
     }
 
-    /// How many are open now.
     pub(crate) fn count(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }

@@ -1,7 +1,6 @@
-//! Mounts the console on the admin listener.
+//! This module mounts the console on the admin listener, and bounds its forms and event streams.
 //!
-//! The console renders the pages. This module bounds forms and event streams. `Host` and `Origin`
-//! of a form are checked before it gets here, as for every other admin write.
+//! Dispatch has checked a form's `Host` and `Origin`, as for every admin write.
 
 use core::convert::Infallible;
 use std::sync::Arc;
@@ -25,10 +24,10 @@ use crate::request::ApiRequest;
 /// The media type of a form.
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 
-/// The room that a form has beside one percent-encoded value.
+/// The space in a form beside one percent-encoded value.
 const FIELDS_BYTES_MAX: usize = 1 << 20;
 
-/// See the module.
+/// The console and its open event streams.
 #[derive(Debug)]
 pub(crate) struct Mount {
     console: Console,

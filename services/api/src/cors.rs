@@ -1,8 +1,7 @@
-//! Which pages of other sites a browser may let call the listener for applications (CORS).
+//! CORS lets pages of the configured origins call the API listener. It is off by default.
 //!
-//! Off unless the settings name them. What is refused here is refused by browsers, on behalf of
-//! their users: a request itself is answered as any other. There are no cookies and so no
-//! credentials to allow. Operators' calls are never opened to other sites ([`crate::own_hosts`]).
+//! Browsers enforce it: the server answers a request from any origin. There are no cookies, so no credentials
+//! are allowed. The admin listener is never opened to other sites ([`crate::own_hosts`]).
 
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -12,23 +11,23 @@ use tombolo_topology::settings::WebOrigin;
 use crate::reply::Letterhead;
 use crate::route::Route;
 
-/// What a page may send beside what browsers always allow. Tracing libraries add the last three by
-/// themselves, and a browser sends nothing at all where one of them is missing here.
+/// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
+/// sends no request if one of its headers is missing here.
 const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
     "content-type, if-match, if-none-match, idempotency-key, last-event-id, tombolo-session, \
      traceparent, tracestate, baggage",
 );
-/// What a page may read beside what browsers always show.
+/// The extra headers that a page may read.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
     "accept-patch, allow, etag, location, retry-after, tombolo-acks, tombolo-condition-scope, tombolo-region, \
      tombolo-served-by, tombolo-session, tombolo-session-lost, tombolo-warning",
 );
 /// The request headers on which answers depend if only some sites are allowed.
 const VARY: HeaderValue = HeaderValue::from_static("origin, tombolo-session");
-/// How long a browser may keep the answer to a preflight.
+/// The time for which a browser may cache a preflight.
 const MAX_AGE_S: HeaderValue = HeaderValue::from_static("600");
 
-/// See the module.
+/// The allowed origins.
 #[derive(Debug)]
 pub(crate) struct Cors {
     origins: Vec<WebOrigin>,
@@ -37,14 +36,13 @@ pub(crate) struct Cors {
 impl Cors {
     pub(crate) fn new(mut origins: Vec<WebOrigin>) -> Self {
         if origins.iter().any(WebOrigin::is_any) {
-            // Beside it the others say nothing, and every page is answered alike.
+            // The wildcard makes the other origins redundant.
             origins.retain(WebOrigin::is_any);
         }
         Self { origins }
     }
 
-    /// Answers the question whether a page may send a request that is not a simple one; nothing
-    /// where it is no such question, or the page's site is not allowed.
+    /// Answers a preflight. Returns `None` for other requests, unknown routes and disallowed origins.
     pub(crate) fn preflight(
         &self,
         route: Option<Route<'_>>,
@@ -70,13 +68,13 @@ impl Cors {
         Some(reply)
     }
 
-    /// Adds to `reply` what lets the page read it that sent `headers`.
+    /// Adds the headers that let the requesting page read `reply`.
     pub(crate) fn open(&self, headers: &HeaderMap, reply: &mut HttpResponse) {
         if self.origins.is_empty() {
             return;
         }
         if !self.origins.iter().any(WebOrigin::is_any) {
-            // What is answered to one site must not be shown to another by a cache between.
+            // A cache must not serve one site's response to another.
             reply.headers_mut().insert(header::VARY, VARY);
         }
         if let Some(origin) = self.allowed(headers) {
@@ -90,7 +88,7 @@ impl Cors {
         }
     }
 
-    /// What the page is to be told that it is allowed as, where it is.
+    /// Returns the value of `Access-Control-Allow-Origin`, if the origin is allowed.
     fn allowed(&self, headers: &HeaderMap) -> Option<HeaderValue> {
         let origin = headers.get(header::ORIGIN)?;
         let page = origin.to_str().ok()?.parse::<WebOrigin>().ok();

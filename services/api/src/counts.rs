@@ -1,7 +1,7 @@
-//! The number of items and open conflicts of each table, answered from a cache.
+//! A cache holds the number of items and open conflicts of each table.
 //!
-//! Writes maintain no counters. A request that finds the cache stale starts a count in the
-//! background. Conflicts are counted apart from items, so a large table does not delay them.
+//! Writes maintain no counters. A request that finds the cache stale starts a count in the background.
+//! Conflicts are counted apart from items, so a large table does not delay them.
 
 mod counter;
 mod slice;
@@ -27,7 +27,7 @@ const ITEMS_DUTY_DIVISOR: u32 = 10;
 /// The same for conflicts.
 const CONFLICTS_DUTY_DIVISOR: u32 = 4;
 
-/// See the module.
+/// The cached counts.
 #[derive(Debug)]
 pub(crate) struct Counts {
     items: Counter,
@@ -41,7 +41,7 @@ pub(crate) struct Body {
     /// The time at which the oldest of these counts began.
     #[schema(required, format = DateTime)]
     counted_at: Option<String>,
-    /// Whether newer counts are under way. Ask again to get them.
+    /// True if newer counts are under way. Ask again to get them.
     counting: bool,
     tables: Vec<TableCount>,
 }

@@ -1,7 +1,6 @@
-//! A table's definition as it is asked for: strict, and with a reason for every refusal.
+//! This module parses a table's definition strictly, and gives a reason for every refusal.
 //!
-//! First what cannot be read or is no word of the contract (400), then what does not fit (422),
-//! then what this version does not have yet (422 `not_supported_yet`).
+//! It checks syntax and vocabulary (400), then fit (422), then support (422 `not_supported_yet`).
 
 pub(crate) mod alteration;
 pub(crate) mod strategy;
@@ -15,7 +14,7 @@ use tombolo_resolvers::ResolverKind;
 use crate::language::{self, DataTypeWords, StrategyMember};
 use crate::problem::{Problem, excerpt};
 
-/// What a definition asks for, every word of it in the contract.
+/// A definition whose words are all in the contract.
 struct Asked<'a> {
     data_type: &'static DataTypeWords,
     resolver: &'a str,
@@ -61,7 +60,7 @@ impl<'a> Asked<'a> {
         Ok(Self { data_type, resolver, mode, strategy, regions, has_fields, consistency })
     }
 
-    /// Whether its parts go together, and with the cluster.
+    /// Checks that the parts fit each other and the cluster.
     fn check_fit(&self, cluster: &[RegionId]) -> Result<(), Problem> {
         if !self.data_type.resolvers.contains(&self.resolver) {
             return Err(Problem::ResolverMismatch {
@@ -91,7 +90,7 @@ impl<'a> Asked<'a> {
         Ok(())
     }
 
-    /// What of it this version has.
+    /// Builds the table's shape. Refuses features that this version lacks.
     fn shape(&self, cluster: &[RegionId]) -> Result<TableShape, Problem> {
         let name = self.data_type.name;
         let data_type = name.parse::<DataType>().map_err(|()| not_yet(format!("type {name:?}")))?;
@@ -111,7 +110,7 @@ impl<'a> Asked<'a> {
     }
 }
 
-/// The mode of a strategy, a word of the contract.
+/// Reads and checks a strategy's mode.
 fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
     let mode = text_of(strategy, "mode")?.ok_or_else(|| bad("`strategy` has no `mode`"))?;
     if language::STRATEGY_MODES.contains(&mode) {
@@ -120,19 +119,19 @@ fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
     Err(unknown_word("mode", mode, &language::STRATEGY_MODES))
 }
 
-/// The default consistency where it is named, a word of the contract.
+/// Reads the default consistency, if it is given.
 fn consistency_of(members: &Map<String, Value>) -> Result<Option<Consistency>, Problem> {
     let Some(word) = text_of(members, "consistency")? else { return Ok(None) };
     word.parse().map(Some).map_err(|_| unknown_word("consistency", word, &language::CONSISTENCIES))
 }
 
-/// What a strategy of `mode` has beside that.
+/// Returns the other members of a strategy of `mode`.
 fn strategy_members(mode: &str) -> &'static [StrategyMember] {
     let members = language::STRATEGY_MEMBERS.into_iter().find(|(of, _)| *of == mode);
     members.map_or(&[], |(_, members)| members)
 }
 
-/// Whether the members of a strategy that take words of the contract have such a word.
+/// Checks that each enumerated member of a strategy has an allowed value.
 fn check_words(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem> {
     for (name, words) in strategy_members(mode).iter().filter(|(_, words)| !words.is_empty()) {
         match text_of(strategy, name)? {
@@ -143,7 +142,7 @@ fn check_words(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem>
     Ok(())
 }
 
-/// Whether a strategy has no members that only others have.
+/// Refuses members that a strategy of `mode` does not have.
 fn check_members(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem> {
     let members = strategy_members(mode);
     let is_strange = |name: &&String| *name != "mode" && members.iter().all(|(m, _)| m != name);

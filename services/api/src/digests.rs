@@ -1,7 +1,6 @@
-//! Digests: whether two regions hold the same, without comparing what they hold.
+//! Digests show whether two regions hold the same data, without transferring it.
 //!
-//! A digest walks everything that it covers. One is computed at a time, away from the threads that
-//! answer requests; the others wait, and their number is that of the admin listener's connections.
+//! A digest reads all that it covers. One runs at a time, on a blocking thread, and the others wait.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,16 +17,16 @@ use crate::request::ApiRequest;
 use crate::tables;
 use crate::turns::run_blocking;
 
-/// What stands for everything that is shown.
+/// A hash of all visible data.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Digest)]
 pub(crate) struct Body {
     version_vector: BTreeMap<String, u64>,
-    /// The changes that were set aside.
+    /// The quarantined (set aside) changes.
     #[schema(max_items = 1000)]
     exceptions: Vec<ExceptionBody>,
     digest: String,
-    /// How many items it covers.
+    /// The number of items that it covers.
     items: u64,
 }
 

@@ -1,16 +1,16 @@
-//! Lists of entity tags, as `If-Match` and `If-None-Match` write them (RFC 9110, sections 5.6.1 and 8.8.3).
+//! This module parses the lists in `If-Match` and `If-None-Match` (RFC 9110, sections 5.6.1 and 8.8.3).
 //!
-//! A list may stand on several lines, since proxies split and join them, and may have empty elements. A comma
-//! between quotes belongs to its tag. A tag is also taken without quotes, as people type it.
+//! A list may have empty elements and span several lines, because proxies split and join them. A quoted comma
+//! belongs to its tag. Unquoted tags are accepted, because people type them.
 
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, ToStrError};
 
 /// An element of such a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntityTag<'a> {
-    /// `*`: whatever there is.
+    /// `*`: any representation.
     Any,
-    /// `"…"`: this very representation.
+    /// `"…"`: this exact representation.
     Strong(&'a str),
     /// `W/"…"`: an equivalent one.
     Weak(&'a str),
@@ -19,7 +19,7 @@ pub(crate) enum EntityTag<'a> {
 /// The elements of one line.
 struct Elements<'a>(&'a str);
 
-/// Reads all lines of `name`, in their order. Fails where one is not ASCII.
+/// Reads all lines of `name` in order. Fails if one is not ASCII.
 pub(crate) fn read<'a>(
     headers: &'a HeaderMap,
     name: &HeaderName,

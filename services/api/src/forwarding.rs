@@ -1,4 +1,4 @@
-//! Turns HTTP requests and answers into those that travel between regions, and back.
+//! This module converts HTTP requests and responses to messages between regions, and back.
 
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
@@ -12,7 +12,7 @@ use crate::context::ApiContext;
 use crate::request::ApiRequest;
 use crate::{entity_tags, traces};
 
-/// The headers of a request that matter to its answer, beside its conditions.
+/// The forwarded headers, apart from conditions.
 const PASSED_ON: [&str; 6] = [
     "accept",
     "content-type",
@@ -22,7 +22,7 @@ const PASSED_ON: [&str; 6] = [
     "traceparent",
 ];
 
-/// The coordinator of a request.
+/// Creates the request's coordinator, which serves it here or forwards it.
 pub(crate) fn coordinator<'a>(
     cx: &'a ApiContext,
     request: &'a mut ApiRequest<'_>,
@@ -53,7 +53,7 @@ fn passed_on(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, Str
     passed
 }
 
-/// The peer's answer, on this region's letterhead.
+/// Converts a peer's reply into this region's response.
 pub(crate) fn passed_back(cx: &ApiContext, reply: ForwardReply) -> HttpResponse {
     let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::BAD_GATEWAY);
     let mut response = HttpResponse::with_body(status, Bytes::from(reply.body).boxed());
@@ -66,7 +66,7 @@ pub(crate) fn passed_back(cx: &ApiContext, reply: ForwardReply) -> HttpResponse 
     response
 }
 
-/// The answer to a request that a peer has passed on, as it travels back.
+/// Converts a response into the reply to a forwarded request.
 pub(crate) async fn to_be_passed_back(reply: HttpResponse) -> ForwardReply {
     let (head, body) = reply.into_parts();
     let text = |(name, value): (&HeaderName, &HeaderValue)| {

@@ -1,4 +1,4 @@
-//! Reads the guarantees that a query asks for, and tells in the answer how far they were given.
+//! This module parses the guarantees that a query requests, and reports those that were given.
 
 use core::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::problem::{Problem, excerpt};
 use crate::query::Query;
 use crate::reply::widen_scope;
 
-/// Names a promise that the answer does not make.
+/// The header that warns of a missing guarantee.
 static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
 /// The longest waits that a request can ask for.
@@ -24,7 +24,7 @@ pub(crate) struct Promises {
     pub(crate) timeout_max: Duration,
 }
 
-/// The guarantees of a read in a cluster of `regions`.
+/// Parses the guarantees of a read in a cluster of `regions`.
 pub(crate) fn check_read(
     query: Query<'_>,
     promises: Promises,
@@ -39,7 +39,7 @@ pub(crate) fn check_read(
     Ok(Guarantees { staleness_ms_max, r, ..asked })
 }
 
-/// The guarantees of a write in a cluster of `regions`.
+/// Parses the guarantees of a write in a cluster of `regions`.
 pub(crate) fn check_write(
     query: Query<'_>,
     promises: Promises,
@@ -75,7 +75,7 @@ fn level(query: Query<'_>) -> Result<Option<Consistency>, Problem> {
     word.parse().map(Some).map_err(|_| unknown_word("consistency", &word, &CONSISTENCIES))
 }
 
-/// A number of regions, from 1 to all.
+/// Parses a number of regions, from 1 to all.
 fn count(
     query: Query<'_>,
     name: &'static str,
@@ -99,12 +99,12 @@ fn unknown_word(name: &'static str, word: &str, known: &[&str]) -> Problem {
     Problem::BadParameter { name, detail }
 }
 
-/// The promise that quorums do not make when they do not overlap.
+/// Returns the warning for quorums that do not overlap.
 pub(crate) fn warning(Quorum { n, w, r, .. }: Quorum) -> String {
     format!("W + R <= N ({w} + {r} <= {n}): a read may be stale and miss an acknowledged write")
 }
 
-/// Adds the coordinator's remarks to an answer.
+/// Adds the condition's scope and the quorum warning to a response.
 pub(crate) fn remark(reply: &mut HttpResponse, client: &Client) {
     if client.is_decided_globally {
         widen_scope(reply);

@@ -1,4 +1,4 @@
-//! Why an item shows what it shows: the writes behind it, and its conflicts.
+//! This handler explains an item's value by its writes and conflicts.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ use crate::request::ApiRequest;
 use crate::rfc3339;
 use crate::tables;
 
-/// How many writes are told of, and how many conflicts.
+/// The most writes in a history, and the most conflicts.
 const WRITES_MAX: usize = 1_000;
 
 #[derive(Serialize)]
@@ -30,7 +30,7 @@ struct Body<'a> {
     key: &'a str,
     version: &'a str,
     writes: Vec<Write<'a>>,
-    /// What each replica has added to a counter since a deletion saw it.
+    /// Each replica's contribution to a counter since a deletion last covered it.
     #[serde(skip_serializing_if = "Option::is_none")]
     totals: Option<BTreeMap<String, String>>,
     conflicts: Vec<Record<'a>>,
@@ -58,8 +58,7 @@ struct Write<'a> {
     stands: bool,
 }
 
-/// Answers `GET /v1/tables/{table}/items/{key}/history`: also of a deleted item, as long as
-/// anything is remembered of it.
+/// Answers `GET /v1/tables/{table}/items/{key}/history`. A deleted item has one until it is collected.
 pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -117,7 +116,7 @@ impl<'a> Write<'a> {
     }
 }
 
-/// The writes of a register that undoing a restored conflict would bring back.
+/// Returns the writes of a register that undoing a restored conflict would bring back.
 fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, RecordedWrite)> {
     let TypeState::Register(register) = state.value() else { return Vec::new() };
     let mut restorations = state.restorations();
@@ -132,7 +131,7 @@ fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, R
     covered.take(WRITES_MAX).collect()
 }
 
-/// As texts: totals are wider than what every JSON client reads.
+/// Returns a counter's totals as strings, because they may be too large for a JSON client.
 fn totals(state: &ItemState) -> Option<BTreeMap<String, String>> {
     let TypeState::Counter(CounterState { totals, bases, .. }) = state.value() else { return None };
     let since = |replica, total: &Tally| {

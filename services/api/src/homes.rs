@@ -1,4 +1,4 @@
-//! Operators look at a table's home, and move it.
+//! These handlers report and move a table's home.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -54,9 +54,9 @@ pub(crate) struct Body {
     deposed: Vec<String>,
     dry_run: bool,
     stranded: Vec<Stranded>,
-    /// Whether `stranded` lists all of them.
+    /// True if `stranded` lists all stranded writes.
     stranded_complete: bool,
-    /// The reason why it may not.
+    /// The reason why the list may be incomplete.
     note: Option<String>,
 }
 

@@ -1,9 +1,8 @@
-//! `Idempotency-Key`: a request that its client has named, and that is therefore done once.
+//! A request with an `Idempotency-Key` takes effect once.
 //!
-//! Method, resource and key make two requests the same one. The query says how long to wait, for
-//! how many regions and after what; none of that changes what is done, so none of it counts. The one
-//! exception is the `key` of `/item?key=`, which belongs to the resource. Body and conditions are
-//! compared, not named: with others the key is refused.
+//! The method, the resource and the key identify it. The query does not, because it only controls waiting;
+//! the `key` of `/item?key=` is part of the resource. Reusing a key with another body or other conditions is
+//! refused.
 
 use std::borrow::Cow;
 
@@ -17,13 +16,12 @@ use crate::problem::Problem;
 use crate::query::Query;
 use crate::route::{Door, KeyPlace, Route};
 
-/// The name that a client has given a request.
 pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// The longest key, in letters.
+/// The longest key, in characters.
 const KEY_LETTERS_MAX: usize = 255;
 
-/// Identifies a request with this body, if its client has named it.
+/// Identifies a request, if it has an idempotency key.
 pub(crate) fn read(
     method: &Method,
     target: &str,
@@ -53,17 +51,17 @@ pub(crate) fn read(
     Ok(Some(RequestIdentity { request, legacy_name }))
 }
 
-/// The lines of `name` in one, as [`crate::entity_tags::joined`] passes them on. Here any bytes count.
+/// Joins the lines of `name` like [`crate::entity_tags::joined`], but accepts any bytes.
 fn joined(headers: &HeaderMap, name: &HeaderName) -> Vec<u8> {
     let lines: Vec<_> = headers.get_all(name).map(HeaderValue::as_bytes).collect();
     lines.join(&b", "[..])
 }
 
-/// The path of the resource that `target` names, the same however a client writes it.
+/// Returns the one path that all spellings of `target` share.
 ///
-/// Earlier releases hash the target as it was sent. They find this release's records only where the target
-/// is this very path: without parameters, and escaped as [`encode`] does it. The command line sends it so;
-/// other clients may send `/items/user:17` for `/items/user%3A17`.
+/// Earlier releases hash the target as sent. They find this release's records only if the target is this
+/// exact path: without parameters, and escaped like [`encode`]. The command line sends that form; other
+/// clients may send `/items/user:17` for `/items/user%3A17`.
 fn canonical_path(target: &str) -> Result<String, Problem> {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     if let Some(Route::Item { table, key: KeyPlace::Query }) = Route::parse(path, Door::Api) {
@@ -73,13 +71,12 @@ fn canonical_path(target: &str) -> Result<String, Problem> {
     Ok(path.split('/').map(normalized).collect::<Vec<_>>().join("/"))
 }
 
-/// A segment in its one encoding. What cannot be decoded names nothing, and whoever looks for it
-/// refuses it.
+/// Re-encodes a segment canonically. The handler refuses a segment that cannot be decoded.
 fn normalized(segment: &str) -> String {
     encode(&decode(segment, Plus::Literal).unwrap_or(Cow::Borrowed(segment)))
 }
 
-/// Length first, so that no two sequences of parts have the same bytes.
+/// Hashes each part after its length, so that different sequences have different input.
 fn hash(parts: &[&[u8]]) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
@@ -154,9 +151,9 @@ mod tests {
                 assert_eq!(canonical_path(target).ok().as_deref(), Some(path), "{target}");
             }
         }
-        // A key that looks like an escape is another one.
+        // A key that looks like an escape is a different key.
         assert_ne!(name("/v1/tables/t/items/%2561"), name("/v1/tables/t/items/a"));
-        // The key in the query counts only where the path has none.
+        // The key in the query counts only if the path has none.
         assert_eq!(name("/v1/tables/t/items/page?key=other"), name(ITEM));
     }
 

@@ -1,5 +1,4 @@
-//! An item as JSON, written by hand: values are spliced in as the text in which they were sent, so
-//! that nothing is parsed and printed again.
+//! This module writes items as JSON. It copies values as they were sent, without parsing them.
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
@@ -9,32 +8,29 @@ use tombolo_resolvers::{Resolver, Shown, ShownValue, Siblings, Written};
 
 use crate::rfc3339;
 
-/// An item's version, as it is answered.
+/// An item's version in a response.
 #[derive(Debug)]
 pub(crate) struct Version {
     pub(crate) text: String,
-    /// How many values it names that have lost to what stands: whoever writes on top of the version ends them.
+    /// The number of losing values that the version covers. A write conditional on it replaces them.
     conflicts: usize,
 }
 
 impl Version {
-    /// That of an item in `state`.
     pub(crate) fn of(state: &ItemState, resolver: &dyn Resolver) -> Result<Self, EncodeError> {
         Self::new(state.context(), resolver.conflicts(state))
     }
 
-    /// That of an item with this context and so many conflicts.
     pub(crate) fn new(context: &VersionVector, conflicts: usize) -> Result<Self, EncodeError> {
         Ok(Self { text: encode_version(context)?, conflicts })
     }
 }
 
-/// Room for everything but key and value.
+/// The capacity for everything except the key and the value.
 const AROUND_BYTES: usize = 256;
 
-/// The answer to a read: `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}`, or with
-/// `"siblings":[{"value":…,"written_at":…,"written_in":…},…]` in place of the value. Nothing where
-/// nothing is shown.
+/// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
+/// replace the value. Returns `None` if no value is visible.
 pub(crate) fn read(key: &Key, shown: Shown<'_>, version: &Version) -> Option<Vec<u8>> {
     let mut out = begin(key, shown_bytes(shown));
     let latest = add_shown(&mut out, shown)?;
@@ -43,14 +39,14 @@ pub(crate) fn read(key: &Key, shown: Shown<'_>, version: &Version) -> Option<Vec
     Some(end(out, version))
 }
 
-/// The answer to a write that replaces: `{"key":…,"version":…}`.
+/// Writes `{"key":…,"version":…}` for a PUT.
 pub(crate) fn replaced(key: &Key, version: &Version) -> Vec<u8> {
     let mut out = begin(key, 0);
     add_text(&mut out, "version", version.text.as_bytes());
     end(out, version)
 }
 
-/// The answer to an operation: `{"key":…,"value":…,"version":…}`. Nothing where nothing is shown.
+/// Writes `{"key":…,"value":…,"version":…}` for an operation. Returns `None` if no value is visible.
 pub(crate) fn operated(key: &Key, shown: Shown<'_>, version: &Version) -> Option<Vec<u8>> {
     let mut out = begin(key, shown_bytes(shown));
     add_shown(&mut out, shown)?;
@@ -58,7 +54,7 @@ pub(crate) fn operated(key: &Key, shown: Shown<'_>, version: &Version) -> Option
     Some(end(out, version))
 }
 
-/// Ends an answer; where the version names values that are not shown, with how many: `"conflicts":…`.
+/// Closes the object, adding `"conflicts":…` if there are any.
 fn end(mut out: Vec<u8>, version: &Version) -> Vec<u8> {
     if version.conflicts > 0 {
         out.extend_from_slice(format!(",\"conflicts\":{}", version.conflicts).as_bytes());
@@ -67,7 +63,6 @@ fn end(mut out: Vec<u8>, version: &Version) -> Vec<u8> {
     out
 }
 
-/// Appends a value.
 pub(crate) fn add_value(out: &mut Vec<u8>, value: ShownValue<'_>) {
     match value {
         ShownValue::Json(text) => out.extend_from_slice(text.as_str().as_bytes()),
@@ -91,12 +86,12 @@ pub(crate) fn add_value(out: &mut Vec<u8>, value: ShownValue<'_>) {
 fn begin(key: &Key, value_bytes: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(key.as_str().len() + value_bytes + AROUND_BYTES);
     out.extend_from_slice(b"{\"key\":");
-    // Writing a text into memory does not fail.
+    // Writing to memory cannot fail.
     drop(serde_json::to_writer(&mut out, key.as_str()));
     out
 }
 
-/// How long the value is, where that is quickly said.
+/// Returns the value's length if it is known cheaply, else 0.
 fn shown_bytes(shown: Shown<'_>) -> usize {
     match shown {
         Shown::Value(ShownValue::Json(text), _) => text.as_str().len(),
@@ -104,7 +99,7 @@ fn shown_bytes(shown: Shown<'_>) -> usize {
     }
 }
 
-/// Adds the value or the siblings; answers the latest of the changes behind it.
+/// Adds the value or the siblings. Returns the latest write among them.
 fn add_shown(out: &mut Vec<u8>, shown: Shown<'_>) -> Option<Written> {
     match shown {
         Shown::Nothing => None,
@@ -133,7 +128,7 @@ fn add_siblings(out: &mut Vec<u8>, siblings: Siblings<'_>) -> Option<Written> {
     siblings.values().last().map(|(_, written)| written)
 }
 
-/// Adds when and where something was written.
+/// Adds the time and the region of a write.
 fn add_written(out: &mut Vec<u8>, written: Written) {
     add_text(out, "written_at", &rfc3339::format(written.stamp.millis()));
     add_text(out, "written_in", written.dot.replica.region.as_str().as_bytes());

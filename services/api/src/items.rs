@@ -1,4 +1,4 @@
-//! Items: read from the region's present view, written through its leader.
+//! These handlers read items from the region's current view and write them through its leader.
 
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
@@ -36,7 +36,7 @@ pub(crate) async fn get(
     let table = tables::named(&view, name)?;
     let item = ItemKey { table: table.id, key };
     let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
-    // Of what was deleted as well: it must not be there again.
+    // The session records deletions too, so that the item cannot reappear.
     request.client.session.saw(state.context());
     let resolver = table.shape.resolver.resolver();
     let (shown, version) = (resolver.shown(&state), Version::of(&state, resolver)?);
@@ -125,7 +125,7 @@ fn reply(cx: &ApiContext, written: &Written, method: &Method) -> Result<HttpResp
     let reply = match *method {
         Method::PUT => {
             let status = if answer.existed { StatusCode::OK } else { StatusCode::CREATED };
-            // What was put may not be what stands.
+            // The written value may not be the winning one.
             let body = if answer.tells_value { shown() } else { None };
             let body = body.unwrap_or_else(|| item_json::replaced(key, &version));
             tagged(letterhead.json(status, body), &version.text)
@@ -139,7 +139,7 @@ fn reply(cx: &ApiContext, written: &Written, method: &Method) -> Result<HttpResp
     Ok(acknowledge(cx, written, reply))
 }
 
-/// Adds where the write is durable.
+/// Adds `Tombolo-Acks`, the regions that hold the write durably.
 pub(crate) fn acknowledge(cx: &ApiContext, written: &Written, reply: HttpResponse) -> HttpResponse {
     let mut reply = cx.letterhead.acknowledged(reply);
     if let Some(holders) = &written.holders {

@@ -1,8 +1,6 @@
-//! The words of the REST contract, including those whose meaning this version does not have yet.
+//! The vocabulary lists the words of the REST contract, including those not implemented yet.
 //!
-//! Keeps two refusals apart: a word that is in no version of the contract is a mistake of the
-//! caller (400); one that is in it and not built yet is answered honestly (422
-//! `not_supported_yet`) instead of being ignored or taken for something else.
+//! An unknown word is the client's mistake (400). An unimplemented one gets 422 `not_supported_yet`.
 
 /// A data type as the contract names it.
 #[derive(Debug)]
@@ -12,7 +10,6 @@ pub(crate) struct DataTypeWords {
     pub(crate) resolvers: &'static [&'static str],
 }
 
-/// The data types.
 pub(crate) const DATA_TYPES: [DataTypeWords; 7] = [
     DataTypeWords {
         name: "register",
@@ -26,13 +23,13 @@ pub(crate) const DATA_TYPES: [DataTypeWords; 7] = [
     DataTypeWords { name: "text", resolvers: &["merge"] },
 ];
 
-/// How writes can be replicated.
+/// The replication strategies.
 pub(crate) const STRATEGY_MODES: [&str; 3] = ["multi_leader", "leader_follower", "quorum"];
 
-/// A member of a strategy, and the words that it takes; none where it takes others than words.
+/// A member of a strategy and its allowed words. The list is empty if the member is not enumerated.
 pub(crate) type StrategyMember = (&'static str, &'static [&'static str]);
 
-/// What a strategy of each mode has beside its mode.
+/// The members of each mode's strategy, apart from `mode`.
 pub(crate) const STRATEGY_MEMBERS: [(&str, &[StrategyMember]); 3] = [
     ("multi_leader", &[]),
     (
@@ -56,11 +53,11 @@ pub(crate) const STRATEGY_MEMBERS: [(&str, &[StrategyMember]); 3] = [
     ),
 ];
 
-/// What a reader can ask for.
+/// The read levels.
 pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
-/// The parameters of a query string, of all calls.
+/// The query parameters of all calls.
 pub(crate) const PARAMETERS: [&str; 18] = [
     "session",
     "consistency",
@@ -82,17 +79,17 @@ pub(crate) const PARAMETERS: [&str; 18] = [
     "scope",
 ];
 
-/// Those of them that select what a call is about.
+/// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 6] = ["key", "table", "state", "prefix", "from", "to"];
 
 /// The members of a table's definition.
 pub(crate) const DEFINITION_MEMBERS: [&str; 6] =
     ["type", "resolver", "strategy", "regions", "fields", "consistency"];
 
-/// The members of a table's definition that stand for ever.
+/// The immutable members of a table's definition.
 pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fields"];
 
-/// The members of a change of a table's definition.
+/// The members of a table's PATCH.
 pub(crate) const ALTERATION_MEMBERS: [&str; 3] = ["strategy", "resolver_version", "consistency"];
 
 /// The operations that a PATCH can name, of all data types.
@@ -109,12 +106,10 @@ pub(crate) const OPERATIONS: [&str; 10] = [
     "delete",
 ];
 
-/// The data type of that name.
 pub(crate) fn data_type(name: &str) -> Option<&'static DataTypeWords> {
     DATA_TYPES.iter().find(|data_type| data_type.name == name)
 }
 
-/// Whether any data type has a resolver of that name.
 pub(crate) fn is_resolver(name: &str) -> bool {
     DATA_TYPES.iter().any(|data_type| data_type.resolvers.contains(&name))
 }

@@ -1,5 +1,4 @@
-//! The REST contract of one region: tables, items, conflicts, health, links and
-//! digests.
+//! This crate serves the REST API of one region. The region makes all decisions about data.
 //!
 //! ```text
 //!  socket ─▶ route ─▶ guarantees ─▶ body ─▶ items ─ Command ─▶ region (leader, journal) ─▶ answer
@@ -8,13 +7,12 @@
 //!                                any step ─▶ Problem ─▶ application/problem+json
 //! ```
 //!
-//! - Everything from outside is bounded in bytes and in time, and refused with a status, a stable
-//!   code, and what became of it; one table maps every refusal.
-//! - What the contract has and this version does not is refused by name, never ignored.
-//! - Values pass through as the text in which they were sent.
+//! - `api` dispatches. A handler takes the shared `ApiContext` and one `ApiRequest`.
+//! - All input is bounded in size and time. One table maps each error to a status, a code and an outcome.
+//! - Unimplemented parts of the contract are refused by name, never ignored.
+//! - Values keep the text in which they were sent.
 //!
-//! What a framework answers before a request reaches us (a head that is no HTTP or too long) has a
-//! status and no body. Nothing here decides anything about data: that is the region's.
+//! The framework answers an invalid or oversized request head with a status and no body.
 
 mod agreement;
 mod api;

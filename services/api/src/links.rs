@@ -1,4 +1,4 @@
-//! The links to the other regions: shown, paused, resumed, and their ends compared.
+//! These handlers list, pause, resume and resync the links to other regions.
 
 mod breakers;
 
@@ -24,7 +24,7 @@ pub(crate) struct List {
     links: Vec<Link>,
 }
 
-/// A link as the contract writes it.
+/// The link to one peer.
 #[derive(Serialize, ToSchema)]
 struct Link {
     /// The region at its other end.
@@ -34,7 +34,7 @@ struct Link {
     /// The time at which that state began. An outage begins when the peer was last heard.
     #[schema(format = DateTime)]
     since: String,
-    /// Why it is not up, where it is not.
+    /// The reason why the link is not up.
     #[schema(required)]
     reason: Option<String>,
     /// The replication breaker: `closed`, `open` or `half_open`.
@@ -42,21 +42,21 @@ struct Link {
     /// The circuit breakers of replication, forwarding and quorums, in this order.
     #[schema(max_items = 3)]
     breakers: Vec<Breaker>,
-    /// Time since the peer stood where all that it had is visible here.
+    /// The age of the latest moment up to which all of the peer's writes are visible here.
     inbound_lag_ms: u64,
     #[schema(required)]
     last_heard_ms: Option<u64>,
-    /// Own changes that the peer has not acknowledged: all of them where it was not heard since the start.
+    /// Own changes that the peer has not acknowledged: all of them if it has been silent since the start.
     outbound_pending_changes: u64,
-    /// About how long those are.
+    /// Their approximate size.
     outbound_pending_bytes: u64,
     #[schema(required)]
     rtt_ms: Option<f64>,
-    /// The peer's wall clock less this region's, as of the shortest of the last round trips.
+    /// The peer's wall clock minus this region's, measured in the shortest recent round trip.
     #[schema(required)]
     clock_skew_ms: Option<i64>,
-    /// The regions whose clock is wrong, where the two differ by more than `leader.clock_skew_ms_max`. Both
-    /// where the other regions' clocks cannot tell.
+    /// The region whose clock is wrong, if the two differ by more than `leader.clock_skew_ms_max`. Both are
+    /// listed if the other regions' clocks cannot decide.
     #[schema(max_items = 2)]
     wrong_clock: Vec<String>,
     bytes_sent: u64,
@@ -65,7 +65,6 @@ struct Link {
 }
 
 impl Link {
-    /// The link of the region `own`.
     fn of(own: RegionId, status: LinkStatus) -> Self {
         let wrong = match status.wrong_clock {
             None => vec![],
@@ -101,8 +100,7 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     cx.letterhead.show(StatusCode::OK, &List { links })
 }
 
-/// Answers `POST /v1/links/{peer}/{action}`. Repeating it changes nothing, but for a comparison,
-/// which is begun anew.
+/// Answers `POST /v1/links/{peer}/{action}`. Pause and resume are idempotent; a resync starts anew.
 pub(crate) async fn act(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,

@@ -1,4 +1,4 @@
-//! The members of the cluster: shown, added, removed.
+//! These handlers list, add and remove the cluster's members.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use crate::request::ApiRequest;
 #[derive(Serialize, ToSchema)]
 #[schema(as = Members)]
 pub(crate) struct List {
-    /// How many times the list has changed since the cluster began.
+    /// The number of changes to the list since the cluster began.
     epoch: u64,
     /// The first member. It orders tables and members until agreement has begun.
     orderer: String,
@@ -31,25 +31,25 @@ pub(crate) struct List {
     agreement: Agreement,
 }
 
-/// A member as the contract writes it.
+/// A member of the cluster.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Member {
     region: String,
-    /// Where the others dial it.
+    /// The address that the others dial.
     replication: String,
     /// Members that have not confirmed that it was added.
     unconfirmed_by: Vec<String>,
 }
 
-/// A region that no longer is one.
+/// A former member.
 #[derive(Serialize, ToSchema)]
 struct RemovedMember {
     region: String,
     /// Members that have not confirmed that it was removed.
     unconfirmed_by: Vec<String>,
-    /// Where its streams end: the highest sequence that a member has, per replica.
+    /// The ends of its streams: the highest sequence that any member has, per replica.
     last: BTreeMap<String, u64>,
-    /// Members that do not have all of that yet.
+    /// Members that have not reached those ends yet.
     behind: Vec<String>,
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     cx.letterhead.show(StatusCode::OK, &body)
 }
 
-/// Answers `POST /v1/members`. Adding a member that is one changes nothing.
+/// Answers `POST /v1/members`. Adding an existing member changes nothing.
 pub(crate) async fn add(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -98,7 +98,7 @@ pub(crate) async fn add(
     Ok(cx.letterhead.show(status, &member))
 }
 
-/// Answers `DELETE /v1/members/{region}`. Removing a region that was removed changes nothing.
+/// Answers `DELETE /v1/members/{region}`. Removing a region again changes nothing.
 pub(crate) async fn remove(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -111,7 +111,7 @@ pub(crate) async fn remove(
     Ok(cx.letterhead.no_content())
 }
 
-/// What is to be added: a name and an address, and nothing else.
+/// Parses a new member's name and address. Refuses other fields.
 fn parse(text: &str) -> Result<(RegionId, MemberAddress), Problem> {
     let bad = |detail: &str| Problem::BadMember { detail: detail.to_owned() };
     let members: Map<String, Value> =

@@ -1,7 +1,7 @@
-//! Serves `/metrics` to Prometheus.
+//! This handler serves `/metrics` to Prometheus.
 //!
-//! The [catalog] gives each metric its name, type, help text and source. Most gauges are read from
-//! the region during the scrape, so there is no registry. No label holds a table or a key.
+//! The [catalog] gives each metric its name, type, help text and source. Most gauges are read from the region
+//! during the scrape, so there is no registry. No label holds a table or a key.
 
 mod catalog;
 #[cfg(test)]
@@ -38,7 +38,7 @@ struct Scrape<'a> {
     region: &'a Region,
     links: Vec<LinkStatus>,
     requests: &'a Requests,
-    /// With the names of their listeners.
+    /// Each listener's name and connections.
     connections: [(&'static str, &'a Connections); 2],
     tally: &'a Tally,
 }

@@ -1,8 +1,7 @@
-//! The contract as `OpenAPI` 3.1: what each listener serves, made from what serves it.
+//! This module builds each listener's `OpenAPI` 3.1 document.
 //!
-//! What may be asked is declared in [`operations`], beside the routes; bodies come from the types
-//! that are written; statuses from the table of refusals. Tests hold all three together: there is
-//! no route, method or code that the document lacks, and none in it that is not there.
+//! Calls come from [`operations`], bodies from the serialized types, and statuses from the error table. Tests
+//! check that the document has exactly the routes, methods and codes that are served.
 
 mod conflicts;
 mod console;
@@ -44,7 +43,7 @@ query parameter that no call has is 400 `unknown_parameter`; one that is another
 over, unless it names an item or a range and the call changes a table. A definition that needs a \
 feature of a later version is 422 `not_supported_yet`.";
 
-/// What operations are about, in the order in which one comes to need them.
+/// The groups of operations, in the order in which a user needs them.
 const TAGS: [(&str, &str); 7] = [
     ("tables", "What there is, and how concurrent writes to it are resolved"),
     ("items", "What is in the tables"),
@@ -64,7 +63,6 @@ pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
     cx.letterhead.json(StatusCode::OK, text.clone())
 }
 
-/// The document of what is served on `door`.
 fn document(door: Door) -> OpenApi {
     let mut paths = PathsBuilder::new();
     for class in door.classes() {
@@ -102,7 +100,7 @@ fn document(door: Door) -> OpenApi {
         .build()
 }
 
-/// The query parameters that a call reads, for whoever has sent another.
+/// Returns the query parameters of a call, for the error about an unknown one.
 pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str> {
     let operations = operations::of(class).filter(|operation| operation.verb == verb);
     let own = operations.flat_map(|operation| operation.parameters.iter().copied().flatten());

@@ -1,11 +1,8 @@
-//! Whether a call that changes something was meant for this listener and sent by its operator.
+//! The host check protects admin writes from requests that a browser was tricked into sending.
 //!
-//! A browser can be made to send requests to addresses that only its user can reach: from a page of
-//! another site (then `Origin` names that site), or under a name of the attacker's that suddenly
-//! points here (DNS rebinding: then `Host` names the attacker). Programs send no `Origin` and call
-//! the listener by its address. Names other than those of the loopback interface are known here
-//! only where the settings allow them (`admin.hosts_allowed`), such as a proxy's: then its pages may
-//! call too, from their scheme's own port or the one that they call.
+//! A cross-site request has a foreign `Origin`, and DNS rebinding gives a foreign `Host`. Programs send no
+//! `Origin` and call the listener by its address. Names other than `localhost`, such as a proxy's, must be in
+//! `admin.hosts_allowed`. Their pages may then call from the scheme's default port or the called one.
 
 use core::net::{IpAddr, Ipv6Addr};
 
@@ -14,14 +11,14 @@ use tombolo_topology::settings::HostName;
 
 use crate::problem::{Problem, excerpt};
 
-/// A host and a port, as an authority writes them.
+/// The host and the port of a URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Authority<'a> {
     host: &'a str,
     port: Option<u16>,
 }
 
-/// Refuses what names another host than this listener, or comes from a page of one.
+/// Refuses a request whose `Host` or `Origin` is not this listener's.
 pub(crate) fn check(
     headers: &HeaderMap,
     listener: IpAddr,
@@ -31,7 +28,7 @@ pub(crate) fn check(
     let host = text(header::HOST).unwrap_or_default();
     let called = Authority::parse(host);
     let listener = match called.and_then(Authority::ip) {
-        // On all addresses it is called by any of them: to mislead a browser here takes a name.
+        // A wildcard listener accepts any address, because DNS rebinding needs a name.
         Some(ip) if listener.is_unspecified() => ip,
         _ => listener,
     };
@@ -81,7 +78,7 @@ impl<'a> Authority<'a> {
         names.iter().any(|name| self.host.eq_ignore_ascii_case(name.as_str()))
     }
 
-    /// The address that it names, where it is no name.
+    /// Returns the host's IP address, or `None` for a name.
     fn ip(self) -> Option<IpAddr> {
         let v6 = self.host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let ip = match v6 {

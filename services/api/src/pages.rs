@@ -1,5 +1,4 @@
-//! Pages for people, each of one file and a script: nothing in them comes from elsewhere, so that
-//! they work without a network, and a browser is told to fetch nothing from one.
+//! These handlers serve the API reference. It loads nothing from other sites, so it works offline.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -10,7 +9,7 @@ use crate::context::ApiContext;
 const DOCS: &str = include_str!("pages/docs.html");
 const DOCS_SCRIPT: &str = include_str!("pages/docs.js");
 
-/// What a page may do: its own script, its own style, and ask the listener that it came from.
+/// The page may use only its own script, style and listener.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; \
                       connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";

@@ -1,4 +1,4 @@
-//! The operations of a PATCH: one object, whose members are applied together.
+//! This module parses an item's PATCH: one object whose operations are applied together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use tombolo_datatypes::{CounterState, DataType, Element, JsonText, Operation};
 use crate::language::OPERATIONS;
 use crate::problem::{Problem, excerpt};
 
-/// Reads what `text` asks of an item of `data_type`.
+/// Parses `text` for an item of `data_type`.
 pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, Problem> {
     if !text.as_str().starts_with('{') {
         return Err(bad("it is not an object"));
@@ -28,7 +28,7 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
     if let Some(name) = members.keys().find(|name| !fits(name)) {
         return wrong(name);
     }
-    // A document's operations of the same names say where in it: `{"increment":{"/views":1}}`.
+    // A document's operations have the same names but take paths: `{"increment":{"/views":1}}`.
     let says_where = |(name, operand): &(&String, &&RawValue)| {
         let is_of_both = ["increment", "add", "remove"].contains(&name.as_str());
         is_of_both && operand.get().starts_with('{')
@@ -41,12 +41,11 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
         DataType::Counter => increment(operand("increment"), operand("decrement")),
         DataType::Set => elements(operand("add"), operand("remove")),
         DataType::Flag => switch(operand("enable"), operand("disable")),
-        // It has no operations, so there is nothing left.
+        // A register has no operations, so it was refused above.
         DataType::Register => wrong("patch"),
     }
 }
 
-/// The operations of a PATCH that a data type has.
 fn operations(data_type: DataType) -> &'static [&'static str] {
     match data_type {
         DataType::Register => &[],
@@ -82,7 +81,7 @@ fn switch(on: Option<&RawValue>, off: Option<&RawValue>) -> Result<Operation, Pr
     }
 }
 
-/// The elements that `operand` lists.
+/// Parses the set elements in `operand`.
 fn scalars(operation: &str, operand: &RawValue) -> Result<BTreeSet<Element>, Problem> {
     let takes =
         || bad(format!("`{operation}` takes an array of strings, numbers, booleans, nulls"));
@@ -90,14 +89,14 @@ fn scalars(operation: &str, operand: &RawValue) -> Result<BTreeSet<Element>, Pro
     elements.iter().map(|value| Element::new(value).ok_or_else(takes)).collect()
 }
 
-/// The integer that `operand` writes: digits alone, so that no reader rounds it.
+/// Parses an integer. Fractions and exponents are refused, so nothing is rounded.
 fn integer(operation: &str, operand: &RawValue) -> Result<i128, Problem> {
     let text = operand.get();
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(bad(format!("`{operation}` takes an integer, not {}", excerpt(text))));
     }
-    // Wider than a counter can be moved from one end to the other is no operand at all.
+    // An operand larger than a counter's whole range always overflows.
     let number = text.parse::<i64>().map_err(|_| Problem::NumberTooLarge)?;
     if number.unsigned_abs() > 2 * CounterState::VALUE_MAX.unsigned_abs() {
         return Err(Problem::NumberTooLarge);

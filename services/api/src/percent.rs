@@ -1,12 +1,11 @@
-//! Percent-encoding (RFC 3986, section 2.1), undone once and strictly, or done in one way.
+//! This module decodes percent-encoding strictly and encodes it canonically (RFC 3986, section 2.1).
 //!
-//! What is no escape, and what is not UTF-8 afterwards, is refused: a lenient decoder lets two
-//! different texts name one item, or one text two.
+//! It refuses bad escapes and invalid UTF-8. A lenient decoder would make keys ambiguous.
 
 use core::fmt::Write as _;
 use std::borrow::Cow;
 
-/// What a `+` stands for.
+/// The meaning of a `+`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Plus {
     /// Itself, as in a path.
@@ -15,13 +14,12 @@ pub(crate) enum Plus {
     Space,
 }
 
-/// Why a text cannot be decoded.
+/// A decoding error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PercentError {
     /// A `%` without two hexadecimal digits.
     #[error("% at byte {offset} begins no escape")]
     Escape {
-        /// How many bytes came before it.
         offset: usize,
     },
     /// Bytes that are not UTF-8.
@@ -29,7 +27,7 @@ pub(crate) enum PercentError {
     NotUtf8,
 }
 
-/// Decodes `raw`; borrows it where there is nothing to decode.
+/// Decodes `raw` once. Borrows it if it has no escapes.
 pub(crate) fn decode(raw: &str, plus: Plus) -> Result<Cow<'_, str>, PercentError> {
     let is_plain = |byte: u8| byte != b'%' && (byte != b'+' || plus == Plus::Literal);
     if raw.bytes().all(is_plain) {
@@ -60,8 +58,7 @@ pub(crate) fn decode(raw: &str, plus: Plus) -> Result<Cow<'_, str>, PercentError
     String::from_utf8(decoded).map(Cow::Owned).map_err(|_| PercentError::NotUtf8)
 }
 
-/// Encodes `text` in the one form that all clients can send: only unreserved characters stay (RFC
-/// 3986, section 2.3), and digits are capitals.
+/// Escapes all but the unreserved characters (RFC 3986, section 2.3), with uppercase digits.
 pub(crate) fn encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {

@@ -1,10 +1,9 @@
-//! The parameters of a query string.
+//! A query looks up parameters by name without building a map, because most requests have none.
 //!
-//! Looked up by name, without building a map: most requests have none. A parameter that stands twice
-//! is refused by the call that reads it. One that no call of the contract has is refused by all of
-//! them ([`Query::unknown`]): what was meant by it would otherwise be passed over in silence. One of
-//! another call is passed over, but where it selects something and the whole table would be changed
-//! ([`Query::selector`]): whoever forgets the last part of an item's address would drop its table.
+//! - A repeated parameter is refused by the call that reads it.
+//! - A parameter outside the contract is refused, not silently ignored ([`Query::unknown`]).
+//! - Another call's parameter is ignored, except a selector on a change of a table ([`Query::selector`]).
+//!   Otherwise a client that omits the end of an item's path would drop the table.
 
 use std::borrow::Cow;
 
@@ -17,25 +16,24 @@ use crate::problem::Problem;
 pub(crate) struct Query<'a>(pub(crate) &'a str);
 
 impl<'a> Query<'a> {
-    /// The value of `name`, decoded once.
+    /// Returns the value of `name`, decoded once.
     pub(crate) fn get(self, name: &'static str) -> Result<Option<Cow<'a, str>>, Problem> {
         let value = self.find(name)?.map(|raw| decode(raw, Plus::Space)).transpose();
         value.map_err(|error: PercentError| bad(name, error.to_string()))
     }
 
-    /// The value of `name`, where it stands for something. Whoever asks for a first page, or for
-    /// all tables, may send the name alone.
+    /// Returns the value of `name` unless it is empty, as for a first page or for all tables.
     pub(crate) fn given(self, name: &'static str) -> Result<Option<Cow<'a, str>>, Problem> {
         Ok(self.get(name)?.filter(|value| !value.is_empty()))
     }
 
-    /// The key of an item: the one value that tells its own mistakes.
+    /// Returns the parameter `key`, whose decoding errors have their own code.
     pub(crate) fn key(self) -> Result<Option<Cow<'a, str>>, Problem> {
         let raw = self.find("key")?;
         raw.map(|raw| decode(raw, Plus::Space)).transpose().map_err(Problem::UnreadableKey)
     }
 
-    /// The value of `name` as a number.
+    /// Parses the value of `name` as a number.
     pub(crate) fn number(self, name: &'static str) -> Result<Option<u64>, Problem> {
         let Some(text) = self.get(name)? else { return Ok(None) };
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -43,7 +41,7 @@ impl<'a> Query<'a> {
         number.map(Some).ok_or_else(|| bad(name, "it is not a whole number".to_owned()))
     }
 
-    /// Whether `name` stands there as `true`.
+    /// Parses the value of `name` as a boolean, which defaults to false.
     pub(crate) fn flag(self, name: &'static str) -> Result<bool, Problem> {
         match self.get(name)?.as_deref() {
             None | Some("false") => Ok(false),
@@ -52,21 +50,21 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// The first parameter that no call of the contract has.
+    /// Returns the first parameter that no call of the contract has.
     pub(crate) fn unknown(self) -> Option<Cow<'a, str>> {
         let pairs = self.0.split('&').filter(|pair| !pair.is_empty());
         let raw = pairs.map(|pair| pair.split_once('=').map_or(pair, |(name, _)| name));
-        // What cannot be decoded is the name of nothing.
+        // A name that cannot be decoded is unknown.
         let mut names = raw.map(|name| decode(name, Plus::Space).unwrap_or(Cow::Borrowed(name)));
         names.find(|name| !PARAMETERS.contains(&&**name))
     }
 
-    /// The first parameter that selects something, whether it can be read or not.
+    /// Returns the first selector, even if it is malformed.
     pub(crate) fn selector(self) -> Option<&'static str> {
         SELECTORS.into_iter().find(|name| !matches!(self.find(name), Ok(None)))
     }
 
-    /// The value of `name`, still encoded.
+    /// Returns the value of `name`, still encoded.
     fn find(self, name: &'static str) -> Result<Option<&'a str>, Problem> {
         if self.0.is_empty() {
             return Ok(None);

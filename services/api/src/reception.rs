@@ -1,7 +1,7 @@
-//! The way to the API from the first moment on. Before there is a region, everybody is told that it starts.
+//! The startup gate answers `starting` until the region runs, and then passes requests to the API.
 //!
-//! A start reads the journal again and asks the other regions who this one is, which takes seconds. Whoever
-//! watches over the process can tell that from one that hangs, and clients know that they may come back.
+//! Replaying the journal and confirming the incarnation with peers takes seconds. The gate lets a supervisor
+//! tell that from a hang, and lets clients retry.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -24,7 +24,7 @@ use crate::route::{Door, Route};
 use crate::sessions::Sessions;
 use crate::{region, unread};
 
-/// See the module. Cloning shares it.
+/// The entry point of every HTTP request. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Reception(Arc<Desk>);
 
@@ -34,12 +34,11 @@ struct Desk {
     letterhead: Letterhead,
     sessions: Sessions,
     cors: Cors,
-    /// Who answers, once there is a region.
+    /// The API, once the region runs.
     api: OnceLock<Api>,
 }
 
 impl Reception {
-    /// That of the region of `settings`.
     pub(crate) fn new(settings: &Settings) -> Self {
         let region = settings.region.name;
         Self(Arc::new(Desk {
@@ -51,15 +50,14 @@ impl Reception {
         }))
     }
 
-    /// From now on `api` answers.
+    /// Passes all further requests to `api`.
     pub(crate) fn open(&self, api: Api) {
         self.0.api.get_or_init(|| api);
     }
 
-    /// Takes the place of the default service, so that every request is answered by the contract. The
-    /// listener's own address is `own_host`.
+    /// Installs the gate as the default service. `own_host` is the listener's address.
     pub(crate) fn configure(&self, door: Door, own_host: IpAddr, config: &mut ServiceConfig) {
-        // Each worker counts its own requests that hold it.
+        // Each worker keeps its own reference count.
         let reception = Rc::new(self.clone());
         config.default_service(web::to(move |request: HttpRequest, payload: web::Payload| {
             let reception = Rc::clone(&reception);
@@ -79,13 +77,12 @@ impl Reception {
             None => unread::ending(self.put_off(door, request), payload),
         };
         if request.head().upgrade() {
-            // Nobody is given another protocol here. The library ends such a connection, and would not say so.
+            // Upgrades are not supported. The library closes such a connection without announcing it.
             reply.head_mut().set_connection_type(ConnectionType::Close);
         }
         reply
     }
 
-    /// Answers that the region starts.
     fn put_off(&self, door: Door, request: &HttpRequest) -> HttpResponse {
         let Desk { region, letterhead, sessions, cors, .. } = &*self.0;
         let (headers, route) = (request.headers(), Route::parse(request.uri().path(), door));

@@ -1,4 +1,4 @@
-//! The region itself: who it is, how far it has come, and whether it is well.
+//! These handlers report the region's identity, progress and health.
 
 use std::collections::BTreeMap;
 
@@ -14,27 +14,27 @@ use crate::problem::Problem;
 use crate::reply::Letterhead;
 use crate::rfc3339;
 
-/// A region, and how far it has come.
+/// A region and its progress.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Region)]
 pub(crate) struct RegionBody<'a> {
     region: &'a str,
-    /// Whether it takes part: a region that was removed takes no writes.
+    /// False if the region was removed. It then accepts no writes.
     is_member: bool,
-    /// Who takes part, in their order, as far as it has heard.
+    /// The members in their order, as far as this region knows.
     members: Vec<String>,
-    /// How many times that has changed since the cluster began.
+    /// The number of membership changes since the cluster began.
     membership_epoch: u64,
-    /// The life of its data directory.
+    /// The incarnation of its data directory.
     incarnation: String,
-    /// Of its process.
+    /// The id of its process.
     pid: u32,
-    /// Per replica, the highest sequence that is shown.
+    /// The highest visible sequence of each replica.
     version_vector: BTreeMap<String, u64>,
-    /// The changes that were set aside.
+    /// The quarantined (set aside) changes.
     #[schema(max_items = 1000)]
     exceptions: Vec<ExceptionBody>,
-    /// Where its hybrid clock stands.
+    /// The time of its hybrid clock.
     #[schema(format = DateTime)]
     clock: String,
     #[schema(format = DateTime)]
@@ -47,13 +47,13 @@ pub(crate) struct RegionBody<'a> {
     /// Degrees east.
     #[schema(required)]
     longitude: Option<f64>,
-    /// Whether it refuses writes because its disk is full.
+    /// True if it refuses writes because its disk is full.
     storage_full: bool,
-    /// Whether it copies a peer's state, and serves no items until that is done.
+    /// True while it copies a peer's state. It serves no items meanwhile.
     catching_up: bool,
 }
 
-/// That it is well.
+/// A passed health check.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Health {
     status: &'static str,
@@ -65,12 +65,12 @@ pub(crate) struct Health {
 pub(crate) struct ExceptionBody {
     /// The replica that made the change, and its sequence.
     dot: String,
-    /// Why it could not be applied.
+    /// The reason why it could not be applied.
     #[schema(value_type = String, pattern = "^[a-z_]+$")]
     reason: &'static str,
 }
 
-/// The changes that are in the vector of `view` and not shown there.
+/// Lists the quarantined changes: the vector of `view` covers them, but they are not visible.
 pub(crate) fn exceptions(view: &View) -> Vec<ExceptionBody> {
     let exceptions = view.exceptions().iter();
     exceptions
@@ -78,7 +78,7 @@ pub(crate) fn exceptions(view: &View) -> Vec<ExceptionBody> {
         .collect()
 }
 
-/// A vector as the contract writes it: an object of replica to sequence, without zeros.
+/// Converts a vector to an object of replica to sequence, without zeros.
 pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
     vector.iter().map(|(replica, seq)| (replica.to_string(), seq)).collect()
 }
@@ -109,12 +109,12 @@ pub(crate) fn show(cx: &ApiContext) -> HttpResponse {
     cx.letterhead.show(StatusCode::OK, &body)
 }
 
-/// Answers `GET /livez`: who answers lives.
+/// Answers `GET /livez`.
 pub(crate) fn live(letterhead: &Letterhead) -> HttpResponse {
     letterhead.show(StatusCode::OK, &Health { status: "live" })
 }
 
-/// Answers `GET /readyz`: whether the region takes commands. Other regions have no say in it.
+/// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
 pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
     if cx.region.is_ready() {
         Ok(cx.letterhead.show(StatusCode::OK, &Health { status: "ready" }))

@@ -1,7 +1,6 @@
-//! The region's letterhead: what every answer carries, errors too.
+//! This module builds responses with the headers that all of them carry, including errors.
 //!
-//! Written where answers are built and not by a middleware, which would cost an allocation for
-//! each request and could miss answers that never reach it.
+//! A middleware would cost an allocation per request, and could miss responses that bypass it.
 
 use actix_web::HttpResponse;
 use actix_web::body::MessageBody;
@@ -11,39 +10,36 @@ use actix_web::web::Bytes;
 use serde::Serialize;
 use tombolo_causality::RegionId;
 
-/// The region that was asked.
+/// The region that received the request.
 static REGION: HeaderName = HeaderName::from_static("tombolo-region");
-/// The region that answered.
+/// The region that served it.
 static SERVED_BY: HeaderName = HeaderName::from_static("tombolo-served-by");
-/// The regions that had a write durably when it was answered.
+/// The regions that held a write durably when it was answered.
 static ACKS: HeaderName = HeaderName::from_static("tombolo-acks");
-/// How far a condition was checked.
+/// The scope in which a condition was checked.
 static SCOPE: HeaderName = HeaderName::from_static("tombolo-condition-scope");
 
 /// The media types of a PATCH.
 static ACCEPT_PATCH: HeaderName = HeaderName::from_static("accept-patch");
 
-/// Every answer tells of its caller's session, so no cache may give it to anybody else. A browser may keep
-/// it, and asks each time whether it still holds.
+/// Responses carry a session, so only private caches may store them, and must revalidate them.
 const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("private, no-cache");
 /// The request header on which answers depend.
 const VARY: HeaderValue = HeaderValue::from_static("tombolo-session");
 
-/// See the module.
+/// The region's standard headers. Its methods build responses that carry them.
 #[derive(Clone, Debug)]
 pub(crate) struct Letterhead {
     region: HeaderValue,
 }
 
 impl Letterhead {
-    /// That of `region`.
     pub(crate) fn of(region: RegionId) -> Self {
-        // A region's name has only letters, digits and dashes, which a header takes. It stays for
-        // as long as the process, so that no worker has to count who holds it.
+        // A region's name is a valid header value. Leaking it spares the workers a shared reference count.
         Self { region: HeaderValue::from_static(region.as_str().to_owned().leak()) }
     }
 
-    /// An answer with a body.
+    /// Builds a response with a body.
     pub(crate) fn reply(
         &self,
         status: StatusCode,
@@ -56,45 +52,42 @@ impl Letterhead {
         reply
     }
 
-    /// An answer with a JSON text.
+    /// Builds a response from JSON text.
     pub(crate) fn json(&self, status: StatusCode, body: Vec<u8>) -> HttpResponse {
         self.reply(status, HeaderValue::from_static("application/json"), body)
     }
 
-    /// An answer with what `body` serializes to. For what is asked rarely.
+    /// Serializes `body` into a response. The hot paths write their JSON directly.
     pub(crate) fn show(&self, status: StatusCode, body: &impl Serialize) -> HttpResponse {
-        // Plain structures of texts and numbers: there is nothing in them that can fail.
+        // Serializing plain strings and numbers cannot fail.
         self.json(status, serde_json::to_vec(body).unwrap_or_default())
     }
 
-    /// 204.
     pub(crate) fn no_content(&self) -> HttpResponse {
         self.without_body(StatusCode::NO_CONTENT)
     }
 
-    /// 304.
     pub(crate) fn not_modified(&self) -> HttpResponse {
         self.without_body(StatusCode::NOT_MODIFIED)
     }
 
-    /// An answer with headers only.
     pub(crate) fn without_body(&self, status: StatusCode) -> HttpResponse {
         let mut reply = HttpResponse::new(status);
         self.print_on(&mut reply);
         reply
     }
 
-    /// Adds where a write was durable when it was answered: here.
+    /// Sets `Tombolo-Acks` to this region.
     pub(crate) fn acknowledged(&self, mut reply: HttpResponse) -> HttpResponse {
         reply.headers_mut().insert(ACKS.clone(), self.region.clone());
         reply
     }
 
-    /// Names this region as the one that was asked, in an answer that another has given.
+    /// Names this region as the receiver in a response that a peer served.
     pub(crate) fn asked(&self, reply: &mut HttpResponse) {
         let headers = reply.headers_mut();
         headers.insert(REGION.clone(), self.region.clone());
-        // Earlier releases do not say it.
+        // Earlier releases omit these headers.
         tell_caches(headers);
     }
 
@@ -113,41 +106,41 @@ fn tell_caches(headers: &mut HeaderMap) {
 
 /// Adds the item's version as its `ETag`.
 pub(crate) fn tagged(mut reply: HttpResponse, version: &str) -> HttpResponse {
-    // A version is URL-safe text, which a header takes.
+    // A version is URL-safe, so it is a valid header value.
     if let Ok(tag) = HeaderValue::try_from(["\"", version, "\""].concat()) {
         reply.headers_mut().insert(header::ETAG, tag);
     }
     reply
 }
 
-/// Adds what a refused PATCH is to be declared as (RFC 5789, section 2.2).
+/// Adds the media type that a refused PATCH should have (RFC 5789, section 2.2).
 pub(crate) fn accepts_patches_of_json(reply: &mut HttpResponse) {
     let json = HeaderValue::from_static("application/json");
     reply.headers_mut().insert(ACCEPT_PATCH.clone(), json);
 }
 
-/// Adds where a write was durable when it was answered: in these regions.
+/// Sets `Tombolo-Acks` to `holders`.
 pub(crate) fn acknowledged_by(reply: &mut HttpResponse, holders: &[RegionId]) {
     let names: Vec<_> = holders.iter().map(RegionId::as_str).collect();
-    // Names have only letters, digits and dashes, which a header takes.
+    // Region names are valid header values.
     if let Ok(names) = HeaderValue::try_from(names.join(",")) {
         reply.headers_mut().insert(ACKS.clone(), names);
     }
 }
 
-/// Adds that a condition was checked against this region's state alone.
+/// Reports that a condition was checked against this region's state alone.
 pub(crate) fn scoped(mut reply: HttpResponse) -> HttpResponse {
     reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("region"));
     reply
 }
 
-/// Adds that a condition was checked where it is decided for the whole cluster.
+/// Reports that a condition was checked for the whole cluster.
 pub(crate) fn scoped_globally(mut reply: HttpResponse) -> HttpResponse {
     reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("global"));
     reply
 }
 
-/// Says of a checked condition that it was decided for the whole cluster.
+/// Changes the scope to `global`, if the response has one.
 pub(crate) fn widen_scope(reply: &mut HttpResponse) {
     if let Some(scope) = reply.headers_mut().get_mut(&SCOPE) {
         *scope = HeaderValue::from_static("global");

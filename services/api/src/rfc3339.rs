@@ -1,14 +1,13 @@
-//! Times as RFC 3339 text in UTC with milliseconds: `2026-11-24T16:51:15.123Z`.
+//! This module formats times as RFC 3339 in UTC with milliseconds: `2026-11-24T16:51:15.123Z`.
 //!
-//! Every answer to a read carries one, so it is written digit by digit into the answer.
+//! Every read returns a time, so the digits are written directly.
 
 const DAY_MS: u64 = 86_400_000;
 
-/// How many bytes a time takes, up to the year 9999.
+/// The length of a formatted time.
 pub(crate) const BYTES: usize = 24;
 
-/// The time `unix_ms` milliseconds after 1970, as text. What lies past the year 9999, which the
-/// format cannot write, stands at its end.
+/// Formats milliseconds since 1970. Later times are clamped to the end of the year 9999.
 pub(crate) fn format(unix_ms: u64) -> [u8; BYTES] {
     const YEAR_9999_END_MS: u64 = 253_402_300_799_999;
     let unix_ms = unix_ms.min(YEAR_9999_END_MS);
@@ -25,7 +24,7 @@ pub(crate) fn format(unix_ms: u64) -> [u8; BYTES] {
     text
 }
 
-/// A time `unix_ms` milliseconds after 1970 as RFC 3339 writes it, in UTC with milliseconds.
+/// Formats milliseconds since 1970 as RFC 3339, in UTC with milliseconds.
 pub fn text(unix_ms: u64) -> String {
     format(unix_ms).map(char::from).iter().collect()
 }

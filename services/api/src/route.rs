@@ -1,7 +1,6 @@
-//! Which resource a path names, and what may be asked of it.
+//! The router maps a path to a resource and its allowed methods, without allocating.
 //!
-//! Works on the path as it was sent: a framework that decodes before it matches cannot tell a slash
-//! that separates from one that belongs to a key. Matching allocates nothing and decodes nothing.
+//! It matches the raw path, because after decoding a slash in a key would look like a separator.
 
 mod class;
 mod slashes;
@@ -11,7 +10,7 @@ use actix_web::http::Method;
 pub(crate) use self::class::RouteClass;
 pub(crate) use self::slashes::escaped;
 
-/// The longest path that is looked at. That of an item with the longest key, all of it escaped, has a quarter.
+/// The longest path. An item's path with the longest, fully escaped key needs a quarter of it.
 pub(crate) const PATH_BYTES_MAX: usize = 8_192;
 
 /// A resource, its variable parts still encoded.
@@ -79,47 +78,47 @@ pub(crate) enum Route<'a> {
     ConsolePage,
 }
 
-/// Where an item's key is written.
+/// The location of an item's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyPlace<'a> {
-    /// In the path: this.
+    /// The encoded path segment.
     Path(&'a str),
-    /// In the query, where proxies leave it alone.
+    /// The query, which proxies do not normalize.
     Query,
 }
 
-/// What can be done to a link.
+/// An action on a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LinkAction {
-    /// Stop all traffic of the pair.
+    /// Stops all traffic between the two regions.
     Pause,
-    /// Let it go on.
+    /// Ends a pause.
     Resume,
-    /// Send everything anew.
+    /// Compares the two regions' data and repairs differences.
     Resync,
 }
 
-/// What can be done to a conflict.
+/// An action on a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConflictAction {
-    /// Write the lost value anew.
+    /// Writes the lost value again.
     Restore,
-    /// Let it go.
+    /// Discards the lost value.
     Dismiss,
-    /// Take back what was done to it.
+    /// Reopens a settled conflict.
     Undo,
 }
 
-/// Which listener a request came in by.
+/// The listener that received a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Door {
-    /// For applications.
+    /// The listener for applications.
     Api,
-    /// For operators: everything.
+    /// The listener for operators, which serves all routes.
     Admin,
 }
 
-/// A method that some resource knows. HEAD asks what GET asks; the answer's body is not sent.
+/// A supported HTTP method. HEAD counts as GET.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verb {
     Get,
@@ -130,10 +129,9 @@ pub(crate) enum Verb {
 }
 
 impl Verb {
-    /// All of them, in the order of their numbers.
+    /// All methods, in the order of their discriminants.
     pub(crate) const ALL: [Self; 5] = [Self::Get, Self::Put, Self::Patch, Self::Delete, Self::Post];
 
-    /// The method's name.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Get => "GET",
@@ -155,14 +153,14 @@ impl Verb {
         }
     }
 
-    /// Whether it leaves everything as it is.
+    /// Returns true if the method changes nothing.
     pub(crate) fn is_safe(self) -> bool {
         self == Self::Get
     }
 }
 
 impl<'a> Route<'a> {
-    /// The resource that `path` names on `door`.
+    /// Returns the resource that `path` names on this listener.
     pub(crate) fn parse(path: &'a str, door: Door) -> Option<Self> {
         let route = match path {
             "/livez" => Self::Live,
@@ -235,7 +233,7 @@ impl<'a> Route<'a> {
         }
     }
 
-    /// Whether its answer rests on what the region holds of tables and items.
+    /// Returns true if the response depends on the region's tables or items.
     pub(crate) fn rests_on_state(self) -> bool {
         match self {
             Self::Tables
@@ -271,7 +269,6 @@ impl<'a> Route<'a> {
         }
     }
 
-    /// Whether `verb` may be asked of it.
     pub(crate) fn takes(self, verb: Verb) -> bool {
         match self {
             Self::Table { .. } | Self::Item { .. } => verb != Verb::Post,
@@ -288,7 +285,7 @@ impl<'a> Route<'a> {
         }
     }
 
-    /// The `Allow` header: what may be asked of it.
+    /// Returns the value of the `Allow` header.
     pub(crate) fn allow(self) -> &'static str {
         match self {
             Self::Table { .. } | Self::Item { .. } => "GET, HEAD, PUT, PATCH, DELETE",

@@ -1,10 +1,8 @@
-//! Scans: the items of a table in key order, a page at a time.
+//! A scan lists a table's items in key order, a page at a time.
 //!
-//! A page is read from one view, away from the threads that answer requests, and ends at the first
-//! of: as many items as were asked for, [`PAGE_BYTES_MAX`], [`ROWS_MAX`] rows looked at. So a page
-//! may be short and still not be the last: the last is the one without a cursor to go on with.
-//! Cursors are positions and nothing else; between two pages nothing is kept here, and each sees
-//! what then is.
+//! A page is read from one view on a blocking thread. It ends at the requested limit, [`PAGE_BYTES_MAX`] or
+//! [`ROWS_MAX`], so only a missing cursor marks the last page. A cursor is just a position: the server keeps
+//! no state between pages, and each page reads the current view.
 
 mod page;
 
@@ -23,13 +21,13 @@ use crate::request::ApiRequest;
 use crate::tables;
 use crate::turns::run_blocking;
 
-/// How many items a page has where it is not said.
+/// The default number of items in a page.
 const LIMIT_DEFAULT: usize = 100;
-/// How many items a page may have.
+/// The most items in a page.
 const LIMIT_MAX: u64 = 1_000;
-/// How long a page may get, unless its first item alone is longer.
+/// The largest page, unless its first item alone is larger.
 const PAGE_BYTES_MAX: usize = 4 << 20;
-/// How many rows one call looks at, those of deleted items included.
+/// The most rows that one call examines, including tombstones.
 const ROWS_MAX: usize = 4_096;
 
 /// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&cursor=&limit=`.
@@ -49,7 +47,7 @@ pub(crate) async fn list(
     };
     let table = tables::named(&view, name)?.clone();
     let permit = cx.scan_permits.take().await?;
-    // Of what is not there as well: it must not be there again.
+    // The session records the whole view, so that deleted items cannot reappear.
     request.client.session.saw(view.vector());
     let range = match cursor {
         Some(cursor) if !cursor.is_of(&table.id) => return Err(Problem::ForeignCursor),

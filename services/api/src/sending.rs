@@ -1,8 +1,7 @@
-//! Long answers on their way to clients that may read them slowly.
+//! The send budget bounds the memory of large responses that slow clients have not read yet.
 //!
-//! An answer takes memory until its client has taken it. What long ones take together is bounded:
-//! past it a read is refused, and a write, which is done, is answered all the same. They are sent
-//! in portions, so that the connection does not hold them a second time.
+//! Beyond it a read is refused. A write has taken effect, so it is still answered. Responses are sent in
+//! chunks, so that the connection does not hold a second copy.
 
 use core::convert::Infallible;
 use core::pin::Pin;
@@ -18,30 +17,30 @@ use tombolo_actors::SubmitError;
 use crate::problem::Problem;
 use crate::route::Verb;
 
-/// How much is sent at once. What is no longer than that is not counted.
+/// The size of a chunk. A response that fits in one is not counted.
 const PORTION_BYTES: usize = 32 << 10;
 
-/// See the module.
+/// The bytes that large responses may hold together.
 #[derive(Debug)]
 pub(crate) struct Sending {
     bytes_max: usize,
     room: Arc<Semaphore>,
 }
 
-/// What is left to be sent.
+/// The unsent part of a response.
 struct Portions {
     rest: Bytes,
-    /// Free again when all is sent, or the connection has ended.
+    /// The reservation ends when the response is sent or the connection closes.
     _room: Option<OwnedSemaphorePermit>,
 }
 
 impl Sending {
-    /// Room for so much, or for one answer of any length.
+    /// Allows `bytes_max` in total, or one response of any size.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, room: Arc::new(Semaphore::new(bytes_max)) }
     }
 
-    /// The answer to `verb` as it is sent.
+    /// Reserves space for a large response and splits it into chunks.
     pub(crate) fn begin(&self, reply: HttpResponse, verb: Verb) -> Result<HttpResponse, Problem> {
         let bytes = match reply.body().size() {
             BodySize::Sized(bytes) => usize::try_from(bytes).unwrap_or(usize::MAX),
@@ -97,7 +96,7 @@ mod tests {
         let first = begin(long, Verb::Get).unwrap();
         let refused = begin(long, Verb::Get).err().unwrap();
         assert_eq!(refused.entry().code, "overloaded");
-        // What was done is told, and what is short may always be asked.
+        // Writes and small reads are always answered.
         assert!(begin(long, Verb::Patch).is_ok() && begin(PORTION_BYTES, Verb::Get).is_ok());
 
         assert_eq!(to_bytes(first.into_body()).await.unwrap(), vec![7; long]);

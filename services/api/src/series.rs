@@ -1,7 +1,7 @@
-//! Latency and lag during the last hour, by route and by link.
+//! The series record the last hour's latency by route and lag by link.
 //!
-//! A background task reads the histograms behind `/metrics` and samples the links, so requests do
-//! no extra work. The points are kept in memory only.
+//! A background task reads the histograms behind `/metrics` and samples the links, so requests do no extra
+//! work. The points are kept in memory only.
 
 mod body;
 mod sampler;
@@ -27,7 +27,7 @@ const SAMPLES: u32 = 11;
 /// The number of points that are kept.
 const POINTS_MAX: usize = 720;
 
-/// See the module.
+/// The recorded points, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Series {
     points: Mutex<VecDeque<Point>>,

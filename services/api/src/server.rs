@@ -1,4 +1,4 @@
-//! Both listeners of a region, from bound sockets until they are stopped.
+//! This module starts and stops a region's two HTTP servers.
 
 mod capacity;
 mod client;
@@ -33,24 +33,23 @@ use crate::connections::Connections;
 use crate::reception::Reception;
 use crate::route::Door;
 
-/// How long a request's head may take to arrive.
+/// The longest time for a request's head to arrive.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
-/// Connections that wait to be accepted, where the system allows as many (`net.core.somaxconn`).
+/// The most connections that wait to be accepted, if `net.core.somaxconn` allows it.
 const BACKLOG_MAX: i32 = 4_096;
-/// How long a connection whose request was answered early is read on, so that the client sees the
-/// answer instead of a reset.
+/// The time for draining a connection after an early response, so that the client sees no reset.
 const LINGER: Duration = Duration::from_secs(5);
-/// How long answers under way may take when the server is stopped.
+/// The time for running requests at shutdown.
 const STOP_TIMEOUT_S: u64 = 10;
-/// How long the last traces may take when the server is stopped.
+/// The time for the last traces at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Where a region is asked: bound by the caller, who thereby knows the ports.
+/// A region's HTTP sockets. The caller binds them, so it knows the ports.
 #[derive(Debug)]
 pub struct Listeners {
-    /// For applications.
+    /// The socket for applications.
     pub api: TcpListener,
-    /// For operators.
+    /// The socket for operators.
     pub admin: TcpListener,
 }
 
@@ -59,13 +58,13 @@ pub struct Listeners {
 pub struct Serving {
     handles: [ServerHandle; 2],
     tasks: [JoinHandle<io::Result<()>>; 2],
-    /// Requests of other regions are answered for as long as it lives.
+    /// Forwarded requests are answered while this lives.
     _answerer: Arc<dyn Answerer>,
     api: Api,
     statistics: JoinHandle<()>,
 }
 
-/// Both servers before there is a region: who asks is told that it starts.
+/// The servers of a region that is still starting.
 #[derive(Debug)]
 pub struct Waiting {
     handles: [ServerHandle; 2],
@@ -74,9 +73,9 @@ pub struct Waiting {
     connections: [Arc<Connections>; 2],
 }
 
-/// Answers on `listeners`, with threads of its own, as `settings` say.
+/// Starts the servers on their own threads, before the region runs.
 ///
-/// Must be called within a tokio runtime. The servers ignore signals: who started them stops them.
+/// It must be called within a tokio runtime. The servers ignore signals, so the caller must stop them.
 pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<Waiting> {
     let Capacity { workers, api, admin } = Capacity::of_process(settings)?;
     let connections = [api, admin].map(Connections::new);
@@ -90,20 +89,20 @@ pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<Waiting> {
     Ok(Waiting { handles, tasks: servers.map(tokio::spawn), reception, connections })
 }
 
-/// The same for a region that has started.
+/// Starts the servers for a running region.
 pub fn serve(region: Region, listeners: Listeners) -> io::Result<Serving> {
     open(region.settings(), listeners)?.serve(region)
 }
 
 impl Waiting {
-    /// Answers nobody any more, where there will be no region.
+    /// Stops the servers if the region will not start.
     pub async fn stop(self) {
         for handle in &self.handles {
             handle.stop(false).await;
         }
     }
 
-    /// Has `region` asked from now on.
+    /// Serves `region` from now on.
     pub fn serve(self, region: Region) -> io::Result<Serving> {
         let Self { handles, tasks, reception, connections } = self;
         let api = Api::new(region, connections);
@@ -115,7 +114,7 @@ impl Waiting {
     }
 }
 
-/// Puts together what actix-web's `HttpServer` does, which takes no stream of one's own ([`Client`]).
+/// Assembles a server from its parts, because actix-web's `HttpServer` accepts no custom stream ([`Client`]).
 fn server(
     listener: TcpListener,
     reception: &Reception,
@@ -160,8 +159,7 @@ fn server(
     Ok(builder.listen(address.to_string(), listener, service)?.run())
 }
 
-/// Answers are sent without delay, and the system ends a connection on which the client takes nothing:
-/// actix-http never would.
+/// Disables send delays, and lets the kernel close a stalled connection, which actix-http never does.
 fn set_options(stream: &TcpStream, stall_timeout: Duration) {
     let stall_ms = u32::try_from(stall_timeout.as_millis()).unwrap_or(u32::MAX);
     let set =
@@ -172,7 +170,7 @@ fn set_options(stream: &TcpStream, stall_timeout: Duration) {
 }
 
 impl Serving {
-    /// Stops accepting, lets the answers under way be given and their traces be sent, and ends.
+    /// Stops accepting connections, finishes running requests and flushes their traces.
     pub async fn stop(self) -> io::Result<()> {
         self.statistics.abort();
         self.api.console().stop();

@@ -1,7 +1,7 @@
-//! Who asks, as far as it goes from one answer to the next: the session and its token.
+//! A session token carries a client's reads and writes from one request to the next.
 //!
-//! Every answer carries the token of the session as it then is, errors too; a client sends back the
-//! latest. A token that is damaged or forged is refused, and the answer begins a new session.
+//! Every response has the current token, including errors, and the client sends back the latest. A damaged or
+//! forged token is refused, and that response begins a new session.
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
@@ -15,29 +15,27 @@ use crate::query::Query;
 
 /// The token of the session.
 pub(crate) static SESSION: HeaderName = HeaderName::from_static("tombolo-session");
-/// Of how many replicas the session has seen more than the token says: that was lost with them, or
-/// found no room.
+/// The number of replicas for which the token omits changes, because they are lost or did not fit.
 static SESSION_LOST: HeaderName = HeaderName::from_static("tombolo-session-lost");
 
-/// Reads tokens and writes them.
+/// The decoder and signer of session tokens.
 #[derive(Debug)]
 pub(crate) struct Sessions {
     key: SessionKey,
-    /// The token of who has seen nothing.
+    /// The token of an empty session.
     empty: HeaderValue,
 }
 
 impl Sessions {
-    /// Those of `cluster`.
     pub(crate) fn of(cluster: &Cluster) -> Self {
         let key = SessionKey::derive(cluster.id.as_str(), cluster.session_secret.as_str());
         let empty = encode_session(&key, &Session::new(), VersionVector::new);
-        // An empty session is a few letters of base64, which a header takes.
+        // A token is base64, so it is a valid header value.
         let empty = empty.ok().and_then(|token| HeaderValue::try_from(token.text).ok());
         Self { key, empty: empty.unwrap_or_else(|| HeaderValue::from_static("")) }
     }
 
-    /// The session that a request was sent with.
+    /// Decodes the session from the header or the query.
     pub(crate) fn read(
         &self,
         headers: &HeaderMap,
@@ -50,7 +48,7 @@ impl Sessions {
         Ok(token.map(|token| decode_session(&self.key, token.as_bytes())).transpose()?)
     }
 
-    /// Adds the token that was sent, or that of who has seen nothing, where nothing was read or written.
+    /// Copies the request's token, or the empty one, into a response that touched no data.
     pub(crate) fn give_back(
         &self,
         headers: &HeaderMap,
@@ -75,7 +73,7 @@ impl Sessions {
         let (token, dropped) = if session.is_empty() {
             (self.empty.clone(), 0)
         } else {
-            // Sorted entries of few bytes each: there is nothing in them that can fail.
+            // Encoding small sorted entries cannot fail.
             let token = encode_session(&self.key, session, || region.everywhere());
             let Ok(SessionToken { text, dropped }) = token else { return };
             let Ok(text) = HeaderValue::try_from(text) else { return };

@@ -1,4 +1,4 @@
-//! The settings that the region runs with.
+//! This handler lists the region's effective settings.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -24,7 +24,7 @@ struct Setting {
     value: String,
     /// `default`, `file` or `environment`.
     source: &'static str,
-    /// Whether the value normally differs between regions.
+    /// True if the value normally differs between regions.
     per_region: bool,
     meaning: &'static str,
 }

@@ -1,4 +1,4 @@
-//! Tables: defined, looked up, listed, altered and dropped.
+//! These handlers define, read, list, alter and drop tables.
 
 mod altering;
 mod tag;
@@ -46,12 +46,12 @@ struct Definition<'a> {
     /// Former homes that are away. Writes do not wait for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     deposed: Vec<String>,
-    /// A promise that its quorums do not make.
+    /// A warning if its read and write quorums do not overlap.
     #[serde(skip_serializing_if = "Option::is_none")]
     warning: Option<String>,
 }
 
-/// What no data type of this version has.
+/// A table's fields. No data type of this version has any.
 #[derive(Serialize, ToSchema)]
 #[schema(as = TableFields)]
 struct Fields {}
@@ -64,7 +64,6 @@ pub(crate) struct List<'a> {
 }
 
 impl<'a> Definition<'a> {
-    /// The whole of `table`, which all `regions` hold.
     fn of(table: &'a TableDefinition, regions: &'a [&'a str]) -> Self {
         Self {
             name: table.name.as_str(),
@@ -87,19 +86,19 @@ impl<'a> Definition<'a> {
     }
 }
 
-/// The table of that name.
+/// Looks up a table by name.
 pub(crate) fn named<'v>(
     view: &'v View,
     name: Cow<'_, str>,
 ) -> Result<&'v Arc<TableDefinition>, Problem> {
-    // Only a name that is not found is worth a look at its form.
+    // The name is validated only if it is not found.
     view.catalog().by_name(&name).ok_or_else(|| match TableName::new(&name) {
         Ok(_) => Problem::NoSuchTable { name: name.into_owned() },
         Err(error) => error.into(),
     })
 }
 
-/// Answers `GET /v1/tables`: all of them, by name.
+/// Answers `GET /v1/tables`, sorted by name.
 pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -161,7 +160,7 @@ pub(crate) async fn write(
     let reply = if command.operation == TableOperation::Drop {
         drop_table(cx, command, asked, &mut request.client.session).await?
     } else {
-        // Every region confirms it, so as many hold it as can be asked for.
+        // Every region confirms the change, so any write concern is met.
         let done = match alteration {
             Some(body) => altering::alter(cx, command, &body).await?,
             None => cx.region.call_table(command, Reach::Everywhere).await?,
@@ -176,7 +175,7 @@ pub(crate) async fn write(
     Ok(if is_conditional { scoped_globally(reply) } else { reply })
 }
 
-/// Reads a call on a table. The body of a PATCH is returned beside it: its meaning depends on the table.
+/// Reads the command. A PATCH's body is returned beside it, because its meaning depends on the table.
 async fn read_command(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -185,7 +184,7 @@ async fn read_command(
     let regions = cx.regions();
     let regions = RegionsTag::of(&names(&regions));
     let condition = conditions::read_with(headers, &|tag| regions.version(tag))?;
-    // Of a named request the table may be gone since it was done.
+    // A repeated idempotent request is answered even if its table has been dropped since.
     if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
         named(&cx.region.view(), request.name()?)?;
     }
@@ -203,8 +202,7 @@ async fn read_command(
     Ok((TableCommand { name, operation, condition, request: identity }, alteration))
 }
 
-/// An end is answered when the table is gone here and in as many regions as were asked for; without
-/// that, it is waited for a while whether it is gone in all of them.
+/// Drops a table and waits for `w` regions. If `w` is 1, it waits a while for all, but needs only this one.
 async fn drop_table(
     cx: &ApiContext,
     command: TableCommand,

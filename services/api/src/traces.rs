@@ -1,11 +1,11 @@
-//! Traces of writes, built on the OpenTelemetry SDK. `docs/traces.md` lists the spans.
+//! The tracer records writes with the OpenTelemetry SDK. `docs/traces.md` lists the spans.
 //!
 //! ```text
 //!  request, ship and apply spans ─▶ queue (the SDK's batches) ─▶ exporter ─ OTLP/HTTP ─▶ collector
 //! ```
 //!
-//! Without a collector the SDK is not started, and a write reads no header and creates no span.
-//! With one, no write waits for it: spans that cannot be queued or delivered are dropped and counted.
+//! Without a collector the SDK is not started, and a write reads no header and creates no span. With one, no
+//! write waits for it: spans that cannot be queued or delivered are dropped and counted.
 
 mod config;
 mod exporter;

@@ -1,5 +1,5 @@
-//! Turns for calls that read much: some are done at a time, and the others wait, but not for ever.
-//! Whoever has gone keeps its place no longer than that either.
+//! Permits limit the concurrency of expensive reads. The wait for one is bounded, even if the client has
+//! left.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use tombolo_actors::SubmitError;
 
 use crate::problem::Problem;
 
-/// How many pages of one kind are read at a time.
+/// The most concurrent page reads of one kind.
 pub(crate) const PAGES: usize = 8;
 
-/// How long a call waits for its turn.
+/// The longest wait for a permit.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// A semaphore with a timeout.
 #[derive(Debug)]
 pub(crate) struct Turns {
     free: Arc<Semaphore>,
@@ -25,12 +25,11 @@ pub(crate) struct Turns {
 }
 
 impl Turns {
-    /// As many turns at a time.
     pub(crate) fn new(at_a_time: usize) -> Self {
         Self { free: Arc::new(Semaphore::new(at_a_time)), wait: WAIT_MAX }
     }
 
-    /// A turn, which ends when it is dropped; refused where there is none in time.
+    /// Waits for a permit. Fails with `overloaded` after the timeout.
     pub(crate) async fn take(&self) -> Result<OwnedSemaphorePermit, Problem> {
         match timeout(self.wait, Arc::clone(&self.free).acquire_owned()).await {
             Ok(turn) => turn.map_err(|_| Problem::Stopping),

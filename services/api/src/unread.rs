@@ -1,9 +1,7 @@
-//! A reply that ends the connection because its request was not read to the end.
+//! A response closes its connection if the request's body was not read to the end.
 //!
-//! An application may be refused before its body has arrived. Of a body that nobody holds any more
-//! actix-http reads the rest, which in chunks has no end and no deadline; of one that is held until
-//! the reply is sent it reads for a while, so that the client sees the reply, and closes the
-//! connection.
+//! actix-http drains a dropped payload, and a chunked one has no limit or deadline. If the payload is held
+//! until the response is sent, it drains only briefly, so that the client sees the response, and closes.
 
 use core::pin::Pin;
 use core::task::{Context, Poll};
@@ -13,7 +11,7 @@ use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::Payload;
 use actix_web::web::Bytes;
 
-/// A reply's body, and what is left of the request's.
+/// A response body that holds the unread payload.
 struct Holding {
     body: BoxBody,
     _request: Payload,
@@ -34,7 +32,7 @@ impl MessageBody for Holding {
     }
 }
 
-/// The reply to a request of which `payload` was not read; the same reply where there is none.
+/// Makes `reply` hold `payload`, if any of it is unread.
 pub(crate) fn ending(reply: HttpResponse, payload: Payload) -> HttpResponse {
     match payload {
         Payload::None => reply,

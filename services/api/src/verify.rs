@@ -1,7 +1,6 @@
-//! Comparing with every other region what is held, and repairing what differs.
+//! A verification compares the region's data with every peer's, and repairs differences.
 //!
-//! The answer comes when all of it is done, however long that takes; it goes on where the asker has
-//! gone. One comparison is made at a time.
+//! One runs at a time. It is answered once it is complete, and continues if the client leaves.
 
 use std::collections::BTreeMap;
 
@@ -16,37 +15,36 @@ use crate::problem::Problem;
 use crate::region::vector_object;
 use crate::rfc3339;
 
-/// What came of it, by region.
+/// The results, by region.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Verification)]
 pub(crate) struct Body {
     regions: Vec<Peer>,
 }
 
-/// What came of comparing with one region.
+/// The result of the comparison with one region.
 #[derive(Serialize, ToSchema)]
 #[schema(as = ComparedRegion)]
 struct Peer {
     /// The other region.
     region: String,
-    /// Whether it held the same as this one, before anything was repaired.
+    /// True if both held the same data before any repair.
     identical: bool,
     /// Items that were different and no longer are.
     repaired_items: u64,
-    /// Items that are still different: no region that can say what they are could be asked, or they
-    /// are too large to be sent.
+    /// Items that still differ: no region with authority over them was reachable, or they are too large to
+    /// send.
     unrepaired_items: u64,
     /// Items that were compared, of either region.
     compared_items: u64,
-    /// Items that were written so often that they were never seen at rest.
+    /// Items that changed too often to be compared.
     in_flight_items: u64,
-    /// Changes that one of both has set aside (`exceptions` of `/v1/region`) and the other has not:
-    /// no repair brings them together.
+    /// Changes that only one of the two has quarantined (`exceptions` of `/v1/region`). No repair resolves
+    /// them.
     differing_exceptions: usize,
-    /// What this region showed at the beginning: as of this both hold the same, unless items are
-    /// unrepaired.
+    /// This region's vector at the start. Up to it both hold the same data, except for unrepaired items.
     vector: BTreeMap<String, u64>,
-    /// Why not everything was compared, where it was not.
+    /// The reason why the comparison is incomplete.
     #[schema(required)]
     reason: Option<String>,
 }
@@ -55,7 +53,7 @@ struct Peer {
 #[derive(Serialize, ToSchema)]
 #[schema(as = Verifications)]
 pub(crate) struct History {
-    /// Whether a comparison is under way.
+    /// True if a comparison is under way.
     running: bool,
     /// One for each peer of each comparison, newest first.
     verifications: Vec<PastVerification>,

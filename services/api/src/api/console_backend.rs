@@ -1,4 +1,4 @@
-//! The console's calls to the REST contract, in this region and in its peers.
+//! The backend makes the console's REST calls, in this region and in its peers.
 
 use actix_web::http::header;
 use futures_util::future::LocalBoxFuture;
@@ -69,7 +69,7 @@ async fn call_here(api: Api, request: ForwardRequest) -> Result<ForwardReply, Ca
     timeout(wait, change).await.ok().and_then(Result::ok).ok_or(CallError::OutcomeUnknown)
 }
 
-/// Whether the request only previews a failover.
+/// Returns true if the request only previews a failover.
 fn is_dry_run(request: &ForwardRequest) -> bool {
     matches!(Route::parse(&request.target, Door::Admin), Some(Route::Home { .. }))
         && serde_json::from_slice(&request.body).is_ok_and(|body: Value| body["dry_run"] == true)

@@ -1,6 +1,6 @@
-//! Requests that arrive without a socket: from other regions, and from the console.
+//! Peers and the console send requests as messages, without an HTTP connection.
 //!
-//! They are answered as a client's are, and not counted. A peer's request is passed on no further.
+//! They are answered like a client's, but not counted. A peer's request is not forwarded again.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -70,8 +70,7 @@ impl Api {
         };
         let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
         if let Some(times) = request.times {
-            // A request is counted by the region that was asked, the steps of a write where it is
-            // done.
+            // The receiving region counts the request. The writing region counts its steps.
             self.0.requests.wrote(began, times, Instant::now());
         }
         if let Some(span) = span {

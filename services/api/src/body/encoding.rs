@@ -1,8 +1,7 @@
-//! The encoding of a JSON body: UTF-8, with or without a byte order mark.
+//! A JSON body must be UTF-8, with or without a byte order mark.
 //!
-//! Programs on Windows put the mark in front of what they save, and RFC 8259 (section 8.1) lets a
-//! reader skip it. Other encodings are refused by their names. Deliberately absent: conversion, and the
-//! `charset` of a `Content-Type`, which JSON does not have.
+//! Windows programs write the mark, and RFC 8259 (section 8.1) lets a reader skip it. Other encodings are
+//! refused by name, not converted. A `charset` parameter is ignored: JSON has none.
 
 use tombolo_datatypes::JsonText;
 
@@ -23,11 +22,11 @@ pub(crate) fn parse_json(body: &[u8]) -> Result<JsonText, Problem> {
     })
 }
 
-/// The encoding of a text that is not UTF-8, told by its mark, or by the zero bytes around its first
-/// character: JSON begins with an ASCII character that is not NUL.
+/// Detects UTF-16 and UTF-32 by their mark, or by the zero bytes of the first character. JSON begins with an
+/// ASCII character other than NUL.
 fn foreign_encoding(body: &[u8]) -> Option<&'static str> {
     match body {
-        // Before UTF-16, whose mark one of these begins with.
+        // Check UTF-32 first: one of its marks begins with a UTF-16 mark.
         [0xff, 0xfe, 0, 0, ..]
         | [0, 0, 0xfe, 0xff, ..]
         | [1..=255, 0, 0, 0, ..]
@@ -64,7 +63,7 @@ mod tests {
     fn other_encodings_are_told_with_and_without_a_mark() {
         let text = "\u{feff}{\"a\":1}";
         for (name, unit_bytes) in [("UTF-16", 2), ("UTF-32", 4)] {
-            // Of characters like these both write the code point, in so many bytes.
+            // Both encodings write these characters as plain code points.
             let big: Vec<u8> = text
                 .chars()
                 .flat_map(|c| u32::from(c).to_be_bytes()[4 - unit_bytes..].to_vec())

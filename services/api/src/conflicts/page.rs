@@ -1,4 +1,4 @@
-//! Walking the conflicts of a view.
+//! This module pages through and searches the conflicts of a view.
 
 use std::sync::Arc;
 
@@ -9,25 +9,24 @@ use tombolo_replication::{
 };
 use tombolo_storage::{ContestedItem, StorageError, View};
 
-/// How many items one page looks at, whether they still have conflicts or not.
+/// The most items that one page examines, with or without conflicts.
 const ITEMS_MAX: usize = 4_096;
 
-/// How many bytes of values one page answers, one record of any size aside.
+/// The most bytes of values in a page. The first record may have any size.
 const BYTES_MAX: usize = 4 << 20;
 
-/// What is asked for.
+/// The filters and the position of a listing.
 #[derive(Debug)]
 pub(super) struct Asked {
     pub(super) table: Option<Arc<TableDefinition>>,
-    /// Of every table where none is named.
+    /// Without `table`, the key is looked up in every table.
     pub(super) key: Option<Key>,
-    /// Only those of which this was decided.
     pub(super) outcome: Option<Outcome>,
     pub(super) start: Option<ConflictCursor>,
     pub(super) limit: usize,
 }
 
-/// A conflict, and whose it is.
+/// A conflict with its table and key.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) table: Arc<TableDefinition>,
@@ -35,16 +34,16 @@ pub(super) struct Found {
     pub(super) record: ConflictRecord,
 }
 
-/// What is answered.
+/// One page of a listing.
 #[derive(Debug, Default)]
 pub(super) struct Page {
     pub(super) found: Vec<Found>,
-    /// Where to go on; nothing at the end.
+    /// The cursor of the next page, or `None` at the end.
     pub(super) next: Option<ConflictCursor>,
     bytes: usize,
 }
 
-/// The next page of what is asked for.
+/// Reads the next page.
 pub(super) fn page(view: &View, asked: &Asked) -> Result<Page, StorageError> {
     let mut page = Page::default();
     let from = asked.start.as_ref().map(|cursor| &cursor.item);
@@ -68,7 +67,7 @@ pub(super) fn page(view: &View, asked: &Asked) -> Result<Page, StorageError> {
 
 type Items<'a> = Box<dyn Iterator<Item = Result<ContestedItem, StorageError>> + 'a>;
 
-/// The items of that key, from `from` on: of one table, or of all in their order.
+/// Returns the items with `key`, starting at `from`, in one table or in all tables in order.
 fn with_key<'a>(
     view: &'a View,
     table: Option<&'a Arc<TableDefinition>>,
@@ -87,7 +86,7 @@ fn with_key<'a>(
     })
 }
 
-/// The conflict of that name, among the items of `table` and `key` if they are given.
+/// Finds a conflict by id. `table` and `key` narrow the search.
 pub(super) fn find(
     view: &View,
     id: ConflictId,
@@ -108,7 +107,7 @@ pub(super) fn find(
 }
 
 impl Page {
-    /// Takes in the records of an item, from where the cursor says, as far as there is room.
+    /// Adds an item's records after the cursor, until the page is full.
     fn take(&mut self, asked: &Asked, item: &ContestedItem) {
         let start = asked.start.as_ref().filter(|cursor| cursor.item == item.item);
         let mut after = start.and_then(|cursor| cursor.after);

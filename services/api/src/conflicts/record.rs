@@ -1,4 +1,4 @@
-//! A conflict record as the contract writes it. Values are spliced in as they were sent.
+//! These types serialize a conflict record. Values keep the text in which they were sent.
 
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -8,7 +8,7 @@ use tombolo_replication::{ConflictRecord, RecordedWrite};
 use super::page::Found;
 use crate::rfc3339;
 
-/// One record.
+/// One conflict in a response.
 #[derive(Debug, Serialize)]
 pub(crate) struct Record<'a> {
     pub(crate) id: String,
@@ -22,12 +22,12 @@ pub(crate) struct Record<'a> {
     pub(crate) state: &'static str,
 }
 
-/// One of the writes.
+/// The kept or the lost write.
 #[derive(Debug, Serialize)]
 pub(crate) struct Side<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value: Option<&'a RawValue>,
-    /// In place of a value, where it removed.
+    /// True if the write was a removal.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub(crate) deleted: bool,
     pub(crate) region: &'a str,
@@ -35,14 +35,12 @@ pub(crate) struct Side<'a> {
 }
 
 impl Found {
-    /// The record.
     pub(super) fn record(&self) -> Record<'_> {
         Record::of(self.table.name.as_str(), self.key.as_str(), &self.record)
     }
 }
 
 impl<'a> Record<'a> {
-    /// `record` of the item `key` in `table`.
     pub(crate) fn of(table: &'a str, key: &'a str, record: &'a ConflictRecord) -> Self {
         Self {
             id: record.id.to_string(),
@@ -69,7 +67,7 @@ impl<'a> Side<'a> {
     }
 }
 
-/// The text itself, which was checked when it came in.
+/// Borrows the value's text, which was validated on arrival.
 pub(crate) fn raw(value: &JsonText) -> Option<&RawValue> {
     serde_json::from_str(value.as_str()).ok()
 }

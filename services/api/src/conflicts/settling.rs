@@ -1,8 +1,7 @@
-//! Settling a conflict, and taking that back: a command on the item whose conflict it is.
+//! This handler restores, dismisses or reopens a conflict by a command on its item.
 //!
-//! The conflict is looked for in the item that `table` and `key` name. Failing that, it is
-//! looked for among all that there are, one search at a time. A request with a name
-//! that was done before is answered without one: what it settled may be told of no longer.
+//! It tries the item that `table` and `key` name, then searches all conflicts, one search at a time. A
+//! repeated idempotent request skips the search, because its conflict may be gone.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -24,7 +23,7 @@ use crate::route::ConflictAction;
 use crate::turns::run_blocking;
 use crate::{conditions, items};
 
-/// Answers `POST /v1/conflicts/{id}/{action}`: with the record as it is then.
+/// Answers `POST /v1/conflicts/{id}/{action}` with the updated record.
 pub(crate) async fn settle(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -97,7 +96,7 @@ fn answer(cx: &ApiContext, done: &Written) -> Result<HttpResponse, Problem> {
     let view = cx.region.view();
     let ItemKey { table, key } = &done.answer.item;
     let (table, record) = (view.catalog().by_id(table), &done.answer.settled);
-    // Not where the table has been dropped since.
+    // The table may have been dropped since.
     let (Some(table), Some(record)) = (table, record) else { return Err(Problem::NoSuchConflict) };
     let record = Record::of(table.name.as_str(), key.as_str(), record);
     let reply = cx.letterhead.show(StatusCode::OK, &record);

@@ -1,4 +1,4 @@
-//! Counts one quantity in all tables, on demand and with a bounded duty cycle.
+//! A counter counts one quantity in all tables, on demand and with a bounded duty cycle.
 //!
 //! Each slice reads the newest view, so a long count pins no snapshot.
 
@@ -16,7 +16,7 @@ use tombolo_storage::View;
 use super::slice::{CountSlice, Slice};
 use crate::problem::Problem;
 
-/// See the module.
+/// A background count and its latest result.
 #[derive(Debug)]
 pub(super) struct Counter {
     count_slice: CountSlice,

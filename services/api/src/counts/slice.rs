@@ -1,4 +1,4 @@
-//! Counts a bounded part of one table.
+//! These functions count a bounded part of one table.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a PATCH asks of a table's definition: strict like a definition, and in the same order.
+//! This module parses a table's PATCH, as strictly as a definition and in the same order.
 
 use serde_json::Value;
 use tombolo_causality::RegionId;

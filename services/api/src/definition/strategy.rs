@@ -1,4 +1,4 @@
-//! Reads a table's strategy from JSON, and shows it with its defaults filled in.
+//! This module parses a table's strategy, and serializes it with its defaults filled in.
 
 use core::ops::RangeInclusive;
 
@@ -36,7 +36,7 @@ pub(crate) enum StrategyBody {
 }
 
 impl StrategyBody {
-    /// The strategy as it works among `members`.
+    /// Describes the effective strategy in a cluster of `members`.
     pub(crate) fn of(strategy: Strategy, members: usize) -> Self {
         match strategy {
             Strategy::MultiLeader => Self::MultiLeader,
@@ -56,7 +56,7 @@ impl StrategyBody {
     }
 }
 
-/// Reads a strategy whose words are checked. Members that it leaves out stay as `present` has them.
+/// Parses a strategy whose words are checked. Omitted members keep their values from `present`.
 pub(super) fn parse(
     asked: &Map<String, Value>,
     present: Strategy,
@@ -130,7 +130,7 @@ fn quorum(asked: &Map<String, Value>, present: Strategy, n: usize) -> Result<Quo
     })
 }
 
-/// The region of that name, which must hold data.
+/// Looks up a member of the cluster by name.
 pub(crate) fn member(name: &str, cluster: &[RegionId]) -> Result<RegionId, Problem> {
     let found = cluster.iter().find(|region| region.as_str() == name).copied();
     found.ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! What is taken, and the exact kind of every refusal.
+//! These tests check accepted definitions and the code of each refusal.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! A link's circuit breakers as the contract writes them.
+//! These types serialize a link's circuit breakers.
 
 use serde::Serialize;
 use tombolo_actors::BreakerStatus;
@@ -20,7 +20,7 @@ pub(super) struct Breaker {
     /// The cause in words.
     #[schema(required)]
     reason: Option<String>,
-    /// When it last opened or closed.
+    /// The time at which it last opened or closed.
     #[schema(format = DateTime)]
     since: String,
     /// Its latest transitions since the region started, newest first.

@@ -1,4 +1,4 @@
-//! Lists all metrics, grouped by topic.
+//! The catalog lists all metrics by topic.
 
 mod data;
 mod links;

@@ -1,4 +1,4 @@
-//! Holds the alert rules, their pages and the dashboards against the catalog and each other.
+//! These tests check the alert rules, their pages and the dashboards against the catalog and each other.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Counts and times requests. All instruments exist from the start and are found by index.
+//! These instruments count and time requests. All exist from the start and are found by index.
 
 use std::time::{Duration, Instant};
 

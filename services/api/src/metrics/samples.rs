@@ -1,4 +1,4 @@
-//! Collects the samples of one metric for the text encoder.
+//! This module collects the samples of one metric for the text encoder.
 #![expect(clippy::cast_precision_loss, reason = "Prometheus samples are floats")]
 
 use prometheus::core::Metric as _;

@@ -1,4 +1,4 @@
-//! What may be asked of conflicts.
+//! This module describes the calls on conflicts.
 
 use super::operations::{Operation, Reply, json, read};
 use super::parameters::{

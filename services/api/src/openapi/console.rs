@@ -1,4 +1,4 @@
-//! The console's pages, and the reports that it draws on.
+//! This module describes the console's pages and the reports that it uses.
 
 use super::operations::{Body, Operation, Reply, json, read};
 use super::parameters::{LOCATION, PAGE};

@@ -1,4 +1,4 @@
-//! What may be asked of items.
+//! This module describes the calls on items.
 
 use super::operations::{Body, JSON, Operation, Reply, json, read};
 use super::parameters::{

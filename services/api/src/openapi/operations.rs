@@ -1,6 +1,4 @@
-//! What an operation is: one method of one route, with all that it takes and answers.
-//!
-//! They stand by what they are about, in files beside this one.
+//! An operation describes one method of one route. The sibling modules list them by resource.
 
 use super::parameters::Param;
 use super::{conflicts, console, items, operators, tables};
@@ -17,11 +15,11 @@ pub(super) struct Operation {
     pub(super) parameters: &'static [&'static [&'static Param]],
     pub(super) body: Option<Body>,
     pub(super) replies: &'static [Reply],
-    /// The codes of what it is refused for.
+    /// The possible error codes.
     pub(super) problems: &'static [&'static [&'static str]],
 }
 
-/// What a request carries.
+/// A request body.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Body {
     pub(super) meaning: &'static str,
@@ -29,7 +27,7 @@ pub(super) struct Body {
     pub(super) schema: &'static str,
 }
 
-/// A success.
+/// A successful response.
 #[derive(Debug)]
 pub(super) struct Reply {
     pub(super) status: u16,
@@ -44,7 +42,7 @@ pub(super) const fn json(status: u16, meaning: &'static str, schema: &'static st
     Reply { status, meaning, body: Some((JSON, schema)), headers: &[] }
 }
 
-/// A read without parameters.
+/// Describes a read without parameters.
 pub(super) const fn read(
     class: RouteClass,
     id: &'static str,
@@ -57,7 +55,7 @@ pub(super) const fn read(
     Operation { class, verb, id, tag, summary, parameters: &[], body: None, replies, problems }
 }
 
-/// All operations of `class`.
+/// Returns all operations of `class`.
 pub(super) fn of(class: RouteClass) -> impl Iterator<Item = &'static Operation> {
     let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCAN);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);

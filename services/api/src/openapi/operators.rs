@@ -1,4 +1,4 @@
-//! What may be asked of the region itself: its health, links and digests, and its pages.
+//! This module describes the calls on the region: health, links, members, digests and pages.
 
 use super::operations::{Body, JSON, Operation, Reply, json, read};
 use super::parameters::{LOST, MEMBER, PEER, Param, TABLE_IN_QUERY};

@@ -1,4 +1,4 @@
-//! Parameters and headers, each with what it takes.
+//! This module describes parameters and headers.
 
 use serde_json::json;
 use tombolo_datatypes::Outcome;
@@ -10,7 +10,7 @@ use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 
 use crate::conflicts;
 
-/// Where a parameter is written.
+/// The location of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
     Path,
@@ -40,7 +40,7 @@ const fn header(name: &'static str, meaning: &'static str) -> Param {
     Param { name, place: Place::Header, is_required: false, meaning, schema: text }
 }
 
-/// One that the answer always has.
+/// Describes a required response header.
 const fn always(name: &'static str, meaning: &'static str) -> Param {
     Param { is_required: true, ..header(name, meaning) }
 }
@@ -81,7 +81,7 @@ pub(super) static TABLE_IN_QUERY: Param = in_query(
     table_or_all,
 );
 
-/// Which items a page is of.
+/// The parameters of a scan.
 pub(super) static RANGE: [&Param; 5] = [
     &in_query("prefix", "Only keys that begin with this.", text),
     &in_query("from", "Only keys from this one on, it included.", text),
@@ -89,7 +89,7 @@ pub(super) static RANGE: [&Param; 5] = [
     &CURSOR,
     &LIMIT,
 ];
-/// Which conflicts a page is of.
+/// The parameters of a listing of conflicts.
 pub(super) static CONFLICTS: [&Param; 5] = [
     &TABLE_IN_QUERY,
     &in_query(
@@ -105,7 +105,7 @@ static CURSOR: Param =
     in_query("cursor", "Where to go on: the `next` of the page before, of the same listing.", text);
 static LIMIT: Param = in_query("limit", "How many there may be on the page.", limit);
 
-/// What a read may ask for.
+/// The guarantees of a read.
 pub(super) static READ: [&Param; 5] = [
     &CONSISTENCY,
     &STALENESS,
@@ -115,7 +115,7 @@ pub(super) static READ: [&Param; 5] = [
 ];
 static TIMEOUT: Param =
     in_query("timeout_ms", "How long to wait for other regions, in ms; 5000 without it.", number);
-/// What any write may ask for.
+/// The guarantees of any write.
 pub(super) static WRITE: [&Param; 2] = [
     &in_query(
         "w",
@@ -124,7 +124,7 @@ pub(super) static WRITE: [&Param; 2] = [
     ),
     &TIMEOUT,
 ];
-/// After what a write to an item is decided.
+/// The parameters that order a write to an item.
 pub(super) static ORDERED: [&Param; 3] = [
     &CONSISTENCY,
     &WAIT,
@@ -134,7 +134,7 @@ pub(super) static ORDERED: [&Param; 3] = [
         scope,
     ),
 ];
-/// When only, and how often, a write is done.
+/// The conditions and the idempotency key of a write.
 pub(super) static ONLY: [&Param; 3] = [
     &header(
         "If-Match",
@@ -152,7 +152,7 @@ pub(super) static ONLY: [&Param; 3] = [
         )
     },
 ];
-/// What a reader may have already.
+/// The conditions of a read.
 pub(super) static UNLESS: [&Param; 2] = [
     &header("If-Match", "Only where the item has this version, or one of these."),
     &header("If-None-Match", "Only where it has none of these."),
@@ -177,12 +177,11 @@ static WAIT: Param = in_query(
     number,
 );
 
-/// What every call may carry.
 pub(super) static ON_EVERY_CALL: [&Param; 2] = [
     &header("Tombolo-Session", "The latest session token, from any region."),
     &in_query("session", "The session token, where headers cannot be set.", text),
 ];
-/// What a call that changes anything may carry.
+/// The trace context of a write.
 pub(super) static TRACEPARENT: Param =
     header("traceparent", "The trace that the call belongs to (W3C); carried with the change.");
 
@@ -290,7 +289,7 @@ pub(super) fn consistency() -> Schema {
     words(Consistency::ALL.map(Consistency::name))
 }
 
-/// One of these.
+/// Returns the schema of an enumeration.
 pub(super) fn words<const N: usize>(words: [&'static str; N]) -> Schema {
     ObjectBuilder::new().schema_type(Type::String).enum_values(Some(words)).build().into()
 }
@@ -311,11 +310,11 @@ impl Param {
             .build()
     }
 
-    /// The same as a header of an answer.
+    /// Describes the parameter as a response header.
     pub(super) fn describe_header(&self) -> Header {
         let mut described = Header::new((self.schema)());
         described.description = Some(self.meaning.to_owned());
-        // The field is there in OpenAPI, and not in this model of it.
+        // OpenAPI has this field, but utoipa's model lacks it.
         described.extensions = self.is_required.then(|| [("required", true)].into_iter().collect());
         described
     }

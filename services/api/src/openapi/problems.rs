@@ -1,5 +1,4 @@
-//! What calls are refused for, by the codes of the [table](crate::problem): the document takes
-//! statuses and titles from there, through one sample of each code.
+//! This module groups error codes by call. A sample of each gets its status from the [table](crate::problem).
 
 use std::collections::BTreeMap;
 
@@ -20,27 +19,27 @@ use crate::problem::{Entry, Problem};
 
 type Codes = &'static [&'static str];
 
-/// What a call that changes anything is refused for on the admin listener.
+/// The errors of any write on the admin listener.
 pub(super) const OF_OPERATORS: Codes = &["foreign_host", "foreign_origin"];
-/// What any call is refused for: it may carry a session.
+/// The errors of any call, since each may carry a session token.
 pub(super) const OF_EVERY_CALL: Codes = &["bad_session_token", "bad_parameter"];
-/// What any call is refused for that rests on what the region holds.
+/// The errors of any call that needs the region's data.
 pub(super) const OF_STATE: Codes = &["catching_up", "overloaded"];
-/// What a call of the contract is refused for: its parameters are words of it.
+/// The errors of any call below `/v1/`.
 pub(super) const OF_THE_CONTRACT: Codes = &["unknown_parameter"];
-/// A name of a table in the path.
+/// The errors of a table's name in the path.
 pub(super) const OF_TABLE: Codes = &["bad_path", "bad_table_name", "no_such_table"];
-/// A name of a table in the query.
+/// The errors of a table's name in the query.
 pub(super) const OF_TABLE_ASKED: Codes =
     &["bad_table_name", "no_such_table", "stopping", "storage_unreadable"];
 pub(super) const KEY_OF_ITEM: Codes = &["bad_key"];
-/// What is asked for beside the operation, and is not to be had.
+/// The errors of invalid guarantees.
 pub(super) const PROMISES: Codes = &["bad_parameter", "strong_needs_home"];
-/// How many regions a write asks for.
+/// The error of an invalid write concern.
 pub(super) const CONCERN: Codes = &["write_concern_too_large"];
-/// That they do not hold it in time.
+/// The error of a write concern that times out.
 pub(super) const UNMET: Codes = &["write_concern_unmet"];
-/// This region is behind what the session has seen, and so is every other that can be asked.
+/// The errors if no reachable region can give the guarantees.
 pub(super) const BEHIND: Codes = &[
     "stale_replica",
     "home_unavailable",
@@ -49,9 +48,9 @@ pub(super) const BEHIND: Codes = &[
     "overloaded",
     "stopping",
 ];
-/// What was passed on for that, and may have been done.
+/// The error of a forwarded write whose outcome is unknown.
 pub(super) const UNANSWERED: Codes = &["forward_unanswered"];
-/// A condition, or a name of the request.
+/// The errors of conditions and idempotency keys.
 pub(super) const ONLY_SO: Codes =
     &["bad_header", "version_mismatch", "idempotency_key_reused", "too_many_idempotency_keys"];
 pub(super) const READ_ITEM: Codes = &["no_such_item", "storage_unreadable", "version_unwritable"];
@@ -139,7 +138,7 @@ pub(super) const DROP: Codes = &[
     "stopping",
     "storage_failed",
 ];
-/// What any change of members is refused for.
+/// The errors of any membership change.
 pub(super) const MEMBERS: Codes = &[
     "membership_pending",
     "not_a_member",
@@ -158,7 +157,7 @@ pub(super) const REMOVE_MEMBER: Codes =
     &["bad_path", "no_such_member", "last_member", "asked_to_leave"];
 pub(super) const STEER: &[Codes] = &[&["bad_path", "no_such_peer", "stopping", "storage_failed"]];
 
-/// What `codes` are answered with: each status with what it then means.
+/// Groups `codes` by status, and describes each status.
 pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u16, String> {
     let mut of_status = BTreeMap::<u16, Vec<String>>::new();
     let entries = entries();
@@ -173,12 +172,12 @@ pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u
     of_status.into_iter().map(|(status, words)| (status, words.join("; ") + ".")).collect()
 }
 
-/// Every code, with what it is answered with.
+/// Returns the error table's entry for every code.
 pub(super) fn entries() -> Vec<Entry> {
     samples().iter().chain(&samples_of_strategies()).map(Problem::entry).collect()
 }
 
-/// One problem of each code.
+/// Returns one problem of each code.
 fn samples() -> Vec<Problem> {
     let (nothing, none) = (String::new, || "none");
     let region = RegionId::new("us-east").ok();

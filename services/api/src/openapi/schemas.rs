@@ -1,5 +1,4 @@
-//! The bodies that are written by hand where they are answered, or only read: as types for the
-//! document. A test over real answers holds them to what is written.
+//! These types describe the bodies that are not serialized from a type. A test checks them on real responses.
 
 mod conflicts;
 mod items;
@@ -27,22 +26,22 @@ struct Value(Json);
 #[derive(Serialize, ToSchema)]
 struct Text(String);
 
-/// A table's definition as it is asked for: the words that this version has.
+/// A requested table definition, with the values that this version supports.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct TableDefinition {
-    /// Which operations its items take.
+    /// The data type, which determines the operations on items.
     #[schema(schema_with = data_type)]
     r#type: String,
-    /// Which of concurrent writes stands; the type's first one without it.
+    /// The rule that picks the winner of concurrent writes. The default is the type's first resolver.
     #[schema(required = false, schema_with = resolver)]
     resolver: String,
     #[schema(required = false)]
     strategy: Strategy,
-    /// The regions that hold it; all of them without it.
+    /// The regions that hold the table. The default is all of them.
     #[schema(required = false)]
     regions: Vec<String>,
-    /// Of a document.
+    /// The fields of a document.
     #[schema(required = false, value_type = Object)]
     fields: Json,
     /// The default read level.
@@ -50,7 +49,7 @@ struct TableDefinition {
     consistency: String,
 }
 
-/// What of a table's definition can change.
+/// The changeable members of a table's definition.
 #[derive(Serialize, ToSchema)]
 struct TableAlteration {
     /// Members that it leaves out stay as they are.
@@ -61,16 +60,16 @@ struct TableAlteration {
     consistency: String,
 }
 
-/// A region that is to take part.
+/// A region to add.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct NewMember {
     region: String,
-    /// Where the others dial it: host:port.
+    /// The address that the others dial: host:port.
     replication: String,
 }
 
-/// How writes are replicated.
+/// The replication strategy.
 #[derive(Serialize, ToSchema)]
 struct Strategy {
     #[schema(schema_with = mode)]
@@ -116,7 +115,7 @@ fn mode() -> Schema {
     parameters::words(language::STRATEGY_MODES)
 }
 
-/// All schemas, by name.
+/// Returns all schemas by name.
 pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     let mut all = Vec::new();
     add::<Value>(&mut all);

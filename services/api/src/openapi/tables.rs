@@ -1,4 +1,4 @@
-//! What may be asked of tables.
+//! This module describes the calls on tables.
 
 use super::operations::{Body, JSON, Operation, Reply, json, read};
 use super::parameters::{ACKS, ETAG_OF_TABLE, ONLY, Param, READ, SCOPE, TABLE, UNLESS, WRITE};

@@ -1,4 +1,4 @@
-//! The document and the code say the same.
+//! These tests check that the document matches the code.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::language::PARAMETERS;
 use crate::route::Route;
 
-/// A path of `class`, its variable parts filled in.
+/// Returns a path of `class` with its variables filled in.
 fn sample(class: RouteClass) -> String {
     class.template().replace(['{', '}'], "")
 }
@@ -40,13 +40,12 @@ fn every_route_and_method_is_documented_where_it_is_served_and_nothing_else_is()
     }
 }
 
-/// The codes that the table of refusals has, found in its source: whoever adds one there adds a
-/// sample of it and the operations that it can refuse.
+/// Extracts the codes from the error table's source. Each needs a sample and an operation that returns it.
 fn codes_in_the_table() -> BTreeSet<String> {
     let source =
         concat!(include_str!("../problem/table/request.rs"), include_str!("../problem/table.rs"));
     let code = source.split("#[cfg(test)]").next().unwrap_or_default();
-    // The words of outcomes, and the code of what nothing here is refused for yet.
+    // These are the outcomes, and the fallback code that no error uses yet.
     let others = ["not_applied", "applied_locally", "unknown", "refused"];
     let mut literals = code.split('"').skip(1).step_by(2);
     let is_code = |text: &&str| {
@@ -72,7 +71,7 @@ fn every_code_is_documented_and_refuses_something() {
         .flat_map(operations::of)
         .flat_map(|operation| operation.problems.iter().copied().flatten())
         .chain(of_all)
-        // These refuse what is no operation at all; the document's head tells of them.
+        // These belong to no operation. The document's introduction describes them.
         .chain(&["no_such_route", "method_not_allowed", "path_too_long"])
         .map(|code| (*code).to_owned())
         .collect();
@@ -92,7 +91,7 @@ fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
             documented.extend(read);
         }
     }
-    // Those of calls, or of promises, that this version does not have.
+    // This version does not implement these parameters.
     let undocumented: Vec<_> =
         PARAMETERS.iter().filter(|name| !documented.contains(*name)).collect();
     assert_eq!(undocumented, [&"since"]);

@@ -1,4 +1,4 @@
-//! A refusal as an answer: `application/problem+json` (RFC 9457).
+//! This module writes a problem as `application/problem+json` (RFC 9457).
 
 use std::collections::BTreeMap;
 
@@ -14,25 +14,25 @@ use super::Problem;
 use super::table::{Entry, Retry};
 use crate::reply::{Letterhead, acknowledged_by, scoped, scoped_globally};
 
-/// How soon a refused request may be repeated, where nothing says that it takes longer.
+/// The default delay before a retry.
 const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
 
-/// Why a request was not done (RFC 9457).
+/// The reason why a request failed (RFC 9457).
 #[derive(Serialize, ToSchema)]
 #[schema(as = Problem)]
 pub(crate) struct Body<'a> {
     r#type: String,
     title: &'a str,
     status: u16,
-    /// What exactly, in words.
+    /// The explanation for people.
     detail: String,
-    /// Stable, in snake case.
+    /// The stable code, in snake case.
     code: &'a str,
-    /// Whether repeating this exact request is safe and may succeed.
+    /// True if repeating this exact request is safe and may succeed.
     retryable: bool,
-    /// What became of it: `not_applied`, `applied_locally` or `unknown`.
+    /// The request's effect: `not_applied`, `applied_locally` or `unknown`.
     outcome: &'a str,
-    /// Where in the body it is, in bytes.
+    /// The error's position in the body, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     offset: Option<usize>,
     /// The regions that it waits for.
@@ -50,7 +50,7 @@ pub(crate) struct Body<'a> {
 }
 
 impl Problem {
-    /// The answer, on the region's letterhead.
+    /// Builds the response.
     pub(crate) fn reply(&self, letterhead: &Letterhead) -> HttpResponse {
         let Entry { status, code, title, retry, outcome } = self.entry();
         let shortfall = match self {
@@ -110,7 +110,7 @@ impl Problem {
         }
     }
 
-    /// What its status asks to be named in a header.
+    /// Returns the header that the status requires.
     fn header(&self) -> Option<(HeaderName, &'static str)> {
         match self {
             Self::MethodNotAllowed { allow, .. } => Some((header::ALLOW, allow)),

@@ -1,4 +1,4 @@
-//! The one table that maps every refusal to what it is answered with.
+//! The error table maps every problem to its status, code and outcome.
 
 mod request;
 
@@ -13,36 +13,33 @@ use tombolo_storage::backup::PlaceError;
 
 use super::Problem;
 
-/// What a refusal is answered with.
+/// One row of the error table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// The HTTP status.
     pub(crate) status: StatusCode,
     /// The stable code, in snake case.
     pub(crate) code: &'static str,
-    /// The same in words.
+    /// The code in words.
     pub(crate) title: &'static str,
-    /// Whether repeating this exact request is safe and may succeed.
     pub(crate) retry: Retry,
-    /// What became of the request.
     pub(crate) outcome: Outcome,
 }
 
-/// Whether repeating this exact request is safe and may succeed.
+/// The advice on repeating the exact request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retry {
-    /// It would be refused again, or might be done twice.
+    /// A retry would fail again, or might take effect twice.
     No,
-    /// Yes, at once.
+    /// A retry is safe at once.
     Yes,
-    /// Yes, after a while; named in `Retry-After`.
+    /// A retry is safe after `Retry-After`.
     Later,
 }
 
-/// What became of a refused request.
+/// The effect of a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// Nothing was done, now or later.
+    /// It has no effect, now or later.
     NotApplied,
     /// It is durable in one region.
     AppliedLocally,
@@ -51,7 +48,6 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
-    /// Its word in the answer.
     pub(crate) fn word(self) -> &'static str {
         match self {
             Self::NotApplied => "not_applied",
@@ -61,12 +57,12 @@ impl Outcome {
     }
 }
 
-/// Refused for what it is: nothing was done, and the same would be refused again.
+/// Describes a permanent error without effect.
 const fn refused(status: StatusCode, code: &'static str, title: &'static str) -> Entry {
     Entry { status, code, title, retry: Retry::No, outcome: Outcome::NotApplied }
 }
 
-/// Not now: nothing was done, and a repetition may succeed.
+/// Describes a temporary error without effect.
 const fn unavailable(code: &'static str, title: &'static str) -> Entry {
     let status = StatusCode::SERVICE_UNAVAILABLE;
     Entry { status, code, title, retry: Retry::Later, outcome: Outcome::NotApplied }
@@ -118,7 +114,7 @@ const COUNTER_OVERFLOW: Entry = refused(
     "counter_overflow",
     "The counter would leave its range",
 );
-/// Found out before anything is changed, so it can be repeated.
+/// The error precedes any change, so a retry is safe.
 const UNREADABLE: Entry = Entry {
     status: StatusCode::INTERNAL_SERVER_ERROR,
     code: "storage_unreadable",
@@ -135,7 +131,7 @@ const WRITE_UNKNOWN: Entry = Entry {
 };
 
 impl Problem {
-    /// What it is answered with.
+    /// Looks up the problem's row.
     pub(crate) fn entry(&self) -> Entry {
         use StatusCode as S;
         let unfit = |code, title| refused(S::UNPROCESSABLE_ENTITY, code, title);
@@ -239,7 +235,7 @@ fn verify(error: VerifyError) -> Entry {
             )
         },
         VerifyError::CatchingUp => CATCHING_UP,
-        // What is not known by name was not begun either.
+        // No other error has any effect either.
         _ => STOPPING,
     }
 }
@@ -264,7 +260,7 @@ fn backup(error: &BackupError) -> Entry {
         BackupError::CatchingUp => CATCHING_UP,
         BackupError::Full => STORAGE_FULL,
         BackupError::Stopping => STOPPING,
-        // Nothing of it stays.
+        // A failed backup leaves no files.
         _ => Entry { code: "backup_failed", title: "The backup was not written", ..UNREADABLE },
     }
 }
@@ -285,7 +281,7 @@ fn submit(error: &SubmitError) -> Entry {
         SubmitError::Stopping => STOPPING,
         SubmitError::Refused(refusal) => refusal_entry(refusal),
         SubmitError::Unreadable { .. } => UNREADABLE,
-        // What is not known by name may have happened.
+        // Any other error may have taken effect.
         _ => WRITE_UNKNOWN,
     }
 }
@@ -294,7 +290,7 @@ fn route(error: RouteError) -> Entry {
     match error {
         RouteError::Overloaded => OVERLOADED,
         RouteError::Stopping => STOPPING,
-        // What is not known by name was not begun either.
+        // No other error has any effect either.
         _ => unavailable("stale_replica", "The region is behind what the request asks for"),
     }
 }

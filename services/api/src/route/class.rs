@@ -1,4 +1,4 @@
-//! Routes without their variable parts: what requests are counted by, and documented under.
+//! A route class is a route without its variables. Metrics and the API document group requests by it.
 
 use super::{ConflictAction, Door, KeyPlace, LinkAction, Route, Verb};
 
@@ -44,7 +44,7 @@ pub(crate) enum RouteClass {
 }
 
 impl RouteClass {
-    /// All of them, in the order of the documentation and of their numbers.
+    /// All classes, in the order of the documentation and of their discriminants.
     pub(crate) const ALL: [Self; 36] = [
         Self::Tables,
         Self::Table,
@@ -84,7 +84,7 @@ impl RouteClass {
         Self::ConsolePage,
     ];
 
-    /// Its path, the variable parts in braces.
+    /// Returns the path with its variables in braces.
     pub(crate) fn template(self) -> &'static str {
         match self {
             Self::Tables => "/v1/tables",
@@ -126,20 +126,19 @@ impl RouteClass {
         }
     }
 
-    /// Whether its answer rests on what the region holds of tables and items.
+    /// Returns true if the response depends on the region's tables or items.
     pub(crate) fn rests_on_state(self) -> bool {
         let path = self.template().replace(['{', '}'], "");
         Route::parse(&path, Door::Admin).is_some_and(Route::rests_on_state)
     }
 
-    /// Whether a parameter that no call has is refused. What people, probes and scrapers ask may
-    /// carry some of their own.
+    /// Returns true below `/v1/`. Elsewhere browsers, probes and scrapers may add their own parameters.
     pub(crate) fn knows_its_parameters(self) -> bool {
         self.template().starts_with("/v1/")
     }
 
-    /// Whether a peer may forward a request for it. Peers may read some admin routes, for their
-    /// consoles, and may write to none.
+    /// Returns true if a peer may forward the request. Peers' consoles may read some admin routes, and may
+    /// write to none.
     pub(crate) fn is_open_to_peers(self, verb: Option<Verb>) -> bool {
         let is_report = matches!(
             self,
@@ -155,7 +154,6 @@ impl RouteClass {
         !self.is_for_operators() || is_report && verb == Some(Verb::Get)
     }
 
-    /// Whether only the admin listener has it.
     pub(crate) fn is_for_operators(self) -> bool {
         match self {
             Self::Digests
@@ -199,7 +197,7 @@ impl RouteClass {
 }
 
 impl Door {
-    /// The routes that it has.
+    /// Returns the listener's routes.
     pub(crate) fn classes(self) -> impl Iterator<Item = RouteClass> {
         let classes = RouteClass::ALL.into_iter();
         classes.filter(move |class| self == Self::Admin || !class.is_for_operators())
@@ -207,7 +205,6 @@ impl Door {
 }
 
 impl Route<'_> {
-    /// What it is without its variable parts.
     pub(crate) fn class(self) -> RouteClass {
         match self {
             Self::Tables => RouteClass::Tables,

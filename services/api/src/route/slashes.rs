@@ -1,18 +1,16 @@
-//! Keys whose slashes were not escaped: how the caller is to write them.
+//! This module suggests the path for a key whose slashes were not escaped as `%2F`.
 //!
-//! A slash in a key is written `%2F` in a path. One that is not names another resource, or none. What was
-//! meant is told and never done: a write may not reach an item that somebody has guessed.
+//! The suggestion is never followed, because a write must not reach a guessed item.
 
 use super::Verb;
 
-/// Writes the end of `path`, from `items/` on, with the slashes of the key escaped; nothing where `path` is not
-/// that of an item with a slash in its key.
+/// Returns `path` from `items/` on, with the key's slashes escaped, or `None` if it has no such key.
 pub(crate) fn escaped(path: &str, verb: Option<Verb>) -> Option<String> {
     let (table, key) = path.strip_prefix("/v1/tables/")?.split_once("/items/")?;
     if table.contains('/') || !key.contains('/') {
         return None;
     }
-    // Only reads have a history to ask for.
+    // Only a read can mean the history.
     let history = key.strip_suffix("/history").filter(|_| verb.is_some_and(Verb::is_safe));
     let (key, below) = history.map_or((key, ""), |key| (key, "/history"));
     Some(format!("items/{}{below}", key.replace('/', "%2F")))

@@ -1,4 +1,4 @@
-//! One page of a scan: `{"items":[…],"next":"…"|null}`.
+//! This module writes one page of a scan: `{"items":[…],"next":"…"|null}`.
 
 use tombolo_protocol::{ScanCursor, encode_cursor};
 use tombolo_replication::{Key, TableDefinition};
@@ -7,21 +7,19 @@ use tombolo_storage::{KeyRange, View};
 use crate::item_json::{self, Version};
 use crate::problem::Problem;
 
-/// What a page may have and cost at most.
+/// The limits of a page.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
-    /// Items on it.
     pub(super) items: usize,
-    /// Its length, unless its first item alone is longer.
+    /// The size, which the first item alone may exceed.
     pub(super) bytes: usize,
-    /// Rows looked at for it.
+    /// The rows examined.
     pub(super) rows: usize,
 }
 
-/// The items of `table` in `range`, as `view` shows them, and where to go on.
+/// Writes the items of `table` in `range`, and a cursor if rows remain.
 ///
-/// Where the rows ran out there is nowhere to go on. Where it is not known yet, because the next rows
-/// are all of deleted items, there is, and the page that follows may be empty.
+/// The remaining rows may all be tombstones, so the next page may be empty.
 pub(super) fn page(
     view: &View,
     table: &TableDefinition,

@@ -1,4 +1,4 @@
-//! The points as columns, which is the form that charts take.
+//! The response arranges the points in columns, as charts need them.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! Condenses one interval into percentiles.
+//! The sampler condenses one interval into percentiles.
 #![expect(clippy::cast_precision_loss, reason = "percentiles need few digits")]
 
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ pub(super) struct LinkPoint {
     pub(super) pending_changes: u64,
 }
 
-/// See the module.
+/// The samples of the current interval.
 #[derive(Debug, Default)]
 pub(super) struct Sampler {
     /// The histograms at the start of the interval.

@@ -1,8 +1,7 @@
-//! How many threads and connections the HTTP listeners get.
+//! This module fits the listeners' threads and connections into the limit of file descriptors.
 //!
-//! Each takes file descriptors. So do the journal, the state file and the links to other regions, and
-//! these come first: without them a region cannot write. Clients for whom none is left wait to be
-//! accepted.
+//! The journal, the state file and the links come first, because a region needs them to write. Clients beyond
+//! the limit wait to be accepted.
 
 use core::num::NonZero;
 use std::io;
@@ -13,19 +12,19 @@ use thiserror::Error;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::Http;
 
-/// Connections of operators and collectors of metrics at a time.
+/// The most concurrent connections of operators and scrapers.
 const ADMIN_CONNECTIONS_MAX: u64 = 256;
 
 /// The fewest files with which a region can start.
 const FILES_MIN: u64 = 56;
-/// Files kept for a region's own files and threads, and a backup.
+/// Files reserved for the region's storage and threads, and for a backup.
 const FILES_OF_REGION: u64 = 80;
-/// Files kept for each peer: connections in both directions, and the journal read for them.
+/// Files reserved for each peer: connections in both directions, and the journal read for them.
 const FILES_OF_PEER: u64 = 12;
-/// Members can be added while a region runs, so there is room for so many peers in any case.
+/// The fewest peers for which files are reserved, because members can be added at run time.
 const PEERS_EXPECTED: u64 = 8;
-/// The part of all files that is kept at most for connections that have not said who they are: one in so
-/// many. A raised `replication.unauthenticated_connections_max` leaves room for applications.
+/// At most one in this many files is reserved for unauthenticated replication connections. So a high
+/// `replication.unauthenticated_connections_max` still leaves files for applications.
 pub const UNAUTHENTICATED_DIVISOR: u64 = 8;
 /// Files that the event loop of a thread opens.
 const FILES_OF_WORKER: u64 = 4;
@@ -35,7 +34,7 @@ const FILES_OF_WORKER: u64 = 4;
 pub(super) struct Capacity {
     /// Threads that answer applications.
     pub(super) workers: usize,
-    /// Connections of applications: as many for each worker.
+    /// Connections of applications, divided equally among the workers.
     pub(super) api: usize,
     /// Connections of operators.
     pub(super) admin: usize,
@@ -50,13 +49,12 @@ struct TooFewFiles {
     files_max: u64,
 }
 
-/// The mend, for an operator.
+/// The remedy for an operator.
 const RAISE_IT: &str =
     "raise the limit with LimitNOFILE= in a systemd unit, or with ulimit -Hn in a shell";
 
 impl Capacity {
-    /// The room of this process. Says in the log what that is, and when it is less than the
-    /// settings ask for.
+    /// Computes and logs this process's capacity. Warns if it is below the settings.
     pub(super) fn of_process(settings: &Settings) -> io::Result<Self> {
         let files_max = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         if files_max < FILES_MIN {
@@ -93,7 +91,7 @@ impl Capacity {
         let left = files_max.saturating_sub(kept);
         let workers = (workers as u64).min(left / (4 * FILES_OF_WORKER)).max(1);
         let left = left.saturating_sub(workers * FILES_OF_WORKER);
-        // With hardly any files left, a few clients are served all the same.
+        // A few clients are served even if hardly any files are left.
         let admin = (left / 4).clamp(2, ADMIN_CONNECTIONS_MAX);
         let api = left.saturating_sub(admin).max(4).min(settings.http.connections_max as u64);
         // Each worker counts its own connections, and all have the same limit.

@@ -1,11 +1,10 @@
-//! The connection of an HTTP client, with a deadline for each request head.
+//! A client stream gives each request head a deadline.
 //!
-//! actix-http bounds the time for the first head of a connection only. Without a bound for the others,
-//! one byte of a second request would hold a connection for ever. The time between two requests is
-//! bounded by `http.keep_alive_s`, the time for a body by `http.body_timeout_ms`.
+//! actix-http times only a connection's first head, so one byte of a second would hold it forever.
+//! `http.keep_alive_s` bounds the time between requests, and `http.body_timeout_ms` the time for a body.
 //!
-//! Some clients send an empty line after a body. actix-http then takes the next request as begun and
-//! no longer bounds the time until it is. So that is done here.
+//! Some clients send an empty line after a body. actix-http then stops its idle timer, so this stream takes
+//! over.
 
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};
@@ -19,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::framing::Framing;
 use crate::connections::OpenConnection;
 
-/// How long a client is waited for.
+/// The longest waits for a client.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
     /// From the first byte of a head to its last.
@@ -28,25 +27,23 @@ pub(super) struct Timeouts {
     pub(super) idle: Duration,
 }
 
-/// See the module.
+/// The connection of an HTTP client.
 #[derive(Debug)]
 pub(super) struct Client {
     stream: TcpStream,
     framing: Framing,
     timeouts: Timeouts,
-    /// When the connection ends unless the next head has begun, or the one that has begun is complete. Set
-    /// only while the client is waited for.
+    /// The deadline for the next head to begin or the current one to end. It is set once a read must wait.
     deadline: Option<Pin<Box<Sleep>>>,
     _open: OpenConnection,
 }
 
 impl Client {
-    /// The client at the other end of `stream`, counted by `open`.
     pub(super) fn new(stream: TcpStream, timeouts: Timeouts, open: OpenConnection) -> Self {
         Self { stream, framing: Framing::default(), timeouts, deadline: None, _open: open }
     }
 
-    /// How long the client may send nothing more, where that is bounded here.
+    /// Returns the timeout that this stream enforces at its current position.
     fn timeout(&self) -> Option<Duration> {
         if self.framing.is_within_head() {
             return Some(self.timeouts.head);
@@ -56,7 +53,7 @@ impl Client {
 }
 
 impl AsyncRead for Client {
-    /// Ends, as if the client had closed its side, once a head is late. Answers under way are still sent.
+    /// Reports the end of the stream once a head is late. Pending responses are still sent.
     fn poll_read(
         mut self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -114,7 +111,7 @@ mod tests {
     const TIMEOUTS: Timeouts = Timeouts { head: HEAD_TIMEOUT, idle: Duration::from_mins(1) };
     const REQUEST: &[u8] = b"PUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n1";
 
-    /// Both ends of a connection, the client's own first.
+    /// Returns both ends of a connection, the client's first.
     async fn connect() -> (TcpStream, Client) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -149,7 +146,7 @@ mod tests {
         assert!(deadlines[0] >= began + TIMEOUTS.idle);
         assert_eq!(deadlines[0], deadlines[1], "another empty line gives no more time");
 
-        // From the first byte of the head on, the time is that of a head.
+        // The head's timeout applies from its first byte.
         client.write_all(b"G").await.unwrap();
         let read = timeout(TIMEOUTS.idle / 2, server.read_to_end(&mut Vec::new())).await;
         read.expect("the connection is held").unwrap();

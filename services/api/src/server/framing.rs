@@ -1,14 +1,13 @@
-//! Where each request begins and ends in the bytes of an HTTP/1 connection.
+//! Framing tracks request boundaries on an HTTP/1 connection, to detect an incomplete head.
 //!
-//! Follows request heads, `Content-Length`, chunks and trailers, and keeps at most the beginning of one
-//! line. Answers one question: whether the next request has begun and its head is not complete. It refuses
-//! nothing: actix-http parses the same bytes and closes a connection on which they are no HTTP.
+//! It follows heads, `Content-Length`, chunks and trailers, and buffers at most the start of one line. It
+//! refuses nothing: actix-http parses the same bytes and closes the connection on invalid HTTP.
 
 use core::mem::take;
 
 use memchr::memchr;
 
-/// How much is kept of a line that arrives in parts: enough for the headers that matter.
+/// The buffered length of a line that arrives in parts. It suffices for the relevant headers.
 const KEPT_LINE_BYTES: usize = 128;
 
 /// The end of trailers. Its first half ends the line before them. As in actix-http, a `\n` alone ends
@@ -18,7 +17,7 @@ const TRAILERS_END: &[u8] = b"\r\n\r\n";
 /// The position in a stream of requests. Begins before the first one.
 #[derive(Debug, Default)]
 pub(super) struct Framing {
-    /// How many bytes of a body come before `next`.
+    /// The number of body bytes before `next`.
     body_left: u64,
     next: Next,
     /// The beginning of the current line, if it arrived in parts.
@@ -28,21 +27,21 @@ pub(super) struct Framing {
 /// The part of a request to which the next bytes belong.
 #[derive(Clone, Copy, Debug)]
 enum Next {
-    /// A request, of which no more than empty lines have come.
+    /// A new request. At most empty lines have arrived.
     Request {
         has_empty_lines: bool,
     },
     Head(Body),
     ChunkSize,
-    /// So many bytes of [`TRAILERS_END`] have come.
+    /// Trailers. `matched` bytes of [`TRAILERS_END`] have arrived.
     Trailers {
         matched: usize,
     },
-    /// Unknown, since the length of a body was not kept.
+    /// An unknown part, because the line with a body's length was truncated.
     Lost,
 }
 
-/// How the head describes the body.
+/// The body's framing, as the head declares it.
 #[derive(Clone, Copy, Debug)]
 enum Body {
     Bytes(u64),
@@ -56,14 +55,13 @@ impl Default for Next {
 }
 
 impl Framing {
-    /// Whether a head has begun and is not complete. True for good once the position is lost, so that the
-    /// deadline for heads ends the connection.
+    /// Returns true within a head. It stays true once the position is lost, so the connection times out.
     pub(super) fn is_within_head(&self) -> bool {
         matches!(self.next, Next::Head(_) | Next::Lost)
     }
 
-    /// Whether empty lines have come since the last request, and nothing else. They are part of none
-    /// (RFC 9112, section 2.2).
+    /// Returns true if only empty lines, which belong to no request, have followed the last one (RFC 9112,
+    /// section 2.2).
     pub(super) fn is_after_empty_lines(&self) -> bool {
         matches!(self.next, Next::Request { has_empty_lines: true })
     }
@@ -107,7 +105,7 @@ impl Framing {
         }
     }
 
-    /// Takes in a line, or a part of one. Returns whether it ended a head.
+    /// Consumes a line or a part of one. Returns true if it ended a head.
     fn advance_line(&mut self, part: &[u8], is_end: bool) -> bool {
         if is_end && self.line.is_empty() {
             return self.end_line(part.trim_ascii_end(), false);
@@ -121,7 +119,7 @@ impl Framing {
         self.end_line(line.trim_ascii_end(), line.len() == KEPT_LINE_BYTES)
     }
 
-    /// Takes in a complete line, or the beginning of one that `is_cut`. Returns whether it ended a head.
+    /// Consumes a finished line, which may be truncated. Returns true if it ended a head.
     fn end_line(&mut self, line: &[u8], is_cut: bool) -> bool {
         match &mut self.next {
             Next::Head(body) if !line.is_empty() => {
@@ -162,13 +160,13 @@ impl Framing {
     }
 }
 
-/// The value of the header of this name, if `line` is one.
+/// Returns the header's value if `line` has the header `name`.
 fn value<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let (found, value) = line.split_at_checked(name.len())?;
     value.strip_prefix(b":").filter(|_| found.eq_ignore_ascii_case(name))
 }
 
-/// Text that is no number counts as 0: the connection is closed for it.
+/// Parses a number. Invalid text counts as 0, because actix-http closes the connection for it.
 fn number(digits: &[u8], radix: u32) -> u64 {
     let digits = str::from_utf8(digits.trim_ascii()).unwrap_or_default();
     u64::from_str_radix(digits, radix).unwrap_or_default()
@@ -187,7 +185,7 @@ mod tests {
         "POST / HTTP/1.1\r\nCONTENT-LENGTH: 3\r\nA: b\r\n\r\n\r\n\r",
     ];
 
-    /// How often a head begins or ends, and whether the bytes before each position are within one.
+    /// Counts the starts and ends of heads, and records for each position whether it is within one.
     fn positions(request: &str) -> (usize, Vec<bool>) {
         let mut framing = Framing::default();
         let mut changes = 0;
@@ -204,7 +202,7 @@ mod tests {
         for request in REQUESTS {
             let (changes, within) = positions(request);
             assert_eq!(changes, 2, "{request:?}");
-            // From the first byte of the first line until the empty line, and never in the body.
+            // The head runs from its first byte to the empty line.
             let begin = request.len() - request.trim_start().len();
             let blank = if request.contains("\n\n") { "\n\n" } else { "\r\n\r\n" };
             let end = request.find(blank).unwrap() + blank.len();
@@ -249,7 +247,7 @@ mod tests {
             (format!("PUT /k HTTP/1.1\r\nContent-Length: {zeros}5\r\n\r\n12345"), true),
             (format!("PUT /k HTTP/1.1\r\nContent-Length: {spaces}5\r\n\r\n12345"), true),
             (format!("{chunked}{zeros}5\r\n12345\r\n0\r\n\r\n"), true),
-            // What was cut here says nothing of a length.
+            // The truncated parts hold no length.
             (format!("{chunked}5;x={zeros}\r\n12345\r\n0\r\nX: {zeros}\r\n\r\n"), false),
             (format!("GET / HTTP/1.1\r\nX: {zeros}\r\n\r\n"), false),
         ] {

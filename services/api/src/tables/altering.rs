@@ -15,7 +15,7 @@ use crate::problem::Problem;
 /// The attempts of one PATCH. If other changes overtake them all, it is refused with `overloaded`.
 const ATTEMPTS_MAX: usize = 8;
 
-/// Alters the table as `body` says. `asked` gives the table's name, the condition and the request's name.
+/// Alters the table as `body` says. `asked` gives its name, the condition and the idempotency key.
 pub(super) async fn alter(
     cx: &ApiContext,
     asked: TableCommand,
@@ -43,7 +43,7 @@ pub(super) async fn alter(
     Err(SubmitError::Overloaded.into())
 }
 
-/// The condition that `table` keeps its version and meets the client's condition.
+/// Returns the condition that `table` keeps its version and meets the client's condition.
 fn unchanged(table: Option<&TableDefinition>, of_client: Option<&Condition>) -> Condition {
     let version = table.map(TableDefinition::version).filter(|version| match of_client {
         None | Some(Condition::Present) => true,

@@ -1,22 +1,20 @@
-//! A table's entity tag: it changes with everything that the table's definition shows.
+//! A table's entity tag changes whenever its definition in a response does.
 //!
-//! A definition shows the table, which has a version, and the regions of the cluster, which change without
-//! it. So a tag is the version, a dot, and a hash of the regions' names, in whatever order the settings have
-//! them. Earlier releases write the version alone. That is taken as well: a client may have read the table
-//! there.
+//! That definition lists the regions, which change without the table's version. So a tag is the version, a
+//! dot and a hash of the sorted region names. The bare version of earlier releases is accepted too.
 
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{EncodeError, decode_version, encode_version};
 
-/// How much of the hash is written: two sets in a row that share it are one in 2^48.
+/// The hex digits of the hash. Two successive sets collide with a probability of 2^-48.
 const HASH_LETTERS: usize = 12;
 
-/// The part of a tag that stands for the regions, and is the same for all tables.
+/// The part of a tag that covers the regions. All tables share it.
 #[derive(Debug)]
 pub(super) struct RegionsTag(String);
 
 impl RegionsTag {
-    /// That of a definition which shows `regions`, in any order.
+    /// Hashes `regions`, in any order.
     pub(super) fn of(regions: &[&str]) -> Self {
         let mut regions = regions.to_vec();
         regions.sort_unstable();
@@ -25,12 +23,12 @@ impl RegionsTag {
         Self(hash.as_str().chars().take(HASH_LETTERS).collect())
     }
 
-    /// The tag of a table of this version.
+    /// Returns the tag of a table with this version.
     pub(super) fn tag(&self, version: &VersionVector) -> Result<String, EncodeError> {
         Ok([&encode_version(version)?, ".", &self.0].concat())
     }
 
-    /// The version that `tag` names, unless it was given to a definition with other regions.
+    /// Returns the version in `tag`, unless the tag covers other regions.
     pub(super) fn version(&self, tag: &str) -> Option<VersionVector> {
         let version = match tag.split_once('.') {
             Some((version, regions)) => (regions == self.0).then_some(version)?,

@@ -1,7 +1,7 @@
-//! Combines the `telemetry` settings with OpenTelemetry's standard environment variables.
+//! This module combines the `telemetry` settings with OpenTelemetry's standard environment variables.
 //!
-//! A setting that differs from its default wins. An unusable variable is logged and never stops
-//! the region: a platform may set it for all of its programs.
+//! A setting that differs from its default wins. An unusable variable is logged and never stops the region: a
+//! platform may set it for all of its programs.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ const DURATION_MS_MAX: usize = 3_600_000;
 /// Looks up a variable.
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// How spans are exported.
+/// The configuration of the span export.
 #[derive(Debug)]
 pub(super) struct Config {
     pub(super) url: String,
@@ -39,7 +39,7 @@ pub(super) struct Config {
 }
 
 impl Config {
-    /// Returns nothing if tracing is off.
+    /// Returns `None` if tracing is off.
     pub(super) fn read(settings: &Telemetry, lookup: Lookup<'_>) -> Option<Self> {
         let env = Environment(lookup);
         if env.is("OTEL_SDK_DISABLED", "true") || env.is("OTEL_TRACES_EXPORTER", "none") {

@@ -1,6 +1,6 @@
-//! Posts batches of spans to the collector as OTLP over HTTP, once each, and counts the outcome.
+//! The exporter posts each batch of spans once, as OTLP over HTTP, and counts the outcome.
 //!
-//! The exporter of `opentelemetry-otlp` does not tell its caller about a partial success.
+//! The exporter of `opentelemetry-otlp` does not report a partial success to its caller.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,7 @@ const PROTOBUF: &str = "application/x-protobuf";
 /// The longest answer of a collector that is read.
 const ANSWER_BYTES_MAX: u64 = 64 << 10;
 
-/// See the module.
+/// The HTTP client for the collector.
 #[derive(Debug)]
 pub(super) struct Exporter {
     agent: Agent,

@@ -1,4 +1,4 @@
-//! Connects the SDK's W3C Trace Context to request headers and to the span that a change carries.
+//! This module connects the SDK's W3C Trace Context to request headers and to the span in a change.
 
 use actix_web::http::header::{HeaderMap, HeaderName};
 use opentelemetry::Context;

@@ -1,4 +1,4 @@
-//! The SDK's batch processor, behind a bound that counts the spans it drops.
+//! The queue bounds the SDK's batch processor and counts the spans that it drops.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,7 +16,7 @@ use super::config::Config;
 use super::exporter::Exporter;
 use super::tally::{Tally, counts_as_trace};
 
-/// See the module. Clones share one thread, which ends with the last of them.
+/// The spans that wait for export. Clones share one thread, which ends with the last of them.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
     batches: Arc<BatchSpanProcessor>,

@@ -1,4 +1,4 @@
-//! The spans of a traced change after its write: `ship` to each peer, and `apply` in each peer.
+//! A traced change gets a `ship` span for each peer, and an `apply` span in each peer.
 //!
 //! An `apply` is a trace of its own with a link to the write, because it may come hours later.
 
@@ -22,7 +22,7 @@ const UNACKNOWLEDGED_CHANGES_MAX: usize = 16_384;
 /// The traced changes that each peer lacks, oldest first.
 type Unacknowledged = BTreeMap<RegionId, VecDeque<Authored>>;
 
-/// See the module.
+/// The observer that turns replication events into spans.
 #[derive(Debug)]
 pub(super) struct ReplicationSpans {
     tracer: SdkTracer,

@@ -1,4 +1,4 @@
-//! The span of a write request. Its steps are added afterwards, from the times in the answer.
+//! A request span covers one write. Its steps are added afterwards, from the times in the answer.
 
 use std::time::Instant;
 
@@ -27,7 +27,7 @@ pub(crate) struct RequestSpan<'a> {
 }
 
 impl<'a> RequestSpan<'a> {
-    /// Continues the trace in `headers` or begins one. Returns nothing if it is not sampled.
+    /// Continues the trace in `headers` or begins one. Returns `None` if it is not sampled.
     pub(super) fn begin(
         tracer: &'a SdkTracer,
         class: RouteClass,

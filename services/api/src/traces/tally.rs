@@ -1,4 +1,4 @@
-//! Counts sent and dropped spans and traces. The SDK exposes no such counts.
+//! These counters track sent and dropped spans and traces. The SDK exposes no such counts.
 
 use std::sync::atomic::AtomicUsize;
 
@@ -7,7 +7,7 @@ use opentelemetry_sdk::trace::SpanData;
 use prometheus::IntCounter;
 use tombolo_actors::meters::counter;
 
-/// See the module.
+/// The counters that the queue and the exporter share.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) traces: Outcomes,

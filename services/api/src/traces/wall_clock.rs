@@ -1,4 +1,4 @@
-//! Converts the monotonic times of a write into the wall times of spans.
+//! The wall clock converts the monotonic times of a write into the wall times of spans.
 
 use std::time::{Instant, SystemTime};
 

@@ -1,4 +1,4 @@
-//! Backups: where they may be written, and what is answered.
+//! These tests check the destinations and responses of backups.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::{Reply, Running, call, refused};
 
-/// `us-east` with a directory for backups.
+/// Starts `us-east` with a directory for backups.
 async fn with_backups(root: &Path) -> Running {
     let directory = root.to_str().unwrap().parse().unwrap();
     let running = Running::start_with(|settings| settings.backup.directory = directory).await;
@@ -51,7 +51,7 @@ async fn a_backup_is_of_what_the_region_shows_and_is_told_of() {
     assert!(metric(&running, "tombolo_backup_last_success_time_seconds").await.unwrap() > 1e9);
     assert_eq!(metric(&running, "tombolo_backup_last_failure_time_seconds").await, None);
 
-    // Never over another one.
+    // A backup never overwrites another.
     let again = back_up(&running, &json!({"path": path})).await;
     assert_eq!(again.refusal(), refused(409, "backup_path_taken"));
     running.stop().await;

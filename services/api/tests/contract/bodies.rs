@@ -1,4 +1,4 @@
-//! Bodies: JSON as it was sent, bounded, and refused with the place where it is wrong.
+//! These tests check that JSON bodies are preserved, bounded and validated.
 
 use std::fmt::Write;
 use std::time::Duration;

@@ -1,10 +1,9 @@
-//! What caches and browsers are told: who may keep an answer, and when it is another one.
+//! These tests check cache headers and entity tags.
 
 use crate::support::{Reply, Running, call, refused};
 
 const TABLE: &str = "/v1/tables/before";
 
-/// The tag of a table's answer.
 fn tag(reply: &Reply) -> &str {
     reply.header("etag").unwrap()
 }

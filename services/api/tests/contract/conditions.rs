@@ -1,4 +1,4 @@
-//! Conditions and names: a write that is done only where the item is as it was seen, and once.
+//! These tests check conditional and idempotent requests.
 
 use std::time::Duration;
 
@@ -19,7 +19,6 @@ async fn put_if_match(running: &Running, path: &str, version: &str, body: &str) 
     put_if(running, path, &format!("If-Match: {version}"), body).await
 }
 
-/// The values that an answer shows side by side.
 fn siblings(reply: &Reply) -> Vec<Value> {
     let siblings = reply.json()["siblings"].as_array().unwrap().clone();
     siblings.into_iter().map(|sibling| sibling["value"].clone()).collect()
@@ -106,13 +105,13 @@ async fn beside_siblings_a_version_names_what_is_replaced() {
     let path = "/v1/tables/sib/items/k";
     let first = tag(&running.put(path, "1").await);
     let second = tag(&running.put(path, "2").await);
-    // Its author had not seen the second: both stand.
+    // This writer has not seen the second value, so both remain.
     assert_eq!(put_if(&running, path, &format!("If-Match: {first}"), "3").await.status, 200);
-    // What was never a version names nothing.
+    // A foreign tag matches nothing.
     let odd = put_if(&running, path, "If-Match: \"x\"", "4").await;
     assert_eq!(odd.refusal(), refused(412, "version_mismatch"));
     assert_eq!(siblings(&running.get(path).await), [2, 3]);
-    // And this one has seen the second alone.
+    // This writer has seen the second value but not the third.
     assert_eq!(put_if(&running, path, &format!("If-Match: {second}"), "4").await.status, 200);
     assert_eq!(siblings(&running.get(path).await), [3, 4]);
     running.stop().await;
@@ -123,7 +122,7 @@ async fn siblings_beyond_their_number_are_refused() {
     let running = Running::start_with(|settings| settings.items.siblings_max = 2).await;
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let path = "/v1/tables/sib/items/k";
-    // Nobody replaces what is there: its version is one of before.
+    // An earlier version replaces none of the values.
     let before = format!("If-Match: {}", tag(&running.put("/v1/tables/sib/items/l", "0").await));
     for value in ["1", "2"] {
         assert!(put_if(&running, path, &before, value).await.status < 300);
@@ -131,7 +130,7 @@ async fn siblings_beyond_their_number_are_refused() {
     let third = put_if(&running, path, &before, "3").await;
     assert_eq!(third.refusal(), refused(409, "too_many_siblings"));
     assert_eq!(running.get(path).await.json()["siblings"].as_array().unwrap().len(), 2);
-    // Whoever has seen them puts one in their place.
+    // An unconditional write replaces them all.
     assert_eq!(running.put(path, "4").await.status, 200);
     running.stop().await;
 }
@@ -143,7 +142,7 @@ async fn siblings_are_bounded_by_their_length_as_well() {
     let path = "/v1/tables/sib/items/k";
     let before = format!("If-Match: {}", tag(&running.put("/v1/tables/sib/items/l", "0").await));
     let [long, longer] = [900, 3_000].map(|length| format!("\"{}\"", "x".repeat(length)));
-    // One alone may have any length.
+    // The limit does not apply to a single value.
     assert_eq!(put_if(&running, path, &before, &longer).await.status, 201);
     let beside = put_if(&running, path, &before, "1").await;
     assert_eq!(beside.refusal(), refused(409, "too_many_siblings"));
@@ -155,7 +154,7 @@ async fn siblings_are_bounded_by_their_length_as_well() {
     running.stop().await;
 }
 
-/// Regression: deletions that name nothing of what is there stayed beside it without end.
+/// Deletions that replace nothing must not accumulate.
 #[actix_rt::test]
 async fn of_deletions_that_replace_nothing_the_last_stays_beside_what_is_there() {
     let running = Running::start_with(|settings| settings.items.siblings_max = 3).await;
@@ -190,7 +189,7 @@ async fn a_version_of_what_is_not_here_yet_waits_and_is_then_another_except_amon
         assert_eq!(read.refusal(), expected);
         assert_eq!(running.get(&item).await.json()["value"], 1);
     }
-    // Whoever has seen more than is here is not told that it was replaced.
+    // A session that is ahead of the region gets `stale_replica`, not a mismatch.
     let session = format!("{only}\r\nTombolo-Session: {}", crate::sessions::ahead());
     let behind = put_if(&running, &format!("{ITEM}?wait_ms=1"), &session, "2").await;
     assert_eq!(behind.refusal(), refused(503, "stale_replica"));
@@ -212,7 +211,7 @@ async fn a_table_is_read_on_conditions_as_an_item_is() {
     running.stop().await;
 }
 
-/// The version of its answer names them, and the next write with that replaces them.
+/// The response's version covers the siblings, so the next write with it replaces them.
 #[actix_rt::test]
 async fn who_writes_beside_siblings_is_shown_all_of_them() {
     let running = Running::start().await;
@@ -229,7 +228,7 @@ async fn who_writes_beside_siblings_is_shown_all_of_them() {
     running.stop().await;
 }
 
-/// Regression: it was answered as the item stood by then.
+/// A retry gets the first response, not the item's current state.
 #[actix_rt::test]
 async fn a_named_write_among_siblings_is_answered_as_the_first_time() {
     let running = Running::start_with(|settings| settings.http.value_bytes_max = 1_000).await;
@@ -244,13 +243,13 @@ async fn a_named_write_among_siblings_is_answered_as_the_first_time() {
     };
     let before = answers().await;
     assert_eq!(siblings(&running.get(path).await), [1, 2]);
-    // Its version names no more than it was shown.
+    // The version covers only the values in its response.
     let on_top = put_if_match(&running, path, &before[0].1, "3").await;
     assert_eq!(siblings(&on_top), [2, 3]);
     assert_eq!(answers().await, before);
     assert_eq!(siblings(&running.get(path).await), [2, 3]);
 
-    // What is remembered of them is no longer than one value.
+    // The stored response may be no larger than one value.
     let long = format!("{:?}", "x".repeat(997));
     let refusal = put_if(&running, path, &named("three"), &long).await;
     assert_eq!(refusal.refusal(), refused(409, "too_many_siblings"));
@@ -264,7 +263,7 @@ async fn a_named_write_that_too_few_regions_hold_may_be_repeated() {
         settings.replication.definition_timeout = Duration::from_millis(750);
     });
     let running = running.await;
-    // Its definition waits for the absent region in vain, and is there all the same.
+    // The definition times out on the absent region, but the table exists here.
     running.put("/v1/tables/cnt", r#"{"type":"counter"}"#).await;
     let path = "/v1/tables/cnt/items/k?w=2&timeout_ms=1";
     let patch = async |headers: &str| {
@@ -318,7 +317,7 @@ async fn only_what_was_done_is_remembered() {
     assert_eq!(refusal.refusal(), refused(412, "version_mismatch"));
     running.put(ITEM, "0").await;
     assert_eq!(running.call("PUT", ITEM, named, "1").await.status, 200);
-    // The item has moved on; the condition held when the request was done.
+    // The item has changed since, but the condition held on the first attempt.
     running.delete(ITEM).await;
     assert_eq!(running.call("PUT", ITEM, named, "1").await.status, 200);
     assert_eq!(running.get(ITEM).await.status, 404);
@@ -345,7 +344,7 @@ async fn past_what_is_remembered_new_names_are_refused_and_old_ones_answered() {
         done += 1;
         assert!(done < 10, "nothing was refused");
     };
-    // When the first of them is no longer remembered.
+    // `Retry-After` is the time until the first key expires.
     let retry_after_s = refusal.header("retry-after").unwrap().parse::<u64>().unwrap();
     assert!((86_300..=86_401).contains(&retry_after_s), "{retry_after_s}");
     let (status, code, ..) = refusal.refusal();

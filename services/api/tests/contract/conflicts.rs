@@ -1,4 +1,4 @@
-//! Conflicts: listed, paged, settled, explained. A max table has them in one region alone.
+//! These tests list, page, settle and explain conflicts. A `max` table has them within one region.
 
 use serde_json::{Value, json};
 
@@ -72,12 +72,12 @@ async fn pages_follow_each_other_to_the_end() {
     let (of_one, next) = list(&running, "?table=best&key=other").await;
     assert_eq!((of_one.len(), next), (1, Value::Null));
     assert_eq!(list(&running, "?table=best&key=nothing").await.0.len(), 0);
-    // Without a table, of all of them.
+    // Without a table, the key is looked up in all tables.
     assert_eq!(list(&running, "?key=other").await, (of_one, Value::Null));
     running.stop().await;
 }
 
-/// Whoever is given a version is told of what it names and does not show.
+/// Every version comes with the number of losing values that it covers.
 #[actix_rt::test]
 async fn an_item_tells_how_many_values_have_lost_to_it_until_who_knows_of_them_writes() {
     let running = with_lost(2).await;
@@ -121,7 +121,7 @@ async fn parameters_that_cannot_be_read_are_refused() {
         let reply = running.get(&format!("/v1/conflicts?{query}")).await;
         assert_eq!(reply.refusal(), refused(status, code), "{query}");
     }
-    // A name alone asks for nothing.
+    // An empty parameter is ignored.
     assert_eq!(list(&running, "?table=&cursor=").await, list(&running, "").await);
     running.stop().await;
 }
@@ -178,7 +178,7 @@ async fn a_settlement_is_done_on_the_version_that_its_author_saw() {
         assert_eq!(refusal, refused(412, "version_mismatch"), "{unmet}");
     }
     assert_eq!(list(&running, "?state=open").await.0, records[1..]);
-    // A deleted item is not there, and has a version all the same.
+    // A deleted item is absent, but still has a version.
     running.delete(ITEM).await;
     let history = running.get(&format!("{ITEM}/history")).await;
     let on_deleted = format!("If-Match: {}", history.header("etag").unwrap());
@@ -203,12 +203,12 @@ async fn a_named_settlement_is_done_once_and_answered_as_the_first_time() {
     let again = named("dismiss").await;
     assert_eq!((again.status, &again.body), (200, &first.body));
     assert_eq!(again.header("etag"), first.header("etag"));
-    // Another action is another request, and does not answer for this one.
+    // Another action with the same key is a separate request.
     let undone = named("undo").await;
     assert_eq!((undone.status, &undone.json()["state"]), (200, &json!("open")));
     assert_eq!(named("dismiss").await.body, first.body);
     assert_eq!(list(&running, "").await.0[0]["state"], "open");
-    // Also where nothing else is known of the conflict any more.
+    // The response is repeated even after the conflict is gone.
     for lower in ["2", "3"] {
         running.put(ITEM, lower).await;
     }

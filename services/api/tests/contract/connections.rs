@@ -1,4 +1,4 @@
-//! How many connections there may be, and how long nothing may happen on one.
+//! These tests check the limits and timeouts of connections.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -80,7 +80,7 @@ async fn hundreds_of_clients_can_wait_to_be_accepted() {
     ask(&mut first).await;
     let mut waiting = Vec::new();
     for _ in 0..400 {
-        // Whoever finds no room is ignored by the system, and tries again after a second.
+        // The kernel ignores a connection beyond the backlog, and the client retries after a second.
         let connecting = timeout(Duration::from_millis(900), TcpStream::connect(running.api));
         waiting.push(connecting.await.expect("no room").unwrap());
     }
@@ -89,7 +89,7 @@ async fn hundreds_of_clients_can_wait_to_be_accepted() {
     running.stop().await;
 }
 
-/// As clients of some languages do with each request that they make first on a connection.
+/// Some client libraries offer an upgrade on every new connection.
 #[actix_rt::test]
 async fn who_offers_another_protocol_is_told_that_the_connection_ends() {
     let running = Running::start().await;
@@ -117,7 +117,7 @@ async fn before_there_is_a_region_everybody_is_told_that_it_starts() {
         let write = call(door, "PUT", "/v1/tables/t/items/k", "", "1").await;
         assert_eq!(write.refusal(), refused(503, "starting"));
         assert!(write.header("retry-after").is_some());
-        // Nobody loses the session with which it asks.
+        // The client keeps its session token.
         for (path, header) in [("/readyz?session=abc", ""), ("/readyz", "Tombolo-Session: abc\r\n")]
         {
             let put_off = call(door, "GET", path, header, "").await;
@@ -144,15 +144,15 @@ async fn who_takes_nothing_of_an_answer_loses_the_connection() {
     let item = "/v1/tables/reg/items/k";
     assert_eq!(running.put(item, &format!("\"{}\"", "x".repeat(1_000_000))).await.status, 201);
     let mut silent = TcpStream::connect(running.api).await.unwrap();
-    // More than the system keeps for both sides.
+    // The responses exceed the kernel's buffers on both sides.
     let asked = format!("GET {item} HTTP/1.1\r\nHost: a\r\n\r\n").repeat(16);
     silent.write_all(asked.as_bytes()).await.unwrap();
-    // Served once there is room for a connection.
+    // This is served once the stalled connection is closed.
     ask(&mut TcpStream::connect(running.api).await.unwrap()).await;
     running.stop().await;
 }
 
-/// As clients do that end a body with a line end of their own.
+/// Some clients send an extra line end after a body.
 #[actix_rt::test]
 async fn empty_lines_between_requests_neither_end_a_connection_nor_hold_it() {
     let running = Running::start_with(|settings| {
@@ -178,7 +178,7 @@ async fn a_connection_on_which_nothing_is_asked_is_closed() {
     .await;
     let mut stream = TcpStream::connect(running.api).await.unwrap();
     ask(&mut stream).await;
-    // Ends only when the other side closes.
+    // The read ends only when the server closes.
     stream.read_to_end(&mut Vec::new()).await.unwrap();
     running.stop().await;
 }

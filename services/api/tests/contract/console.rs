@@ -1,4 +1,4 @@
-//! The console's mount: forms, event streams, and its calls to the contract.
+//! These tests check the console's forms, event streams and REST calls.
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

@@ -1,5 +1,4 @@
-//! Pages of other sites: which may call the listener for applications, and that none may call the
-//! one for operators.
+//! These tests check that allowed origins may call the API listener, and none may call the admin listener.
 
 use crate::support::{Reply, Running, call, refused};
 
@@ -95,7 +94,7 @@ async fn other_pages_are_answered_and_not_opened_to() {
 
 #[actix_rt::test]
 async fn every_page_may_be_allowed() {
-    // Beside the star others say nothing.
+    // The wildcard overrides the other origins.
     let running = start(&["https://shop.example", "*"]).await;
     let reply = running.call("GET", "/v1/tables", PAGE, "").await;
     assert_eq!((opened(&reply), reply.header("vary")), (Some("*"), Some("tombolo-session")));

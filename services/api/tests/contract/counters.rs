@@ -1,4 +1,4 @@
-//! Counters: moved by PATCH, within the range that every JSON client reads exactly.
+//! These tests check that PATCH changes counters within the exact range of JSON numbers.
 
 use std::rc::Rc;
 

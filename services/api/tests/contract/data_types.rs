@@ -1,10 +1,10 @@
-//! Sets, flags and the resolvers of registers: what each data type takes and shows.
+//! These tests check sets, flags and the resolvers of registers.
 
 use serde_json::{Value, json};
 
 use crate::support::{Running, refused};
 
-/// A region with the table `t` of that definition.
+/// Starts a region with the table `t`.
 async fn with_table(definition: &str) -> Running {
     let running = Running::start().await;
     running.define("t", definition).await;
@@ -60,7 +60,7 @@ async fn what_is_no_set_is_refused_by_kind() {
         assert_eq!(running.patch(ITEM, patch).await.refusal(), refused(status, code), "{patch}");
     }
     assert_eq!(running.get(ITEM).await.refusal(), refused(404, "no_such_item"));
-    // Removing what was never there makes the set.
+    // Removing an absent element creates the set.
     assert_eq!(running.patch(ITEM, r#"{"remove":["a"]}"#).await.json()["value"], json!([]));
     running.stop().await;
 }
@@ -79,7 +79,7 @@ async fn a_set_is_no_longer_than_a_value() {
     running.stop().await;
 }
 
-/// What removes its elements names each of them, and what it replaces there: that is longer than the set.
+/// A removal lists each element and the writes that it replaces, so it is larger than the set.
 #[actix_rt::test]
 async fn a_set_as_long_as_may_be_is_replaced_and_deleted() {
     let running = Running::start_with(|settings| settings.http.value_bytes_max = 2_048).await;

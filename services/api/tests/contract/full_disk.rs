@@ -1,5 +1,4 @@
-//! A full disk: writes are refused with 507 and nothing of them is done, reads go on, and so do
-//! writes once there is room.
+//! A full disk refuses writes with 507 and no effect. Reads continue, and writes resume once there is space.
 
 use std::sync::Arc;
 
@@ -8,9 +7,9 @@ use tombolo_storage::disk::Disk;
 
 use crate::support::{Reply, Running, call, refused};
 
-/// More than fits into what is left below.
+/// More writes than fit into the free space.
 const PUTS_MAX: usize = 400;
-/// What is left: four short segments, and never nothing.
+/// The free space: a little more than four short segments.
 const ROOM_BYTES: u64 = (512 << 10) + (16 << 10);
 /// Nothing is moved into the state file.
 const NEVER_SEALS: usize = 64 << 20;
@@ -39,12 +38,12 @@ async fn start_with_table(disk: &SimulatedDisk, segment: u64, seal_bytes: usize)
     running
 }
 
-/// Whether a write came faster than the state file is written: it may be repeated.
+/// Returns true if a write outran the state file and may be retried.
 fn is_too_fast(reply: &Reply) -> bool {
     reply.status == 503 && reply.refusal() == refused(503, "overloaded")
 }
 
-/// Writes items of 8 KiB until one is refused for want of room; answers which, and the refusal.
+/// Writes items of 8 KiB until the disk is full. Returns the refused item's index and the response.
 async fn fill(running: &Running) -> (usize, Reply) {
     let value = format!("{:?}", "v".repeat(8 << 10));
     let mut nth = 0;
@@ -92,7 +91,7 @@ async fn assert_full(running: &Running, nth: usize, refusal: &Reply) {
     assert_only_what_was_acknowledged(running, nth).await;
 }
 
-/// Gives the full disk room again: writes go on, and all is there after a restart.
+/// Frees space, and checks that writes resume and survive a restart.
 async fn assert_goes_on(disk: &SimulatedDisk, running: Running, nth: usize) {
     disk.inject(Fault::SpaceBytesMax(u64::MAX));
     put_once_there_is_room(&running, nth).await;
@@ -164,7 +163,7 @@ async fn what_is_decided_when_room_runs_out_is_held_and_then_done() {
             answered.send((nth, reply)).await.unwrap();
         })
     };
-    // Its group is longer than what is left.
+    // This write's group is larger than the free space.
     put(0, format!("{:?}", "v".repeat((1 << 20) - 2)));
     let mut replies = Vec::<(usize, Reply)>::new();
     for nth in 1.. {
@@ -186,7 +185,7 @@ async fn what_is_decided_when_room_runs_out_is_held_and_then_done() {
         if nth == 0 || reply.status == 201 {
             assert_eq!((reply.status, read), (201, 200), "{nth}");
         } else {
-            // Before anybody knew, the mailbox may have been full.
+            // The mailbox may have filled before the full disk was detected.
             assert!([503, 507].contains(&reply.status), "{nth}: {reply:?}");
             assert_eq!((&reply.problem()["outcome"], read), (&"not_applied".into(), 404), "{nth}");
         }
@@ -194,7 +193,7 @@ async fn what_is_decided_when_room_runs_out_is_held_and_then_done() {
     running.stop().await;
 }
 
-/// Not a byte is left: after a stop in good order, after a power cut, and where even overwriting takes room.
+/// The cases are a clean stop, a power cut and a copy-on-write file system.
 #[actix_rt::test]
 async fn a_region_starts_on_a_full_disk_and_shows_what_it_acknowledged() {
     for (has_lost_power, copies) in [(false, false), (true, false), (true, true)] {
@@ -220,7 +219,7 @@ async fn a_region_starts_on_a_full_disk_and_shows_what_it_acknowledged() {
     }
 }
 
-/// As on btrfs, ZFS and overlays.
+/// Overwriting needs space on btrfs, ZFS and overlay file systems.
 #[actix_rt::test]
 async fn where_overwriting_takes_room_a_full_disk_refuses_writes_and_ends_nothing() {
     let disk = SimulatedDisk::new(1);

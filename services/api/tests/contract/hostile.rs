@@ -1,11 +1,11 @@
-//! Bytes that are no HTTP, and HTTP that is no request of ours.
+//! These tests send invalid HTTP and unusual requests.
 
 use crate::support::{Running, exchange, exchange_all, refused};
 
 #[actix_rt::test]
 async fn bytes_that_are_no_http_are_answered_with_a_status_and_no_page() {
     let running = Running::with_tables().await;
-    // As much of a head as the server keeps, and still no end of it.
+    // This head fills the server's buffer without ending.
     let endless = |begin: &str| format!("{begin}{}", "x".repeat((128 << 10) - begin.len()));
     let huge_header = endless("GET /livez HTTP/1.1\r\nHost: a\r\nX: ");
     let huge_path = endless("GET /");

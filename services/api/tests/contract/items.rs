@@ -1,4 +1,4 @@
-//! Registers from their first value to their deletion.
+//! These tests create, read, replace and delete registers.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Keys: any UTF-8, decoded once, the same item by either address.
+//! A key is any UTF-8 text, decoded once. The path and the query address the same item.
 
 use crate::support::{Running, call, refused};
 

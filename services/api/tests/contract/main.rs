@@ -1,5 +1,4 @@
-//! The REST contract, over real sockets, against a region that keeps its data in a directory of
-//! the test's own.
+//! These tests check the REST contract over real sockets, against a region in a temporary directory.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
 mod backups;

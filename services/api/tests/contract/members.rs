@@ -1,4 +1,4 @@
-//! Who takes part: listed, added and removed, as the document says.
+//! These tests list, add and remove members.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says(
     assert_eq!((&first["epoch"], &first["orderer"]), (&json!(0), &json!("us-east")));
     assert_eq!(first["members"].as_array().unwrap().len(), 2);
 
-    // Who was a member before has to confirm it.
+    // The existing members must confirm a new one.
     let address = reserved_address().to_string();
     let south = &*json!({"region": "ap-south", "replication": address}).to_string();
     let moved = json!({"region": "ap-south", "replication": reserved_address()}).to_string();

@@ -1,4 +1,4 @@
-//! The page for collectors of metrics: whole, well-formed, and moved by what happens.
+//! These tests check that the metrics page is complete, well-formed and current.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -96,7 +96,7 @@ async fn a_write_moves_what_it_should_and_nothing_else() {
     running.stop().await;
 }
 
-/// How far `series` moved.
+/// Returns the change in `series`.
 fn moved(before: &Samples, after: &Samples, series: &str) -> f64 {
     after[series] - before.get(series).copied().unwrap_or_default()
 }

@@ -1,17 +1,16 @@
-//! The document and the pages: what is answered has the shape that the document gives it.
+//! These tests check real responses against the API document.
 
 use serde_json::Value;
 
 use crate::support::{Reply, Running, call, refused};
 
-/// The headers of an answer that HTTP has, whatever is asked.
+/// The generic HTTP headers.
 const OF_HTTP: [&str; 4] = ["connection", "content-length", "content-type", "date"];
-/// Those that keep pages from being misused.
+/// The security headers of pages.
 const OF_PAGES: [&str; 4] =
     ["cache-control", "content-security-policy", "referrer-policy", "x-content-type-options"];
 
-/// Checks a reply against what the document says of `operation`: the status, the media type, and
-/// that head and body have all that is required, and nothing that is not there.
+/// Checks a response's status, media type, headers and body. Nothing may be missing or undocumented.
 pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Reply) {
     let operation = &document["paths"][path][method.to_lowercase()];
     let documented = &operation["responses"][reply.status.to_string()];
@@ -43,7 +42,7 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
     }
 }
 
-/// Whether `body` has the shape of the schema that `reference` names.
+/// Asserts that `body` matches the schema that `reference` names.
 fn fits(document: &Value, reference: &str, body: &Value) {
     let name = reference.strip_prefix("#/components/schemas/").unwrap();
     let mut schema = &document["components"]["schemas"][name];
@@ -53,7 +52,7 @@ fn fits(document: &Value, reference: &str, body: &Value) {
             schema = shapes.iter().find(has_mode).unwrap();
         } else {
             let mut names = shapes.iter().map(|shape| shape["$ref"].as_str().unwrap());
-            // An item's members tell its shape.
+            // An item's members determine its schema.
             let wanted = if body.get("siblings").is_some() { "Siblings" } else { "Value" };
             return fits(document, names.find(|name| name.ends_with(wanted)).unwrap(), body);
         }

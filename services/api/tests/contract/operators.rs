@@ -1,4 +1,4 @@
-//! The admin listener: everything of the API, digests, links, and who may call.
+//! These tests check the admin listener's routes and its host check.
 
 use core::time::Duration;
 use std::net::TcpListener;
@@ -131,7 +131,7 @@ async fn a_region_without_others_has_none_to_compare_with() {
 
 #[actix_rt::test]
 async fn a_region_that_is_not_there_is_named_and_one_comparison_is_made_at_a_time() {
-    // It takes connections, and says nothing on them.
+    // This peer accepts connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap();
     let running = Running::start_with(|settings| {

@@ -1,4 +1,4 @@
-//! More than a region may keep waiting: refused at once, and nothing of it is done.
+//! An overloaded region refuses requests at once and without effect.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ async fn with_a_stalled_disk(fill: impl FnOnce(&mut Leader)) {
     let reached = gate.clone();
     actix_rt::task::spawn_blocking(move || reached.wait_until_reached()).await.unwrap();
 
-    // With the disk held nothing is acknowledged: whoever is answered first was refused.
+    // The stalled disk acknowledges nothing, so the first response is a refusal.
     let (answered, mut answers) = tokio::sync::mpsc::channel(100);
     for nth in 1..=100 {
         let (put, answered) = (put(nth), answered.clone());

@@ -1,4 +1,4 @@
-//! What is answered while other regions are away.
+//! These tests check responses while other regions are unreachable.
 
 use std::time::Duration;
 

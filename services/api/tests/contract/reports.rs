@@ -1,4 +1,4 @@
-//! The reports behind the console: settings, counts, series and verifications.
+//! These tests check the console's reports: settings, counts, series and verifications.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Routes, methods, parameters and headers: what is not served is refused by name.
+//! These tests check that unsupported routes, methods and parameters are refused by name.
 
 use crate::support::{Running, call, refused};
 
@@ -43,7 +43,7 @@ async fn promises_that_cannot_be_kept_are_refused() {
     let path = "/v1/tables/reg/items/k";
     for (query, status, code) in [
         ("r=2", 422, "read_quorum_too_large"),
-        // A region without others lacks nothing.
+        // A single region is never behind.
         ("consistency=quorum", 404, "no_such_item"),
         ("consistency=bounded&max_staleness_ms=0", 404, "no_such_item"),
         ("consistency=strong", 422, "strong_needs_home"),
@@ -106,7 +106,7 @@ async fn a_parameter_that_no_call_has_is_refused_with_those_that_this_call_reads
     // Nothing was done.
     assert_eq!(running.get(item).await.refusal(), refused(404, "no_such_item"));
     assert_eq!(running.get("/v1/tables/reg").await.status, 200);
-    // A name of great length is not told back whole.
+    // A long name is shortened in the error.
     let long = running.get(&format!("/v1/tables?{}=1", "n".repeat(2_000))).await;
     assert!(long.problem()["detail"].as_str().unwrap().len() < 200);
     running.stop().await;
@@ -125,7 +125,7 @@ async fn a_parameter_of_another_call_is_passed_over_and_probes_may_have_their_ow
     running.stop().await;
 }
 
-/// The last part of `/v1/tables/reg/item?key=k` was forgotten.
+/// The client has omitted `/item` from `/v1/tables/reg/item?key=k`.
 #[actix_rt::test]
 async fn a_table_is_not_changed_by_a_call_that_names_an_item() {
     let running = Running::with_tables().await;

@@ -1,4 +1,4 @@
-//! A request with an Idempotency-Key, repeated with other parameters or another spelling of its path.
+//! These tests repeat an idempotent request with other parameters or another spelling of its path.
 
 use tombolo_datatypes::Operation;
 use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
@@ -19,7 +19,7 @@ async fn value(running: &Running) -> i64 {
     running.get(ITEM).await.json()["value"].as_i64().unwrap()
 }
 
-/// `us-east` without its peer, with the counters `cnt`.
+/// Starts `us-east` without its peer, with the counter table `cnt`.
 async fn apart() -> Running {
     let running = Running::start_apart(|settings| {
         settings.replication.definition_timeout = core::time::Duration::from_millis(750);
@@ -102,7 +102,7 @@ async fn a_duplicate_in_flight_is_done_once_whatever_its_timeout() {
     running.stop().await;
 }
 
-/// Earlier releases named a request by its target as it was sent. Their records are still in the log.
+/// Earlier releases identified a request by its target as sent. Their records are still in the log.
 #[actix_rt::test]
 async fn a_request_that_an_earlier_release_recorded_with_its_query_is_found() {
     let running = Running::with_tables().await;
@@ -123,7 +123,7 @@ async fn a_request_that_an_earlier_release_recorded_with_its_query_is_found() {
     running.stop().await;
 }
 
-/// As earlier releases did it, written out so that it does not follow a change of the code.
+/// Hashes as earlier releases did. It is a copy, so that it does not follow changes to the code.
 fn hash(parts: &[&str]) -> [u8; 16] {
     let with_lengths = parts
         .iter()

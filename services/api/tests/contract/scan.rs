@@ -1,4 +1,4 @@
-//! Scans: pages in key order, their bounds, and where they go on.
+//! These tests check the order, limits and cursors of scans.
 
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -113,7 +113,7 @@ async fn what_is_deleted_is_on_no_page_and_what_is_written_meanwhile_is_on_the_n
     running.delete(&format!("{ITEMS}/b")).await;
     let (keys, next) = page(&running, "limit=2").await;
     assert_eq!(keys, ["a", "c"]);
-    // Behind the cursor, at the cursor, before it.
+    // These keys are after, at and before the cursor.
     running.put(&format!("{ITEMS}/e"), "1").await;
     running.delete(&format!("{ITEMS}/c")).await;
     running.put(&format!("{ITEMS}/b"), "1").await;
@@ -121,7 +121,7 @@ async fn what_is_deleted_is_on_no_page_and_what_is_written_meanwhile_is_on_the_n
     assert_eq!(rest, (vec!["d".to_owned(), "e".to_owned()], None));
     running.delete(&format!("{ITEMS}/d")).await;
     running.delete(&format!("{ITEMS}/e")).await;
-    // Nothing but deleted items is left after a full page: it is the last.
+    // Only tombstones follow this full page, so it is the last.
     assert_eq!(page(&running, "limit=2").await.1, None);
     running.stop().await;
 }
@@ -178,7 +178,7 @@ async fn a_cursor_of_another_table_is_refused() {
         let conflicts = running.get(&format!("/v1/conflicts?cursor={cursor}")).await;
         assert_eq!(conflicts.refusal(), refused(400, "bad_cursor"));
     }
-    // What an earlier release gave out after `a` says nothing of the table.
+    // An earlier release issued this cursor after `a`. It names no table.
     let (keys, _) = page(&running, "cursor=ATBD0MFh").await;
     assert_eq!(keys, ["b", "b\0", "c"]);
     running.stop().await;

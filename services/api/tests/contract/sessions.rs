@@ -1,4 +1,4 @@
-//! Sessions: a token with every answer, and no answer that falls behind it.
+//! Every response carries a session token, and no response falls behind the token that was sent.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn session(reply: &Reply) -> Session {
     decode_session(&key(), token.as_bytes()).unwrap()
 }
 
-/// The first write in some life of `region`, which is not here.
+/// Returns the first write of an unknown incarnation of `region`.
 fn unseen(region: &str) -> Dot {
     Dot::new(ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(7)), 1)
 }
@@ -29,7 +29,7 @@ fn token_of_who_wrote(dot: Dot) -> String {
     encode_session(&key(), &session, VersionVector::new).unwrap().text
 }
 
-/// The token of who has seen a write of another region that is not here.
+/// Returns a token with another region's write that has not arrived here.
 pub(crate) fn ahead() -> String {
     token_of_who_wrote(unseen("eu-west"))
 }
@@ -47,13 +47,13 @@ async fn a_token_tells_what_was_written_and_read() {
     running.put("/v1/tables/reg/items/other", "2").await;
     assert_eq!(session(&running.delete(ITEM).await), Session::of(own(3), own(3)));
 
-    // Of what is not there any more too, and of what is refused for what it is.
+    // A 404 records the deletion in the session too.
     for gone in [running.get(ITEM).await, running.delete(ITEM).await] {
         assert_eq!(gone.refusal(), refused(404, "no_such_item"));
         assert_eq!(session(&gone), Session::of(VersionVector::new(), own(3)));
     }
     let digests = call(running.admin, "GET", "/v1/digests", "", "").await;
-    // A digest also shows the two definitions.
+    // A digest also covers the two definitions.
     let mut all = own(3);
     let replica = all.iter().next().unwrap().0;
     all.raise(ReplicaId { partition: Partition::AGREED, ..replica }, 2);
@@ -148,7 +148,7 @@ async fn what_falls_behind_the_session_is_neither_answered_nor_decided() {
     for query in ["consistency=eventual", "consistency=monotonic_reads"] {
         assert_eq!(call("GET", query).await.json()["value"], 1, "{query}");
     }
-    // Before the table as well: it may be among what was not seen here yet.
+    // The session is checked before the table, whose definition may not have arrived.
     let unknown = "/v1/tables/nothing/items/k?wait_ms=20";
     let reply = running.call("GET", unknown, &header, "").await;
     assert_eq!(reply.refusal(), refused(503, "stale_replica"));
@@ -184,7 +184,7 @@ async fn what_was_lost_with_an_earlier_life_is_told_once_and_waited_for_no_longe
         let reply = running.call(method, ITEM, &next, "1").await;
         assert_eq!((reply.status, reply.header("tombolo-session-lost")), (200, None));
     }
-    // A version that names it is none that the item will ever have.
+    // The item can never have a version with the lost write.
     let version = encode_version(&[(lost.replica, lost.seq)].into_iter().collect()).unwrap();
     let header = format!("If-Match: \"{version}\"\r\n");
     let reply = running.call("PUT", &format!("{ITEM}?wait_ms=20"), &header, "2").await;

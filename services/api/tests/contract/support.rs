@@ -1,4 +1,4 @@
-//! A region with both listeners, and a client that sends exactly the bytes it is given.
+//! The tests share a running region and a client that sends exactly the given bytes.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -36,7 +36,7 @@ pub(crate) struct Running {
     directory: TempDir,
 }
 
-/// What was answered.
+/// A raw HTTP response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
@@ -45,18 +45,20 @@ pub(crate) struct Reply {
 }
 
 impl Running {
-    /// `us-east`, alone.
+    /// Starts `us-east` alone.
     pub(crate) async fn start() -> Self {
         Self::start_with(|_| {}).await
     }
 
-    /// `us-east` with other settings.
+    /// Starts `us-east` with changed settings.
     pub(crate) async fn start_with(set: impl FnOnce(&mut Settings)) -> Self {
         Self::start_where("us-east", None, set).await
     }
 
-    /// `us-east` in a cluster whose other region, `eu-west`, is not there. It has ordered the table
-    /// `before`, and was confirmed when it started: who begins orders none before the others have spoken.
+    /// Starts `us-east` with the table `before` and the unreachable peer `eu-west`.
+    ///
+    /// It reuses a directory and is confirmed once, because a new region orders no tables until its peers
+    /// answer.
     pub(crate) async fn start_apart(set: impl FnOnce(&mut Settings)) -> Self {
         let before = Self::start().await;
         before.define("before", r#"{"type":"register"}"#).await;
@@ -69,12 +71,12 @@ impl Running {
         Self::start_in(directory, "us-east", None, set).await
     }
 
-    /// Another region with other settings.
+    /// Starts the region `name`.
     pub(crate) async fn start_as(name: &str, set: impl FnOnce(&mut Settings)) -> Self {
         Self::start_where(name, None, set).await
     }
 
-    /// `us-east` with other settings on a disk of the test's own.
+    /// Starts `us-east` on `disk`.
     pub(crate) async fn start_on(disk: Arc<dyn Disk>, set: impl FnOnce(&mut Settings)) -> Self {
         Self::start_where("us-east", Some(disk), set).await
     }
@@ -112,7 +114,7 @@ impl Running {
         Self { api, admin, region, serving, directory }
     }
 
-    /// `us-east` with tables of both types: `reg` and `cnt`.
+    /// Starts `us-east` with the register table `reg` and the counter table `cnt`.
     pub(crate) async fn with_tables() -> Self {
         let running = Self::start().await;
         running.define("reg", r#"{"type":"register"}"#).await;
@@ -125,7 +127,7 @@ impl Running {
         assert_eq!(reply.status, 201, "{reply:?}");
     }
 
-    /// Defines a table that a region which is not there cannot confirm.
+    /// Defines a table that the unreachable peer cannot confirm.
     pub(crate) async fn define_pending(&self, table: &str, definition: &str) {
         let reply = self.put(&format!("/v1/tables/{table}"), definition).await;
         assert_eq!(reply.refusal(), refused(503, "definition_pending"));
@@ -152,12 +154,12 @@ impl Running {
         call(self.api, method, path, headers, body).await
     }
 
-    /// The region itself, for what would take too many requests.
+    /// Returns the region, for setups that would take too many requests.
     pub(crate) fn region(&self) -> &Region {
         &self.region
     }
 
-    /// Stops the servers and the region, and waits until both have; answers what the region leaves.
+    /// Stops the servers and the region, and returns the data directory.
     pub(crate) async fn stop(self) -> TempDir {
         self.serving.stop().await.unwrap();
         self.region.stop().await;
@@ -165,8 +167,8 @@ impl Running {
     }
 }
 
-/// Moves what a region has left, whose lock goes only with its last thread. A copy would not be believed
-/// to have been left in good order.
+/// Moves a stopped region's files away from its lock, which lasts until its last thread ends. A copy would
+/// not count as cleanly stopped.
 fn move_files(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).unwrap() {
         let name = entry.unwrap().file_name();
@@ -185,13 +187,13 @@ pub(crate) fn reserved_address() -> SocketAddr {
     Box::leak(Box::new(socket)).local_addr().unwrap()
 }
 
-/// A member of the cluster whose address nobody answers.
+/// Returns a member that refuses connections.
 pub(crate) fn absent(name: &str) -> Member {
     let name = RegionId::new(name).unwrap();
     Member { name, replication: reserved_address().into() }
 }
 
-/// A member that tells the first who asks that it knows nothing which is not there, and is gone then.
+/// Returns a member that answers one hello with an empty vector, and then refuses connections.
 fn gone_once_it_has_confirmed(name: &str) -> Member {
     let name = RegionId::new(name).unwrap();
     let listener = TcpListener::bind(reserved_address()).unwrap();
@@ -208,7 +210,7 @@ fn gone_once_it_has_confirmed(name: &str) -> Member {
         let (mut stream, _) = listener.accept().unwrap();
         drop(listener);
         stream.write_all(&welcome.unwrap()).unwrap();
-        // What is not read when a connection is closed resets it.
+        // Closing with unread bytes would reset the connection.
         io::copy(&mut stream, &mut io::sink()).ok();
     });
     Member { name, replication }
@@ -234,8 +236,7 @@ pub(crate) async fn call(
     reply
 }
 
-/// Sends bytes and reads one answer: a server that has answered early goes on taking what the
-/// client still sends, so the end of the connection is not waited for where the answer is whole.
+/// Sends bytes and reads one response. It does not wait for the close, because the server may linger.
 pub(crate) async fn exchange(address: SocketAddr, request: &[u8]) -> Reply {
     Reply::parse(&read_until(address, request, is_whole).await)
 }
@@ -252,7 +253,7 @@ async fn read_until(address: SocketAddr, request: &[u8], enough: fn(&[u8]) -> bo
         let mut answer = Vec::new();
         let read =
             async { while !enough(&answer) && reader.read_buf(&mut answer).await.unwrap() > 0 {} };
-        // Written while it is read: a server may answer before it has taken everything.
+        // Write and read concurrently, because the server may answer early.
         let ((), written) = tokio::join!(read, writer.write_all(request));
         written.unwrap();
         answer
@@ -260,7 +261,7 @@ async fn read_until(address: SocketAddr, request: &[u8], enough: fn(&[u8]) -> bo
     exchanged.await.unwrap()
 }
 
-/// Whether an answer has come with as many bytes as it says.
+/// Returns true once the response has its declared length.
 fn is_whole(answer: &[u8]) -> bool {
     let Some(end) = head_end(answer) else { return false };
     let reply = Reply::parse(answer);
@@ -282,7 +283,7 @@ impl Reply {
         Self { status, head, body: answer[end + 4..].to_vec() }
     }
 
-    /// The answer itself, where `100 Continue` came before it.
+    /// Skips a `100 Continue`.
     pub(crate) fn after_interim(self) -> Self {
         if self.status == 100 { Self::parse(&self.body) } else { self }
     }

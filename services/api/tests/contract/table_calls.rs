@@ -1,4 +1,4 @@
-//! Calls on tables that are conditional, that have a name, or that several regions are to hold.
+//! These tests check conditions, idempotency keys and write concerns of calls on tables.
 
 use core::time::Duration;
 
@@ -19,7 +19,7 @@ async fn named(running: &Running, method: &str, key: &str, body: &str) -> Reply 
     call(running, method, &format!("Idempotency-Key: {key}"), body).await
 }
 
-/// All of an answer that a repetition must have as well.
+/// Returns the parts of a response that a retry must repeat.
 fn answer(reply: &Reply) -> (u16, &[u8], Option<&str>) {
     (reply.status, &reply.body, reply.header("etag"))
 }
@@ -37,7 +37,7 @@ async fn a_named_call_is_done_once_and_answered_as_the_first_time_whatever_came_
     assert_eq!((altered.status, &altered.json()["consistency"]), (200, &"session".into()));
     let dropped = named(&running, "DELETE", "one", "").await;
     assert_eq!(dropped.status, 204);
-    // Another table, which no repetition may define anew, alter or drop.
+    // No retry may redefine, alter or drop this new table.
     let other = running.put(USERS, r#"{"type":"counter"}"#).await;
     let before = vector(&running).await;
     for (method, body, first) in
@@ -161,7 +161,7 @@ async fn an_end_waits_for_as_many_regions_as_are_asked_for() {
         assert_eq!(unmet.header("tombolo-acks"), Some("us-east"));
         assert_eq!(running.get(USERS).await.refusal(), refused(404, "no_such_table"));
     }
-    // Repeated, it waits again for the same end.
+    // A retry waits again for the same drop.
     let headers = "Idempotency-Key: one\r\n";
     let again = running.call("DELETE", &end("w=2&timeout_ms=1"), headers, "").await;
     assert_eq!(again.problem()["code"], "write_concern_unmet");

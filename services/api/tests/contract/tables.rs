@@ -1,4 +1,4 @@
-//! Tables from their definition to their end.
+//! These tests define, alter and drop tables.
 
 use serde_json::json;
 
@@ -108,7 +108,7 @@ async fn a_table_s_default_consistency_can_be_changed_and_its_items_stay() {
         assert_eq!(running.get("/v1/tables/reg").await.json(), expected);
         let after = vector().await;
         assert_ne!(after, before, "{word}");
-        // An equal one, and one that names what every table has, are no changes.
+        // Setting the current consistency or strategy changes nothing.
         let strategy = r#"{"strategy":{"mode":"multi_leader"}}"#;
         for equal in [&*body, strategy] {
             let again = running.patch("/v1/tables/reg", equal).await;
@@ -118,7 +118,7 @@ async fn a_table_s_default_consistency_can_be_changed_and_its_items_stay() {
         before = after;
     }
     assert_eq!(running.get("/v1/tables/reg/items/k").await.json()["value"], 1);
-    // It is another table now than what was defined, and the same as what it has become.
+    // A PUT is compared with the altered definition, not the original.
     let first = running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;
     assert_eq!(first.refusal(), refused(409, "table_exists"));
     let equal = r#"{"type":"register","consistency":"session"}"#;

@@ -1,4 +1,4 @@
-//! Traces of writes, as a collector receives them.
+//! These tests check the traces that a collector receives.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -37,7 +37,7 @@ impl Collector {
         format!("http://{}", self.0.local_addr().unwrap()).parse().unwrap()
     }
 
-    /// The next connection, once something was sent on it.
+    /// Accepts the next connection and waits for its first byte.
     async fn accept(&self) -> TcpStream {
         let listener = self.0.try_clone().unwrap();
         let accepted = actix_rt::task::spawn_blocking(move || {
@@ -50,7 +50,7 @@ impl Collector {
     }
 }
 
-/// Reads what is posted on `stream`, and answers that it was taken.
+/// Reads and accepts the spans that are posted on `stream`.
 fn take(stream: &TcpStream) -> Vec<Span> {
     answer(stream, 200, &[])
 }
@@ -81,7 +81,7 @@ fn answer(mut stream: &TcpStream, status: u16, message: &[u8]) -> Vec<Span> {
     resource.scope_spans.pop().unwrap().spans
 }
 
-/// All that a region sends, in however many messages.
+/// A thread that records all spans of a region.
 struct Taking {
     address: SocketAddr,
     taken: JoinHandle<Vec<Span>>,
@@ -105,7 +105,7 @@ impl Taking {
         Self { address, taken }
     }
 
-    /// Has `running` stop, after which nothing more is sent.
+    /// Stops the region and returns all its spans.
     async fn until_stopped(self, running: Running) -> Vec<Span> {
         running.stop().await;
         drop(TcpStream::connect(self.address).unwrap());
@@ -185,7 +185,7 @@ async fn a_region_that_applies_a_traced_write_links_to_its_span() {
     let sampled = format!("traceparent: 00-{TRACE}-b7ad6b7169203331-01\r\n");
     let unsampled = format!("traceparent: 00-{TRACE}-b7ad6b7169203331-00\r\n");
     for (trace, status) in [(&*sampled, 201), (&*unsampled, 200), ("", 200)] {
-        // Answered when it is shown there.
+        // The response waits until the peer has applied the write.
         let path = "/v1/tables/reg/items/k?w=2";
         let reply = us_east.call("PUT", path, &format!("{JSON}{trace}"), "1").await;
         assert_eq!(reply.status, status, "{reply:?}");
@@ -213,7 +213,7 @@ async fn what_finds_the_queue_full_is_dropped_and_counted() {
     let collector = Collector::listen();
     let running = collector.region(1).await;
     running.define("reg", r#"{"type":"register"}"#).await;
-    // The first trace is on its way and not answered: one more waits, the others do not.
+    // The first trace is unanswered. One more fits in the queue, and the others are dropped.
     let stream = collector.accept().await;
     for key in 0..3 {
         let path = format!("/v1/tables/reg/items/{key}");
@@ -223,7 +223,7 @@ async fn what_finds_the_queue_full_is_dropped_and_counted() {
     let dropped = "tombolo_traces_dropped_total{reason=\"queue_full\"} 2\n";
     assert!(page.text().contains(dropped), "{}", page.text());
     drop(stream);
-    // Closed without an answer: not known to be taken, and not sent again.
+    // A batch without an answer counts as not taken, and is not sent again.
     let stream = collector.accept().await;
     let page = call(running.admin, "GET", "/metrics", "", "").await;
     let dropped = "tombolo_traces_dropped_total{reason=\"not_taken\"} 1\n";

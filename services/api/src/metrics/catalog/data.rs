@@ -1,4 +1,4 @@
-//! Describes the journal, the overlay and applied changes.
+//! These metrics describe the journal, the overlay and applied changes.
 
 use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 

@@ -1,4 +1,4 @@
-//! Describes the links to other regions.
+//! These metrics describe the links to other regions.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Describes the region's identity, health, membership, clock and backups.
+//! These metrics describe the region's identity, health, membership, clock and backups.
 
 use prometheus::proto::MetricType::GAUGE;
 

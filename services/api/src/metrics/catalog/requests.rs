@@ -1,4 +1,4 @@
-//! Describes connections, requests and traces.
+//! These metrics describe connections, requests and traces.
 
 use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 

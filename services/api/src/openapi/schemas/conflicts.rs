@@ -1,4 +1,4 @@
-//! Conflicts, and the history of items.
+//! These schemas describe conflicts and the history of items.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ use super::super::parameters::{record_state, words};
 #[derive(Serialize, ToSchema)]
 pub(super) struct Conflicts {
     conflicts: Vec<Conflict>,
-    /// The `cursor` of the next page; null where there is none.
+    /// The `cursor` of the next page; null on the last page.
     #[schema(required)]
     next: Option<String>,
 }
 
-/// A write that has lost to a concurrent one, now or when that was settled.
+/// A write that lost to a concurrent one. The conflict may be open or settled.
 #[derive(Serialize, ToSchema)]
 struct Conflict {
     /// The same in every region.
@@ -27,14 +27,14 @@ struct Conflict {
     id: String,
     table: String,
     key: String,
-    /// Where in the item: empty for the item itself, or a slash and the element of a set.
+    /// The place in the item: empty for the item itself, or a slash and the element of a set.
     path: String,
-    /// What stands now.
+    /// The write that wins now.
     kept: ConflictSide,
     lost: ConflictSide,
     #[schema(schema_with = resolver)]
     resolver: String,
-    /// Why it has lost.
+    /// The reason why the other write lost.
     #[schema(schema_with = reason)]
     reason: String,
     #[schema(schema_with = record_state)]
@@ -44,32 +44,32 @@ struct Conflict {
 /// One of the writes of a conflict.
 #[derive(Serialize, ToSchema)]
 struct ConflictSide {
-    /// What it wrote.
+    /// The written value.
     #[schema(value_type = Json, required = false)]
     value: Json,
-    /// In place of a value, where it removed: true.
+    /// True for a removal, which has no value.
     #[schema(required = false)]
     deleted: bool,
-    /// Where it was written.
+    /// The region of the write.
     region: String,
     #[schema(format = DateTime)]
     written_at: String,
 }
 
-/// Why an item shows what it shows.
+/// The writes and conflicts behind an item's value.
 #[derive(Serialize, ToSchema)]
 pub(super) struct History {
     key: String,
     version: String,
-    /// The writes that are behind it, or have lost and not been settled.
+    /// The winning writes, and the losing writes that are not settled.
     #[schema(max_items = 1000)]
     writes: Vec<HistoryWrite>,
-    /// Of a counter: what each replica has added to it since a deletion saw it, in decimal digits.
+    /// For a counter: each replica's contribution since a deletion last covered it, in decimal digits.
     #[schema(required = false)]
     totals: BTreeMap<String, String>,
     #[schema(max_items = 1000)]
     conflicts: Vec<Conflict>,
-    /// Of a register: the writes that undoing a restored conflict would bring back, if any.
+    /// For a register: the writes that undoing a restored conflict would bring back, if any.
     #[schema(required = false, max_items = 1000)]
     replaced: Vec<ReplacedWrite>,
 }
@@ -86,20 +86,20 @@ struct ReplacedWrite {
 /// One write of an item.
 #[derive(Serialize, ToSchema)]
 struct HistoryWrite {
-    /// Where in the item: empty for the item itself, or a slash and the element of a set.
+    /// The place in the item: empty for the item itself, or a slash and the element of a set.
     path: String,
-    /// What it wrote, where that is the whole of what is shown at its path.
+    /// The written value, if it is the whole value at its path.
     #[schema(value_type = Json, required = false)]
     value: Json,
-    /// In place of a value, where it removed: true.
+    /// True for a removal, which has no value.
     #[schema(required = false)]
     deleted: bool,
-    /// The change by its name: replica and sequence.
+    /// The change's replica and sequence.
     change: String,
     region: String,
     #[schema(format = DateTime)]
     written_at: String,
-    /// Whether it is behind what is shown.
+    /// True if the write contributes to the visible value.
     stands: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Items, and what is done to them.
+//! These schemas describe items and their operations.
 
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::Type;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, SchemaType};
 
-/// An item as it stands: its value, or several side by side.
+/// An item with its value or its siblings.
 #[derive(Serialize, ToSchema)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "it is a shape; answers are written by hand")]
@@ -21,19 +21,18 @@ pub(super) struct ItemWithValue {
     key: String,
     #[schema(value_type = Json)]
     value: Json,
-    /// Of a counter: true where increments in several regions have taken it out of the range that is
-    /// shown. Its value is then the nearest in that range.
+    /// True if concurrent increments have taken a counter out of range. The value is then the nearest limit.
     #[schema(required = false, schema_with = yes)]
     clamped: bool,
-    /// What a condition compares.
+    /// The version for conditions.
     version: String,
-    /// When what stands was written, by its author's hybrid clock: RFC 3339 with milliseconds.
+    /// The time of the winning write, by its author's hybrid clock: RFC 3339 with milliseconds.
     #[schema(format = DateTime)]
     written_at: String,
     /// The region in which it was written.
     written_in: String,
-    /// How many values have lost to what stands and are neither restored nor dismissed, where there are any. The
-    /// version names them too: a write with it as `If-Match` ends them, one without a condition leaves them.
+    /// The number of open conflicts, if there are any. The version covers their losing values: a write with
+    /// it as `If-Match` replaces them, and an unconditional write leaves them.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,
 }
@@ -42,19 +41,19 @@ pub(super) struct ItemWithValue {
 #[derive(Serialize, ToSchema)]
 pub(super) struct ItemWithSiblings {
     key: String,
-    /// In the order in which they were written.
+    /// The values, in the order in which they were written.
     #[schema(min_items = 2)]
     siblings: Vec<Sibling>,
-    /// What a condition compares; as `If-Match` it names all of them.
+    /// The version for conditions. As `If-Match` it covers all siblings.
     version: String,
-    /// When the latest was written.
+    /// The time of the latest write.
     #[schema(format = DateTime)]
     written_at: String,
     /// The region in which it was written.
     written_in: String,
 }
 
-/// One of several values side by side.
+/// One of several concurrent values.
 #[derive(Serialize, ToSchema)]
 struct Sibling {
     #[schema(value_type = Json)]
@@ -68,24 +67,23 @@ struct Sibling {
 #[derive(Serialize, ToSchema)]
 pub(super) struct Items {
     items: Vec<Item>,
-    /// The `cursor` of the next page; null where there is none.
+    /// The `cursor` of the next page; null on the last page.
     #[schema(required)]
     next: Option<String>,
 }
 
-/// A write that replaced.
+/// The result of a PUT.
 #[derive(Serialize, ToSchema)]
 pub(super) struct Written {
     key: String,
-    /// What stands, where it may be another value: of `max` and `min` tables.
+    /// For `max` and `min` tables: the winning value, which may differ from the written one.
     #[schema(value_type = Json, required = false)]
     value: Json,
-    /// All that stands there, where the write has left others beside it: of `siblings` tables. The version names
-    /// them too.
+    /// For `siblings` tables: all values, if the write left others beside it. The version covers them too.
     #[schema(required = false)]
     siblings: Vec<Sibling>,
     version: String,
-    /// As of an item that is read.
+    /// The number of open conflicts, as in a read.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,
 }
@@ -98,7 +96,7 @@ pub(super) struct Operated {
     #[schema(value_type = Json)]
     value: Json,
     version: String,
-    /// As of an item that is read.
+    /// The number of open conflicts, as in a read.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,
 }
@@ -108,22 +106,22 @@ pub(super) struct Operated {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Operations {
-    /// Of a counter: by how much.
+    /// The amount to add to a counter.
     #[schema(required = false)]
     increment: i64,
-    /// Of a counter: by how much.
+    /// The amount to subtract from a counter.
     #[schema(required = false)]
     decrement: i64,
-    /// Of a set: elements, none of which is removed as well.
+    /// The elements to add to a set. They must not be in `remove`.
     #[schema(required = false, schema_with = elements)]
     add: Vec<Json>,
-    /// Of a set: elements.
+    /// The elements to remove from a set.
     #[schema(required = false, schema_with = elements)]
     remove: Vec<Json>,
-    /// Of a flag: true.
+    /// True to enable a flag.
     #[schema(required = false, schema_with = yes)]
     enable: bool,
-    /// Of a flag: true, and not together with `enable`.
+    /// True to disable a flag. It excludes `enable`.
     #[schema(required = false, schema_with = yes)]
     disable: bool,
 }

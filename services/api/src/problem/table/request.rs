@@ -1,4 +1,4 @@
-//! Maps the errors of homes, quorums and claims to their answers.
+//! These rows map the errors of homes, quorums and claims.
 
 use actix_web::http::StatusCode;
 use tombolo_actors::RequestError;

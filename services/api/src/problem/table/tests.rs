@@ -1,4 +1,4 @@
-//! Rows of the table that others rely on.
+//! These tests pin the rows that clients rely on.
 
 use tombolo_actors::{RequestError, Shortfall};
 use tombolo_causality::RegionId;
