@@ -15,7 +15,7 @@ use crate::peer_cache::PeerCache;
 use crate::view::{Outcome, Page, View};
 use crate::{assets, cluster, data, events, url};
 
-/// Whether the console may change anything.
+/// The console's permission to make changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
     /// Every form is refused with 403.

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// Notices that wait for their page. The oldest makes room.
+/// The most notices that wait for their page. The oldest is evicted first.
 const NOTICES_MAX: usize = 64;
 
 /// The last number given out, and the notices by number.

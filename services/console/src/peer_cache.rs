@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::backend::{Backend, Call, Reply};
 
-/// Cached answers. The one that was asked for longest ago makes room.
+/// The most cached answers. The entry with the oldest refresh is evicted first.
 const PEER_ANSWERS_MAX: usize = 128;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(900);
 const TIMEOUT: Duration = Duration::from_secs(3);

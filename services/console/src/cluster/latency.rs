@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::format;
 use crate::view::{Outcome, Section, View};
 
-/// One value per interval; `None` where nothing was measured.
+/// One value per interval; `None` if nothing was measured.
 type Samples = Vec<Option<f64>>;
 
 /// `GET /v1/series`.

@@ -164,12 +164,12 @@ impl State {
 }
 
 impl Link {
-    /// Whether changes flow over it.
+    /// Returns true if changes flow over the link.
     pub(super) fn is_connected(&self) -> bool {
         self.state <= State::Lagging
     }
 
-    /// Whether this end paused it. Only that end can resume it.
+    /// Returns true if this end paused the link. Only that end can resume it.
     pub(super) fn is_paused_here(&self) -> bool {
         self.state == State::Paused && self.reason().starts_with("paused here")
     }

@@ -19,7 +19,7 @@ struct Setting {
     key: String,
     value: String,
     source: String,
-    /// Whether regions are expected to differ in it.
+    /// True if the value is expected to differ between regions.
     per_region: bool,
     meaning: String,
 }
@@ -27,7 +27,7 @@ struct Setting {
 /// A setting whose value differs between regions.
 struct Difference<'a> {
     own: &'a Setting,
-    /// The setting in each peer; `None` where the peer's release lacks it.
+    /// The setting in each peer; `None` if the peer's release lacks it.
     others: Vec<Option<&'a Setting>>,
 }
 

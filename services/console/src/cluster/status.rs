@@ -63,7 +63,7 @@ impl Status {
         self.reports.iter().find(|it| it.name == from)?.links.iter().find(|link| link.peer == to)
     }
 
-    /// Whether `region` is this one, or directly connected to it.
+    /// Returns true if `region` is this one, or directly connected to it.
     pub(super) fn reaches(&self, region: &str) -> bool {
         region == self.own || self.link(&self.own, region).is_some_and(Link::is_connected)
     }
@@ -83,7 +83,7 @@ impl Status {
         links.collect()
     }
 
-    /// Whether a third region can carry changes to and from `peer`.
+    /// Returns true if a third region can relay changes to and from `peer`.
     pub(super) fn is_relayed(&self, peer: &str) -> bool {
         self.other_links_to(peer).iter().any(|(_, link)| link.is_connected())
     }

@@ -12,7 +12,7 @@ pub(super) fn if_match(call: Call, version: &str) -> Result<Call, Error> {
     Ok(call.header("if-match", format!("\"{version}\"")))
 }
 
-/// Words a failed condition for the operator, who never saw the condition.
+/// Explains a failed condition to the operator, who never saw the condition.
 pub(super) fn explained(error: Error) -> Error {
     reworded(
         error,

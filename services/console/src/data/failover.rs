@@ -122,7 +122,7 @@ impl<'a> Move<'a> {
 }
 
 impl Links {
-    /// Whether this region reaches both regions. It has no link to itself.
+    /// Returns true if this region reaches both regions. It has no link to itself.
     fn reach(&self, home: &str, to: &str) -> bool {
         self.links.iter().all(|link| link.state == "up" || (link.peer != home && link.peer != to))
     }

@@ -44,7 +44,7 @@ pub(super) fn alarms(
     alarms
 }
 
-/// Whether a peer's report on `link` adds to this region's own, more recent knowledge.
+/// Returns true if a peer's report on `link` adds to this region's own, more recent knowledge.
 fn is_news(status: &Status, link: &Link) -> bool {
     match link.state {
         State::Down | State::Paused if link.peer == status.own => false,
@@ -151,7 +151,7 @@ fn of_own_link(cx: &Context, status: &Status, link: &Link, tables: &[Table]) -> 
     alarm
 }
 
-/// A sentence that tells a cut link from a lost region, if a third region has reported.
+/// Returns a sentence that distinguishes a cut link from a lost region, if a third region has reported.
 fn second_opinion(status: &Status, peer: &str) -> String {
     let is_relayed = status.is_relayed(peer);
     let links = status.other_links_to(peer).into_iter();

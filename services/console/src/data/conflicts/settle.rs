@@ -26,7 +26,7 @@ struct Report {
 
 #[derive(Default)]
 struct Batch {
-    /// The version that the batch has made of each reviewed table, key and version.
+    /// Maps each reviewed table, key and version to the version that this batch last wrote.
     versions: BTreeMap<[String; 3], String>,
     /// Tables that did not answer. Each further call would wait as long again.
     unavailable: BTreeSet<String>,

@@ -117,7 +117,7 @@ impl Digests {
     }
 }
 
-/// Whether the data is surely small. The number of changes, unlike that of items, is known at once.
+/// Returns true if few changes were applied. Their number, unlike that of items, is known at once.
 pub(super) async fn are_cheap(cx: &Context) -> Result<bool, Error> {
     let Progress { version_vector } = cx.get("/v1/region").await?;
     Ok(version_vector.into_values().fold(0, u64::saturating_add) <= CHEAP_CHANGES)

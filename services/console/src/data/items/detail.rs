@@ -24,7 +24,7 @@ struct Detail<'a> {
     peers: Vec<(&'a str, String)>,
     history: History,
     conflicts_link: String,
-    /// Whether the item has changed since the refused text in the form was typed.
+    /// True if the item has changed since the operator typed the refused text.
     has_changed: bool,
 }
 

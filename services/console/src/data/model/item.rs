@@ -26,7 +26,7 @@ pub(in crate::data) struct Item {
     pub(crate) written_in: String,
     #[serde(default)]
     pub(crate) conflicts: u64,
-    /// Whether a counter has left its range.
+    /// True if a counter has left its range.
     #[serde(default)]
     pub(crate) clamped: bool,
 }
