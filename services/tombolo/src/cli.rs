@@ -1,4 +1,4 @@
-//! The command line.
+//! Defines the command line.
 
 mod asking;
 mod backups;
@@ -57,7 +57,7 @@ pub(crate) enum Command {
     Delete(Delete),
     /// List the items of a table in the order of their keys.
     Scan(Scan),
-    /// Write the items of a table to standard output, as `put --from` loads them.
+    /// Write the items of a table to standard output, in a format that `put --from` loads.
     Export(Export),
     /// Define, show, alter and drop tables.
     Tables(Tables),
@@ -69,14 +69,13 @@ pub(crate) enum Command {
     Links(Links),
     /// Show, add and remove the members of the cluster.
     Members(Members),
-    /// Show who regions are and how far they have come.
+    /// Show the identity and replication progress of regions.
     Regions(Regions),
     /// Show and settle conflicts.
     Conflicts(Conflicts),
-    /// Compare with every other region what is held, and repair what differs.
+    /// Compare the region's data with every other region, and repair differences.
     ///
-    /// Ends with 4 where something was different, and with 1 where a region could not be compared
-    /// with.
+    /// Exits with 4 if anything differed, and with 1 if a region could not be compared.
     Verify,
     /// Show the results of the region's latest comparisons, newest first.
     Verifications,
@@ -84,38 +83,38 @@ pub(crate) enum Command {
     Counts,
     /// Show the settings that a region runs with, and their sources.
     Settings,
-    /// Write a backup of a region while it runs.
+    /// Back up a running region.
     Backup(Backup),
-    /// Make a data directory go on from a backup, before a region is started on it.
+    /// Restore a data directory from a backup, before starting a region on it.
     Restore(Restore),
-    /// Find a way out for a region whose peers know another history of it.
+    /// Recover a region whose peers know another history of it.
     RecoverFork(RecoverFork),
     /// Watch regions and their links.
     Watch(Watch),
-    /// Prove the promises: run regions in a simulated world in which everything goes wrong.
+    /// Check the store's guarantees: run regions in a simulation that injects faults.
     Simulate(Simulate),
-    /// Print the completions of a shell.
+    /// Print a shell's completion script.
     Completions {
-        /// Which shell.
+        /// The shell.
         shell: Shell,
     },
 }
 
-/// How one region is run.
+/// The arguments of `tombolo serve`.
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
-    /// The settings file; `TOMBOLO__SECTION__KEY` in the environment overrides what it says.
+    /// The settings file. Environment variables named `TOMBOLO__SECTION__KEY` override it.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: PathBuf,
-    /// End when the process that started this one ends.
+    /// Exit when the parent process exits.
     #[arg(long, hide = true)]
     pub(crate) end_with_parent: bool,
 }
 
-/// How the demo is run.
+/// The arguments of `tombolo demo`.
 #[derive(Debug, Args)]
 pub(crate) struct Demo {
-    /// The regions, 1 to 9 of the fifteen places that are known (see --list).
+    /// The regions: 1 to 9 of the fifteen known places (see --list).
     #[arg(
         long,
         value_delimiter = ',',
@@ -126,38 +125,37 @@ pub(crate) struct Demo {
     /// Region i listens on this port + 10 i + 1 (API), + 2 (admin) and + 3 (replication).
     #[arg(long, default_value_t = 7400, value_name = "PORT")]
     pub(crate) base_port: u16,
-    /// Where the regions keep their data, a folder each.
+    /// The data directory. Each region gets a folder in it.
     #[arg(long, default_value = "tombolo-data", value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
-    /// Whether the links carry the measured latency between the places.
+    /// The latency of the links between regions.
     #[arg(long, value_enum, default_value_t = Distance::Real)]
     pub(crate) wan: Distance,
-    /// Start a region again when its process ends.
+    /// Restart a region when its process exits.
     #[arg(long)]
     pub(crate) restart: bool,
-    /// List the places and end.
+    /// List the places and exit.
     #[arg(long)]
     pub(crate) list: bool,
 }
 
-/// What lies between the regions of a demo.
+/// The latency between the regions of a demo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Distance {
-    /// The latency that was measured between the places.
+    /// The measured latency between the places.
     Real,
-    /// Nothing: loopback.
+    /// No added latency: loopback.
     None,
 }
 
-/// Prints what `shell` needs to complete this command line.
+/// Prints the completion script for `shell`.
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     let mut out = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);
     io::Write::write_all(&mut io::stdout().lock(), &out).context("cannot write to standard output")
 }
 
-/// Ends the process as the parser does for what it finds wrong itself: with the reason and the exit
-/// code of a wrong usage. For what can only be judged once all arguments are known.
+/// Exits with a usage error, as the parser does. Checks that need all arguments use this.
 pub(crate) fn misused(reason: &anyhow::Error) -> ! {
     Cli::command().error(ErrorKind::ValueValidation, format!("{reason:#}")).exit()
 }

@@ -1,7 +1,7 @@
-//! A client of the REST contract: what is asked, and what is answered, over connections it keeps.
+//! The REST client sends requests over persistent connections.
 //!
-//! Takes http only, follows no redirections, knows no proxies and repeats nothing by itself. Every
-//! wait and every answer is bounded.
+//! It supports only http, follows no redirects, uses no proxies and never retries. Response sizes are
+//! bounded, and so are waits unless a call opts out.
 
 mod address;
 mod problem;
@@ -20,23 +20,23 @@ pub(crate) use self::resource::Resource;
 pub(crate) use self::session::{Session, SessionSource};
 use crate::failure::Failure;
 
-/// How long it may take to be connected.
+/// The timeout for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long all of an answer may take: longer than a region waits for others by itself.
+/// The timeout for a whole response. It exceeds a region's own waits for its peers.
 const ANSWER_TIMEOUT: Duration = Duration::from_mins(2);
-/// The longest answer that is taken: a page of a scan, with room for the longest value.
+/// The largest accepted response: a page of a scan, plus the longest value.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 const SESSION: &str = "tombolo-session";
 
-/// See the module. Can be shared by threads.
+/// A REST client that threads can share.
 #[derive(Debug)]
 pub(crate) struct Client {
     agent: Agent,
     session: Session,
 }
 
-/// What is asked.
+/// One REST request.
 #[derive(Debug)]
 pub(crate) struct Call<'a> {
     method: &'static str,
@@ -48,50 +48,49 @@ pub(crate) struct Call<'a> {
 }
 
 impl<'a> Call<'a> {
-    /// Asks `method` of `resource` at `address`.
     pub(crate) fn new(method: &'static str, address: &'a Address, resource: Resource) -> Self {
         let timeout = Some(ANSWER_TIMEOUT);
         Self { method, address, resource, headers: Vec::new(), body: None, timeout }
     }
 
-    /// With these headers.
+    /// Adds headers.
     #[must_use]
     pub(crate) fn headers(mut self, headers: Vec<(&'static str, String)>) -> Self {
         self.headers.extend(headers);
         self
     }
 
-    /// With this JSON as its body.
+    /// Sets a JSON body.
     #[must_use]
     pub(crate) fn json(self, body: impl Into<Vec<u8>>) -> Self {
         self.body("application/json", body)
     }
 
-    /// With this body of that media type.
+    /// Sets a body and its media type.
     #[must_use]
     pub(crate) fn body(mut self, media: &str, body: impl Into<Vec<u8>>) -> Self {
         self.headers.push(("content-type", media.to_owned()));
         Self { body: Some(body.into()), ..self }
     }
 
-    /// Waits for the answer as long as it takes: for what goes through all that a region holds.
+    /// Removes the timeout, for requests that walk all of a region's data.
     #[must_use]
     pub(crate) fn patiently(self) -> Self {
         Self { timeout: None, ..self }
     }
 }
 
-/// What was answered to what was done.
+/// A successful response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    /// The body, JSON where there is one.
+    /// The body: JSON, or empty.
     pub(crate) body: String,
     url: String,
 }
 
 impl Reply {
-    /// The body as a `T`.
+    /// Parses the body.
     pub(crate) fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Failure> {
         let read = serde_json::from_str(&self.body);
         read.map_err(|error| Failure::Answer { url: self.url.clone(), detail: error.to_string() })
@@ -99,7 +98,7 @@ impl Reply {
 }
 
 impl Client {
-    /// A client that goes on with `session`, with so many connections at most that it keeps.
+    /// Creates a client that continues `session` and keeps at most `connections` idle connections per host.
     pub(crate) fn new(session: Session, connections: usize) -> Self {
         let config = Agent::config_builder()
             .http_status_as_error(false)
@@ -114,12 +113,11 @@ impl Client {
         Self { agent: config.into(), session }
     }
 
-    /// The session that it goes on with.
     pub(crate) fn session(&self) -> &Session {
         &self.session
     }
 
-    /// Asks. What is refused is a failure.
+    /// Sends a request. Any status but 2xx is a failure.
     pub(crate) fn ask(&self, call: Call<'_>) -> Result<Reply, Failure> {
         let url = format!("{}{}", call.address, call.resource.target());
         let is_read = call.method == "GET";

@@ -1,4 +1,4 @@
-//! The commands that ask a region, or see to its directory, one a file, and how they end.
+//! Dispatches the commands that call a region or work on its data directory, and reports their failures.
 
 mod backups;
 mod conflicts;
@@ -29,7 +29,7 @@ use crate::client::{Client, Session};
 use crate::failure::Failure;
 use crate::output::Printer;
 
-/// What every command has.
+/// The options, client and printer that every command uses.
 #[derive(Debug)]
 pub(crate) struct Desk<'a> {
     pub(crate) asking: &'a Asking,
@@ -37,7 +37,7 @@ pub(crate) struct Desk<'a> {
     pub(crate) printer: Printer,
 }
 
-/// Does what `command` says, and says what became of it.
+/// Runs `command`, reports any failure and returns the exit code.
 pub(crate) fn run(asking: &Asking, command: &Command) -> ExitCode {
     match done(asking, command) {
         Ok(()) => ExitCode::SUCCESS,
@@ -80,13 +80,12 @@ fn done(asking: &Asking, command: &Command) -> Result<(), Failure> {
         | Command::Completions { .. } => Ok(()),
     };
     let flushed = desk.printer.flush().map_err(Failure::Output);
-    // What was seen and written is kept also where the command failed half way.
+    // Save the session even if the command failed halfway.
     let kept = desk.client.session().keep();
     done.and(flushed).and(kept)
 }
 
-/// Says on standard error why something was not done; a region's refusal is passed on to programs
-/// as it came.
+/// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.
 fn tell(format: Format, failure: &Failure) {
     let text = match failure {
         Failure::Refused(problem) if format == Format::Json => problem.text.clone(),
@@ -94,6 +93,6 @@ fn tell(format: Format, failure: &Failure) {
         _ => None,
     };
     let text = text.unwrap_or_else(|| format!("tombolo: {}", with_causes(failure)));
-    // With standard error gone there is nobody left to tell.
+    // A failed write to standard error cannot be reported.
     writeln!(io::stderr(), "{text}").ok();
 }

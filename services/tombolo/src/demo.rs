@@ -1,8 +1,6 @@
-//! `tombolo demo`: a cluster on this machine, each region a process of its own, with the measured
-//! distances between them.
+//! `tombolo demo` runs a cluster on this machine, with one process per region and measured latencies.
 //!
-//! This process holds the relay through which the regions reach each other, and starts and ends
-//! them; they know nothing of either.
+//! This process starts and stops the regions and hosts the relay between them. They are unaware of both.
 
 mod plan;
 mod regions;
@@ -26,7 +24,7 @@ pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
         return list();
     }
     let plan = Plan::new(arguments).unwrap_or_else(|error| misused(&error));
-    // The relay has two connections for each of a link; each region raises its own limit.
+    // The relay needs two sockets per connection. Each region raises its own limit.
     open_files::raise_limit();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(demo(&plan))
@@ -34,7 +32,7 @@ pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
 
 async fn demo(plan: &Plan) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot catch signals")?;
-    // Another demo in the same folder keeps its settings: it may have to start regions again.
+    // Lock the folder first: a demo that already runs there needs its settings files for restarts.
     let _folder = RealDisk::open(plan.data_dir())?;
     let relay = plan.relay()?;
     fs::create_dir_all(plan.backups())
@@ -63,7 +61,7 @@ fn list() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What a demo cannot be made of.
+/// Refuses an invalid list of regions.
 fn check(arguments: &Demo) -> anyhow::Result<()> {
     let count = arguments.regions.len();
     if !(1..=9).contains(&count) {

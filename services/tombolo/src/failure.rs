@@ -1,4 +1,4 @@
-//! Why a command that asks a region did not do what it was asked to, and its exit code.
+//! Defines the failures of commands and their exit codes.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,22 +11,22 @@ use tombolo_topology::settings::SettingsError;
 use crate::client::Problem;
 use crate::files::{FileError, Position};
 
-/// See the module.
+/// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// The arguments do not go together, or one of them means nothing.
+    /// The arguments conflict, or one is invalid.
     #[error("{detail}")]
     Usage {
-        /// How.
+        /// The explanation.
         detail: String,
     },
-    /// An argument holds what no header can.
+    /// An argument is not a valid header value.
     #[error("the header {name} cannot hold that")]
     Header {
-        /// Which header.
+        /// The header's name.
         name: &'static str,
     },
-    /// The region refused it.
+    /// The region refused the request.
     #[error("{0}")]
     Refused(Problem),
     /// A failure, and what to do about it.
@@ -37,56 +37,56 @@ pub(crate) enum Failure {
         /// The next step, for people.
         advice: String,
     },
-    /// Nobody was reached, so nothing was done.
+    /// The connection failed, so the request had no effect.
     #[error("{url} cannot be reached: {source}")]
     Unreachable {
-        /// What was asked for.
+        /// The request's URL.
         url: String,
-        /// Why.
+        /// The cause.
         source: Box<ureq::Error>,
     },
-    /// It was asked and not answered.
+    /// The request was sent, but no response arrived.
     #[error("{url} did not answer{}: {source}", if *is_read { "" } else { "; what was asked may have been done" })]
     Unanswered {
-        /// What was asked for.
+        /// The request's URL.
         url: String,
-        /// Whether nothing was to be changed.
+        /// True if the request changes nothing.
         is_read: bool,
-        /// Why.
+        /// The cause.
         source: Box<ureq::Error>,
     },
-    /// The answer is none of this contract.
+    /// The response violates the REST contract.
     #[error("the answer of {url} is not understood: {detail}")]
     Answer {
-        /// What was asked for.
+        /// The request's URL.
         url: String,
-        /// Why.
+        /// The explanation.
         detail: String,
     },
-    /// What should be sent cannot be read.
+    /// The input cannot be read.
     #[error("{what} cannot be read: {source}")]
     Input {
         /// The file, or standard input.
         what: String,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
-    /// A file of items cannot be taken; nothing of it was written.
+    /// A file of items is invalid; none of it was written.
     #[error("{name}: {error}")]
     File {
         /// The file, or standard input.
         name: String,
-        /// Why, and where.
+        /// The fault and its position.
         error: FileError,
     },
     /// Not all entries of a file were written.
     #[error("{failed} of {seen} entries were not written")]
     Partly {
-        /// How many were not.
+        /// The number of entries not written.
         failed: u64,
-        /// How many were read.
+        /// The number of entries read.
         seen: u64,
-        /// The largest exit code of those.
+        /// The largest exit code of the failures.
         code: u8,
     },
     /// A load ended early: the region was gone, full or overloaded, or failed.
@@ -100,36 +100,36 @@ pub(crate) enum Failure {
         /// The largest exit code of the failures.
         code: u8,
     },
-    /// The session's token cannot be read or kept.
+    /// The session token cannot be read or saved.
     #[error("the session in {} cannot be read or kept: {source}", file.display())]
     Session {
-        /// Its file.
+        /// The token file.
         file: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
-    /// Several regions were asked, and this one's failure is already told.
+    /// At least one region failed, and the failure is already reported.
     #[error("not every region answered")]
     Some {
         /// Its exit code.
         code: u8,
     },
-    /// Regions did not hold the same; what could be repaired is.
+    /// The regions' data differed, and was repaired as far as possible.
     #[error("not all regions held the same")]
     Different,
-    /// Not all regions could be compared with.
+    /// Some regions could not be compared.
     #[error("not all regions could be compared with")]
     NotCompared,
-    /// The settings of the region cannot be taken.
+    /// The region's settings cannot be loaded.
     #[error("{0}")]
     Settings(#[source] SettingsError),
     /// A data directory was not restored.
     #[error("{0}")]
     Restore(#[from] NotRestored),
-    /// Peers cannot be asked.
+    /// The runtime for contacting peers cannot start.
     #[error("peers cannot be asked: {0}")]
     Runtime(#[source] io::Error),
-    /// No way out of a fork was found.
+    /// Fork recovery failed.
     #[error("{0}")]
     Recover(#[from] NotRecovered),
     /// The answer cannot be written to standard output.
@@ -138,7 +138,7 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// What became of a request whose answer did not come.
+    /// Classifies a transport error by whether the request may have been sent.
     pub(crate) fn of_transport(url: &str, is_read: bool, error: ureq::Error) -> Self {
         use ureq::{Error, Timeout};
         let unconnected = match &error {
@@ -163,7 +163,7 @@ impl Failure {
         }
     }
 
-    /// 1 failed, 2 wrong usage, 3 not found, 4 refused or in conflict, 5 unreachable.
+    /// Returns the exit code: 1 failed, 2 wrong usage, 3 not found, 4 refused or in conflict, 5 unreachable.
     pub(crate) fn code(&self) -> u8 {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
@@ -186,13 +186,13 @@ impl Failure {
         }
     }
 
-    /// Whether whoever reads the output has simply had enough of it.
+    /// Returns true if the reader of the output has closed the pipe.
     pub(crate) fn is_nobody_listening(&self) -> bool {
         matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }
 }
 
-/// Whether a name has no address: the standard library has no kind of its own for that.
+/// Returns true if name resolution failed. The standard library has no error kind for that.
 fn is_unresolved(error: &io::Error) -> bool {
     error.to_string().starts_with("failed to lookup address information")
 }
@@ -230,7 +230,7 @@ mod tests {
         let io = |kind: io::ErrorKind| ureq::Error::Io(kind.into());
         assert_eq!(code(io(io::ErrorKind::ConnectionRefused)), 5);
         assert_eq!(code(ureq::Error::HostNotFound), 5);
-        // No name has an empty part, so that nobody is asked for it.
+        // An empty label is invalid, so no DNS query is sent.
         let unresolved = ("a..b", 1).to_socket_addrs().unwrap_err();
         assert_eq!(code(ureq::Error::Io(unresolved)), 5);
         assert_eq!(code(ureq::Error::Timeout(ureq::Timeout::Connect)), 5);

@@ -1,4 +1,4 @@
-//! Logs go to standard error; what a command answers goes to standard output.
+//! Logs go to standard error; a command's results go to standard output.
 
 use std::io::{self, Write as _};
 
@@ -8,7 +8,7 @@ use tracing_subscriber::EnvFilter;
 
 /// Starts logging as the settings say.
 pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
-    // To the library a client that sends no HTTP is an error: anybody could fill the log with it.
+    // actix logs invalid HTTP as an error, which would let any client fill the log.
     let of_clients = if settings.level < LogLevel::Debug { "off" } else { settings.level.as_str() };
     let filter = format!("{},actix_http::h1::dispatcher={of_clients}", settings.level.as_str());
     let filter = EnvFilter::try_new(filter)?;
@@ -20,13 +20,13 @@ pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
     started.map_err(|error| anyhow::anyhow!("logging cannot start: {error}"))
 }
 
-/// Says why the command failed, cause by cause.
+/// Prints an error with its causes.
 pub(crate) fn complain(error: &anyhow::Error) {
-    // With standard error gone there is nobody left to tell.
+    // A failed write to standard error cannot be reported.
     writeln!(io::stderr(), "tombolo: {}", with_causes(&**error)).ok();
 }
 
-/// A line of the answer, on standard output.
+/// Prints and flushes a line on standard output.
 pub(crate) fn say(line: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "{line}")?;

@@ -1,5 +1,5 @@
-//! The tombolo binary: `serve` runs one region, `demo` a cluster of them on this machine, and the
-//! other commands ask a region that runs.
+//! The tombolo binary: `serve` runs one region, `demo` runs a local cluster, and most other commands are
+//! clients of a running region.
 
 mod cli;
 mod client;
@@ -20,8 +20,7 @@ use clap::Parser;
 
 use crate::cli::{Cli, Command};
 
-/// Values are allocated by the threads that serve and freed by those that write: an allocator that
-/// is good at that is worth its weight here.
+/// Serving threads allocate values and writing threads free them. This allocator handles that well.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,4 +1,4 @@
-//! What a command answers, on standard output: tables for people, JSON for programs.
+//! Prints a command's results to standard output: tables for people, JSON for programs.
 
 mod cell;
 mod grid;
@@ -11,7 +11,7 @@ pub(crate) use self::cell::{brief, plain};
 pub(crate) use self::grid::Grid;
 use crate::cli::Format;
 
-/// See the module. What is written appears when it is flushed, in any case at its end.
+/// Buffered standard output. Text appears when the printer is flushed or dropped.
 #[derive(Debug)]
 pub(crate) struct Printer {
     pub(crate) format: Format,
@@ -23,7 +23,6 @@ impl Printer {
         Self { format, out: BufWriter::new(io::stdout()) }
     }
 
-    /// Whether people look at the output as it comes.
     pub(crate) fn is_terminal(&self) -> bool {
         self.out.get_ref().is_terminal()
     }
@@ -33,12 +32,12 @@ impl Printer {
         writeln!(self.out, "{line}")
     }
 
-    /// Where to write what is no line.
+    /// Returns the underlying writer.
     pub(crate) fn out(&mut self) -> &mut impl io::Write {
         &mut self.out
     }
 
-    /// Writes a table: its head where none was written yet, and its rows.
+    /// Writes a table's pending rows, preceded by its header the first time.
     pub(crate) fn grid<const N: usize>(&mut self, grid: &mut Grid<N>) -> io::Result<()> {
         grid.write(&mut self.out)
     }
@@ -48,14 +47,13 @@ impl Printer {
         self.out.write_all(b"\x1b[H\x1b[2J")
     }
 
-    /// Lets what was written appear.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
     }
 }
 
-/// A bar on standard error, where that is a terminal: bytes of so many, or a count where nobody
-/// knows how many.
+/// Creates a progress bar on standard error, if that is a terminal. Without a total in `bytes` it is a
+/// spinner.
 pub(crate) fn progress(bytes: Option<u64>) -> ProgressBar {
     let (template, bar) = match bytes {
         Some(bytes) => ("{bar:40} {bytes}/{total_bytes}, {msg}", ProgressBar::new(bytes)),

@@ -1,4 +1,4 @@
-//! `tombolo serve`: one region, until it is told to end or its disk fails.
+//! `tombolo serve` runs one region until it gets a shutdown signal or fails.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -15,14 +15,14 @@ use crate::logging;
 use crate::open_files;
 use crate::signals::Signals;
 
-/// What is printed before a region's addresses once it takes requests.
+/// The word printed before a region's addresses once it accepts requests.
 pub(crate) const READY: &str = "ready";
 
 pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
     let mut settings = Settings::load(&arguments.config, std::env::vars_os())?;
     logging::start(&settings.log)?;
     open_files::raise_limit();
-    // The HTTP listeners leave no more than that for connections that have not said who they are.
+    // The HTTP listeners leave only this share of descriptors for unauthenticated connections.
     let strangers = &mut settings.replication.unauthenticated_connections_max;
     *strangers = open_files::share(UNAUTHENTICATED_DIVISOR).min(*strangers);
     if arguments.end_with_parent {
@@ -35,13 +35,12 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
     actix::System::new().block_on(serve(settings))
 }
 
-/// With the directory that it is about, and what to do where that is always the same.
+/// Adds the data directory and any standard advice to a startup error.
 ///
-/// Nobody is told to move a directory away: whether other regions have all that is in it cannot be known
-/// here.
+/// The advice never suggests removing the directory: other regions may lack some of its data.
 fn explained(error: StartError, directory: &Path) -> anyhow::Error {
     let advice = match &error {
-        // It names what it found and expected.
+        // These errors explain themselves.
         StartError::Storage(StorageError::Foreign { .. } | StorageError::HalfRestored) => None,
         StartError::Storage(error) if error.is_newer_release() => {
             Some("a newer release wrote it, and it is whole; start that release or a later one")
@@ -86,7 +85,7 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
     let region = match started {
         Some(Ok(region)) => region,
         ended => {
-            // Before it is said why, which is then the last line.
+            // Stop the listeners first, so that the error is the last line printed.
             waiting.stop().await;
             return match ended {
                 Some(Err(error)) => Err(explained(error, &directory)),

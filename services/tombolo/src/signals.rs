@@ -1,4 +1,4 @@
-//! Being told to end.
+//! Catches shutdown signals.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -10,14 +10,14 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
-    /// Catches them from now on.
+    /// Installs the handlers.
     pub(crate) fn catch() -> std::io::Result<Self> {
         let interrupt = signal(SignalKind::interrupt())?;
         let terminate = signal(SignalKind::terminate())?;
         Ok(Self { interrupt, terminate })
     }
 
-    /// The next one.
+    /// Waits for the next signal.
     pub(crate) async fn next(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}

@@ -1,7 +1,7 @@
-//! `tombolo simulate`: worlds by their seeds, and what came of them.
+//! `tombolo simulate` runs seeded worlds and reports their outcomes.
 //!
-//! Exit code 0 where every promise held, or every planted bug was found; 1 where not; 2 for a usage
-//! that cannot be.
+//! It exits with 0 if every guarantee held or every planted bug was found, with 2 on wrong usage, and with 1
+//! otherwise.
 
 use std::io::{self, Write as _};
 use std::ops::Range;
@@ -21,24 +21,24 @@ use crate::cli::Simulate;
 use crate::logging;
 use crate::output::{Grid, progress};
 
-/// How many failing worlds are told of in full.
+/// The number of failing worlds that are reported in full.
 const TOLD: usize = 3;
 
-/// How much of a failing world's history is told, in lines from its end.
+/// The number of lines printed from the end of a failing world's history.
 const HISTORY_LINES: usize = 60;
 
-/// From so many worlds on everything must have happened at least once.
+/// A swarm of at least this many worlds must cover every fault and path.
 const COMPLETE_FROM: u64 = 1_000;
 
-/// The same for the paths of the strategies.
+/// A run of at least this many worlds must cover every path of the strategies.
 const STRATEGIES_COMPLETE_FROM: u64 = 100;
 
-/// In how many worlds at most a planted bug must be found.
+/// A planted bug must be found within this many worlds.
 const HUNTED: u64 = 500;
 
 pub(crate) fn run(arguments: &Simulate) -> ExitCode {
-    // What panics in a world is told as what it breaks; and a database on a disk that has lied may
-    // panic while it is opened, which is caught.
+    // Silence panics. A world reports them as violations, and catches those of a database that opens on a
+    // corrupted disk.
     std::panic::set_hook(Box::new(|_| {}));
     let without = match faults(&arguments.without) {
         Ok(without) => without,
@@ -82,7 +82,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     match told {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
-        // Whoever reads has had enough, and was not told whether everything held.
+        // The reader closed the pipe before it got the verdict.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
         Err(error) => {
             logging::complain(
@@ -141,10 +141,10 @@ fn many(
     let last = Mutex::new((Instant::now(), 0));
     let told = |tally: &Tally| {
         let Ok(mut last) = last.lock() else { return };
-        // Said at once: a long run can be followed, and ended.
+        // Report failures at once, so that the user can follow a long run and stop it.
         for failed in &tally.failed[last.1..] {
             let found = brief(&failed.violation.to_string());
-            // Who has closed stderr is told at the end.
+            // If standard error is closed, the final report still counts the failure.
             bar.suspend(|| writeln!(io::stderr(), "seed {}: {found}", failed.seed)).ok();
         }
         last.1 = tally.failed.len();
@@ -168,7 +168,7 @@ fn many(
     Ok(tally.failed.is_empty() && complete)
 }
 
-/// A bar on standard error, where that is a terminal, which counts up to `count`.
+/// Creates a progress bar up to `count` on standard error, if that is a terminal.
 fn counting(count: u64, what: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {what}"));
     progress(Some(count)).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
@@ -213,7 +213,7 @@ fn tell(tally: &Tally, took: Duration) -> io::Result<()> {
     )
 }
 
-/// The smallest world in which the same breaks, its history, and how to see it again.
+/// Shrinks a failing world, and prints its history and the command that reproduces it.
 fn explain(arguments: &Simulate, plan: &Plan, failed: &Failed) -> io::Result<()> {
     let bar = progress(None);
     bar.set_message(format!("looks for the smallest world in which seed {} breaks", failed.seed));
@@ -266,7 +266,7 @@ fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
     Ok(all)
 }
 
-/// Hunts all of them, some beside each other.
+/// Searches for all planted bugs in parallel.
 fn hunted(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, Caught)> {
     let bar = counting(Mutant::ALL.len() as u64, "planted bugs found");
     let next = AtomicUsize::new(0);

@@ -1,4 +1,4 @@
-//! What commands that ask a region have in common: whom they ask, how, and how they answer.
+//! Defines the options that client commands share: addresses, consistency and output format.
 
 use clap::{Args, ValueEnum};
 
@@ -7,7 +7,7 @@ use crate::client::{Address, SessionSource};
 /// The API of the first region of a demo.
 pub(crate) const DEFAULT_URL: &str = "http://127.0.0.1:7401";
 
-/// Whom to ask, and how to answer.
+/// The addresses, the session and the output format.
 #[derive(Debug, Args)]
 pub(crate) struct Asking {
     /// The region's API.
@@ -20,10 +20,10 @@ pub(crate) struct Asking {
         help_heading = ASKING
     )]
     pub(crate) url: Address,
-    /// The region's admin listener; where it is not named, the port after that of --url.
+    /// The region's admin listener. Defaults to the port after that of --url.
     #[arg(long, global = true, env = "TOMBOLO_ADMIN_URL", value_name = "URL", help_heading = ASKING)]
     admin_url: Option<Address>,
-    /// The session to go on with: its token, or @FILE, which is read and then holds the new one.
+    /// The session to continue: its token, or @FILE, which is read and then updated with the new token.
     #[arg(long, global = true, value_name = "TOKEN|@FILE", help_heading = ASKING)]
     pub(crate) session: Option<SessionSource>,
     /// Tables for people, or JSON for programs.
@@ -39,17 +39,17 @@ pub(crate) struct Asking {
     pub(crate) output: Format,
 }
 
-/// Over these options in the help.
+/// The heading of these options in the help.
 const ASKING: &str = "Asking a region";
 
 impl Asking {
-    /// Where the region's operators ask.
+    /// Returns the address of the admin listener.
     pub(crate) fn admin(&self) -> Address {
         self.admin_url.clone().unwrap_or_else(|| self.url.next_port())
     }
 }
 
-/// How a command answers.
+/// The output format of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     /// For people.
@@ -58,25 +58,25 @@ pub(crate) enum Format {
     Json,
 }
 
-/// What a read promises. What is not named is left to the region.
+/// The options of a read. The region chooses the defaults.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Reading {
     /// eventual, `read_your_writes`, `monotonic_reads`, session, bounded, quorum or strong.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
-    /// How long the region may wait until it can keep that promise.
+    /// The longest time that the region may wait to meet the consistency level.
     #[arg(long, value_name = "MS")]
     pub(crate) wait_ms: Option<u64>,
-    /// How old what is read may be. Implies --consistency bounded.
+    /// The maximum staleness of the data. Implies --consistency bounded.
     #[arg(long, value_name = "MS")]
     pub(crate) max_staleness_ms: Option<u64>,
-    /// How many regions to ask. Implies --consistency quorum.
+    /// The number of regions to read from. Implies --consistency quorum.
     #[arg(short, long, value_name = "N")]
     pub(crate) r: Option<u64>,
 }
 
 impl Reading {
-    /// As parameters of a request.
+    /// Returns the query parameters.
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         let implied = self.max_staleness_ms.map(|_| "bounded").or(self.r.map(|_| "quorum"));
         named([
@@ -88,22 +88,22 @@ impl Reading {
     }
 }
 
-/// What a write promises, and on what condition it is done.
+/// The write concern and the conditions of a write.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Writing {
-    /// How many regions must have it durably.
+    /// The number of regions that must store the write durably.
     #[arg(short, long, value_name = "N")]
     pub(crate) w: Option<u64>,
-    /// How long that may take.
+    /// The longest wait for those regions.
     #[arg(long, value_name = "MS")]
     pub(crate) timeout_ms: Option<u64>,
-    /// Do it once, however often it is asked for with this key.
+    /// Apply the write once, however often it is sent with this key.
     #[arg(long, value_name = "KEY")]
     pub(crate) idempotency_key: Option<String>,
-    /// Only if this is the item's version.
+    /// Write only if the item has this version.
     #[arg(long, value_name = "VERSION", conflicts_with = "if_absent")]
     pub(crate) if_match: Option<String>,
-    /// Only if there is no such item.
+    /// Write only if the item does not exist.
     #[arg(long)]
     pub(crate) if_absent: bool,
     /// Decide --if-absent for all regions: only one such claim of a key succeeds.
@@ -112,7 +112,7 @@ pub(crate) struct Writing {
 }
 
 impl Writing {
-    /// As parameters of a request.
+    /// Returns the query parameters.
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         named([
             ("w", self.w.map(|number| number.to_string())),
@@ -121,7 +121,7 @@ impl Writing {
         ])
     }
 
-    /// As headers of a request.
+    /// Returns the request headers.
     pub(crate) fn headers(&self) -> Vec<(&'static str, String)> {
         named([
             ("idempotency-key", self.idempotency_key.clone()),

@@ -8,18 +8,18 @@ use encoding_rs::Encoding;
 use super::asking::{Reading, Writing};
 use crate::files::{Cells, ReadOptions};
 
-/// Which item to read.
+/// The item to read.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
-    /// Its table.
+    /// The table.
     pub(crate) table: String,
-    /// Its key.
+    /// The item's key.
     pub(crate) key: String,
     #[command(flatten)]
     pub(crate) reading: Reading,
 }
 
-/// What to write: one item, or all of a file.
+/// The item or the file of items to write.
 #[derive(Debug, Args)]
 pub(crate) struct Put {
     /// The table.
@@ -30,7 +30,7 @@ pub(crate) struct Put {
     /// Its value as JSON; - reads it from standard input, @FILE from a file.
     #[arg(value_name = "VALUE|-|@FILE", allow_hyphen_values = true)]
     pub(crate) value: Option<String>,
-    /// VALUE is a text and not JSON: it is stored as a string.
+    /// Store VALUE as a string instead of parsing it as JSON.
     #[arg(long, requires = "value")]
     pub(crate) string: bool,
     /// Load the items of this file (- for standard input): JSON, saved answers of a region, or a
@@ -43,7 +43,7 @@ pub(crate) struct Put {
     pub(crate) writing: Writing,
 }
 
-/// How a file is loaded.
+/// The options for loading a file.
 #[derive(Debug, Args)]
 pub(crate) struct Loading {
     /// Show what would be written, and write nothing.
@@ -60,11 +60,11 @@ pub(crate) struct Loading {
     encoding: Option<&'static Encoding>,
 }
 
-/// Over these options in the help.
+/// The heading of these options in the help.
 const LOADING: &str = "Loading a file";
 
 impl Loading {
-    /// The same for the reader of files.
+    /// Returns the options for the file reader.
     pub(crate) fn options(&self) -> ReadOptions {
         let cells = if self.all_strings { Cells::Texts } else { Cells::ByLook };
         ReadOptions { key: self.key_column.clone(), encoding: self.encoding, cells }
@@ -76,12 +76,12 @@ fn encoding(name: &str) -> Result<&'static Encoding, String> {
     known.ok_or_else(|| "no encoding has this name; try utf-8, utf-16le or windows-1252".to_owned())
 }
 
-/// What to change of an item.
+/// The item to change, and the operations.
 #[derive(Debug, Args)]
 pub(crate) struct Patch {
-    /// Its table.
+    /// The table.
     pub(crate) table: String,
-    /// Its key.
+    /// The item's key.
     pub(crate) key: String,
     /// The operations as JSON, such as {"increment":3}; - reads them from standard input, @FILE
     /// from a file.
@@ -94,18 +94,18 @@ pub(crate) struct Patch {
     pub(crate) writing: Writing,
 }
 
-/// Which item to delete.
+/// The item to delete.
 #[derive(Debug, Args)]
 pub(crate) struct Delete {
-    /// Its table.
+    /// The table.
     pub(crate) table: String,
-    /// Its key.
+    /// The item's key.
     pub(crate) key: String,
     #[command(flatten)]
     pub(crate) writing: Writing,
 }
 
-/// Which items to list.
+/// The items to list.
 #[derive(Debug, Args)]
 pub(crate) struct Scan {
     /// The table.
@@ -113,25 +113,25 @@ pub(crate) struct Scan {
     /// Only keys that begin with this.
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
-    /// Only keys from this one on, itself included.
+    /// Only this key and later ones.
     #[arg(long, value_name = "KEY")]
     pub(crate) from: Option<String>,
     /// Only keys before this one.
     #[arg(long, value_name = "KEY")]
     pub(crate) to: Option<String>,
-    /// At most so many items; all of them where it is not said.
+    /// The maximum number of items. Defaults to all.
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
     #[command(flatten)]
     pub(crate) reading: Reading,
 }
 
-/// What to export, and as what.
+/// The items to export, and the format.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]
     pub(crate) items: Scan,
-    /// How the file is written.
+    /// The file format.
     #[arg(long, value_enum, default_value_t = FileFormat::Json, value_name = "FORMAT")]
     pub(crate) format: FileFormat,
 }

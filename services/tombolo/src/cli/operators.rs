@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use super::Strategy;
 use crate::client::Address;
 
-/// What to do with tables: without a word, list them.
+/// The action on tables. The default lists them.
 #[derive(Debug, Args)]
 pub(crate) struct Tables {
     #[command(subcommand)]
@@ -18,37 +18,37 @@ pub(crate) struct Tables {
 pub(crate) enum TableAction {
     /// List all tables.
     List,
-    /// Show the definition of one.
+    /// Show a table's definition.
     Show {
-        /// Its name.
+        /// The table's name.
         name: String,
     },
-    /// Define one; repeating the same definition changes nothing.
+    /// Define a table. Repeating the same definition changes nothing.
     Define(Define),
-    /// Change the strategy or the default consistency of one, while it is in use.
+    /// Change a table's strategy or default consistency while it is in use.
     Alter(Alter),
-    /// Drop one and everything in it.
+    /// Drop a table and all its items.
     Drop {
-        /// Its name.
+        /// The table's name.
         name: String,
     },
 }
 
-/// A table's definition. What is not named is left to the region.
+/// A table's definition. The region chooses the defaults.
 #[derive(Debug, Args)]
 pub(crate) struct Define {
-    /// Its name.
+    /// The table's name.
     pub(crate) name: String,
-    /// What its items are: register, counter, …
+    /// The data type of its items: register, counter, …
     #[arg(long, value_name = "TYPE")]
     pub(crate) r#type: String,
-    /// What decides between concurrent writes: `last_write_wins`, merge, …
+    /// The resolver for concurrent writes: `last_write_wins`, merge, …
     #[arg(long, value_name = "NAME")]
     pub(crate) resolver: Option<String>,
     /// The regions that hold it.
     #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
     pub(crate) regions: Option<Vec<String>>,
-    /// The consistency of reads that ask for none.
+    /// The default consistency of reads.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
     /// The resolvers of a document's fields, a JSON object.
@@ -61,16 +61,16 @@ pub(crate) struct Define {
 /// The changes to a table. Everything else stays as it is.
 #[derive(Debug, Args)]
 pub(crate) struct Alter {
-    /// Its name.
+    /// The table's name.
     pub(crate) name: String,
-    /// The consistency of reads that ask for none.
+    /// The default consistency of reads.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
     #[command(flatten)]
     pub(crate) strategy: Strategy,
 }
 
-/// What to do with links: without a word, list them.
+/// The action on links. The default lists them.
 #[derive(Debug, Args)]
 pub(crate) struct Links {
     #[command(subcommand)]
@@ -90,19 +90,19 @@ pub(crate) enum LinkAction {
         /// The other region.
         peer: String,
     },
-    /// Let it go on.
+    /// Resume traffic with a peer.
     Resume {
         /// The other region.
         peer: String,
     },
-    /// Begin to compare with a peer all that both hold, and to repair what differs.
+    /// Start comparing all data with a peer and repairing differences.
     Resync {
         /// The other region.
         peer: String,
     },
 }
 
-/// What to do with members: without a word, list them.
+/// The action on members. The default lists them.
 #[derive(Debug, Args)]
 pub(crate) struct Members {
     #[command(subcommand)]
@@ -115,48 +115,48 @@ pub(crate) enum MemberAction {
     List,
     /// Add a region; it starts with an empty directory.
     Add {
-        /// Its name.
+        /// The region's name.
         region: String,
-        /// Where the others dial it.
+        /// The replication address that other regions connect to.
         #[arg(value_name = "HOST:PORT")]
         replication: String,
     },
     /// Remove a region.
     Remove {
-        /// Its name.
+        /// The region's name.
         region: String,
-        /// It is gone for good, and its disk with it: nobody waits for what it alone may know.
+        /// The region and its disk are permanently gone: do not wait for changes that only it may hold.
         #[arg(long)]
         lost: bool,
     },
-    /// Let this region and those it hears agree alone, after the majority was lost.
+    /// Let this region and those it reaches agree alone, after the majority was lost.
     ///
     /// Make sure first that the other regions are down, and not only cut off. They stay members.
     Promote,
 }
 
-/// Whom to ask who they are.
+/// The regions to describe.
 #[derive(Debug, Args)]
 pub(crate) struct Regions {
-    /// The regions; that of --url where none is named.
+    /// The regions. Defaults to --url.
     #[arg(value_name = "URL")]
     pub(crate) urls: Vec<Address>,
 }
 
-/// What to do with conflicts: without a word, list them.
+/// The action on conflicts. The default lists them.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Conflicts {
-    /// Only those of this table.
+    /// Only conflicts in this table.
     #[arg(long, value_name = "TABLE")]
     pub(crate) table: Option<String>,
-    /// Only those of items with this key.
+    /// Only conflicts of items with this key.
     #[arg(long, value_name = "KEY")]
     pub(crate) key: Option<String>,
-    /// Only those that are open, or were restored or dismissed.
+    /// Only conflicts in this state: open, restored or dismissed.
     #[arg(long, value_name = "STATE")]
     pub(crate) state: Option<String>,
-    /// At most so many; all of them where it is not said.
+    /// The maximum number of conflicts. Defaults to all.
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
     #[command(subcommand)]
@@ -165,41 +165,41 @@ pub(crate) struct Conflicts {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConflictAction {
-    /// Let the value that lost stand.
+    /// Restore the value that lost.
     Restore {
         /// The conflict.
         id: String,
     },
-    /// Take back what restored or dismissed it.
+    /// Undo a restore or a dismissal.
     Undo {
         /// The conflict.
         id: String,
     },
-    /// Let it be as it is, and close the conflict.
+    /// Keep the current value and close the conflict.
     Dismiss {
         /// The conflict.
         id: String,
     },
 }
 
-/// What to watch.
+/// Watch regions and their links.
 ///
-/// Asks every region once in each interval who it is and how its links are, and draws that anew;
-/// where standard output is no terminal, one below the other.
+/// Polls each region's status and links once per interval, and redraws the screen. If standard output is not
+/// a terminal, each result is appended.
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
-    /// The admin listeners of the regions; that of --admin-url where none is named.
+    /// The admin listeners of the regions. Defaults to --admin-url.
     #[arg(value_name = "URL")]
     pub(crate) urls: Vec<Address>,
-    /// How often to look.
+    /// The polling interval.
     #[arg(long, default_value = "1000", value_name = "MS", value_parser = milliseconds)]
     pub(crate) interval_ms: Duration,
-    /// Look so many times and end; until Ctrl-C where it is not said.
+    /// Exit after this many polls. By default, run until Ctrl-C.
     #[arg(long, value_name = "N")]
     pub(crate) count: Option<u64>,
 }
 
-/// From a tenth of a second to an hour.
+/// Parses an interval between 100 ms and one hour.
 fn milliseconds(text: &str) -> Result<Duration, String> {
     let number = text.parse().ok().filter(|number| (100..=3_600_000).contains(number));
     number.map(Duration::from_millis).ok_or_else(|| "from 100 to 3600000".to_owned())

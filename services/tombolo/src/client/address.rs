@@ -1,27 +1,27 @@
-//! Where a region is asked: `http://host:port`.
+//! Parses the address of a region's listener: `http://host:port`.
 
 use core::fmt;
 use core::str::FromStr;
 
 use ureq::http::Uri;
 
-/// See the module.
+/// The host and port of a listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Address {
     host: String,
     port: u16,
 }
 
-/// Why a text is not an address.
+/// The reason why an address is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AddressError {
-    /// It is no URL.
+    /// The text is not a URL.
     #[error("not a URL; one such as http://127.0.0.1:7401 is taken")]
     Malformed,
-    /// Another scheme than http.
+    /// The scheme is not http.
     #[error("{scheme} is not spoken here, only http")]
     Scheme {
-        /// Which.
+        /// The given scheme.
         scheme: String,
     },
     /// Something follows the port, or a user precedes the host.
@@ -62,8 +62,7 @@ impl fmt::Display for Address {
 }
 
 impl Address {
-    /// The address one port further, where the admin listener is unless it is configured
-    /// otherwise.
+    /// Returns the address with the next port, which is the admin listener's default.
     pub(crate) fn next_port(&self) -> Self {
         Self { host: self.host.clone(), port: self.port.wrapping_add(1) }
     }

@@ -1,17 +1,17 @@
-//! A refusal as the region answers it (`application/problem+json`).
+//! Parses a region's error response (`application/problem+json`).
 
 use core::fmt;
 use std::time::Duration;
 
 use serde::Deserialize;
 
-/// What was answered in place of what was asked for.
+/// An error response.
 #[derive(Debug)]
 pub(crate) struct Problem {
     pub(crate) status: u16,
-    /// The answer as it came, where it is a region's.
+    /// The raw body, if a region sent it.
     pub(crate) text: Option<String>,
-    /// When to ask again, if the region said so.
+    /// The delay from the `Retry-After` header.
     pub(crate) retry_after: Option<Duration>,
     words: Option<Box<Words>>,
 }
@@ -25,7 +25,7 @@ struct Words {
 }
 
 impl Problem {
-    /// Reads the body of an answer; one that is not a region's leaves the status.
+    /// Parses a response body. Keeps only the status if the body is not a region's.
     pub(crate) fn read(status: u16, body: Vec<u8>) -> Self {
         let text = String::from_utf8(body).ok();
         let words = text.as_deref().and_then(|text| serde_json::from_str(text).ok());
@@ -37,7 +37,6 @@ impl Problem {
         self.words.as_deref().map(|words| words.code.as_str())
     }
 
-    /// The same from a region that said when to ask again.
     pub(crate) fn with_retry_after(self, retry_after: Option<Duration>) -> Self {
         Self { retry_after, ..self }
     }

@@ -1,11 +1,11 @@
-//! The path and the parameters of what is asked for, percent-encoded strictly.
+//! Builds request targets with strict percent-encoding.
 //!
-//! Everything but letters, digits and `-._~` is escaped (RFC 3986, section 2.3), so that no text
-//! ends a segment or begins a parameter.
+//! Everything but letters, digits and `-._~` is escaped (RFC 3986, section 2.3), so that no text ends a
+//! segment or begins a parameter.
 
 use core::fmt::Write as _;
 
-/// See the module.
+/// An encoded path and query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Resource {
     path: String,
@@ -13,12 +13,12 @@ pub(crate) struct Resource {
 }
 
 impl Resource {
-    /// What has this path, which needs no escapes.
+    /// Starts from `path`, which must need no escaping.
     pub(crate) fn at(path: &str) -> Self {
         Self { path: path.to_owned(), query: String::new() }
     }
 
-    /// An item. A key that programs on the way might rewrite goes where they leave it alone.
+    /// Addresses an item. A key that a proxy might rewrite goes into the query.
     pub(crate) fn item(table: &str, key: &str) -> Self {
         let table = Self::at("/v1/tables").below(table);
         if is_rewritten(key) {
@@ -28,7 +28,7 @@ impl Resource {
         }
     }
 
-    /// What has this name below it.
+    /// Appends a path segment.
     #[must_use]
     pub(crate) fn below(mut self, name: &str) -> Self {
         self.path.push('/');
@@ -36,7 +36,7 @@ impl Resource {
         self
     }
 
-    /// The same with a parameter.
+    /// Appends a query parameter.
     #[must_use]
     pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
         self.query.push(if self.query.is_empty() { '?' } else { '&' });
@@ -46,20 +46,20 @@ impl Resource {
         self
     }
 
-    /// The same with all these parameters.
+    /// Appends several query parameters.
     #[must_use]
     pub(crate) fn with_all(self, parameters: &[(&'static str, String)]) -> Self {
         parameters.iter().fold(self, |resource, (name, value)| resource.with(name, value))
     }
 
-    /// As a request names it.
+    /// Returns the request target.
     pub(crate) fn target(&self) -> String {
         format!("{}{}", self.path, self.query)
     }
 }
 
-/// Proxies decode slashes, merge those that follow each other, take dots for directions and refuse
-/// control characters; some decode twice.
+/// Returns true if a proxy might alter `key` in a path. Proxies decode and merge slashes, resolve dot
+/// segments and refuse control characters; some decode twice.
 fn is_rewritten(key: &str) -> bool {
     let is_delicate = |c: char| c.is_control() || matches!(c, '/' | '\\' | '%' | ';');
     key.is_empty() || key.chars().all(|c| c == '.') || key.contains(is_delicate)

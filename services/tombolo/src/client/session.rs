@@ -1,7 +1,7 @@
-//! The session that a command goes on with: what the client has seen and written, as a token.
+//! A session token records the client's reads and writes across commands.
 //!
-//! Every answer brings a newer token. One that came from a file goes back into it, so that the next
-//! command sees what this one has done, whichever region it asks.
+//! Every response carries a newer token. A token from a file is saved back to it, so the next command sees
+//! this one's effects in any region.
 
 use core::convert::Infallible;
 use core::str::FromStr;
@@ -12,12 +12,12 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::failure::Failure;
 
-/// Where the token comes from, as it is said on the command line.
+/// The source of the token, as given on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SessionSource {
-    /// This is it. The newer one is not kept.
+    /// A literal token. The newer token is not saved.
     Token(String),
-    /// It is in this file, which may not be there yet.
+    /// A token file, which may not exist yet.
     File(PathBuf),
 }
 
@@ -32,18 +32,18 @@ impl FromStr for SessionSource {
     }
 }
 
-/// See the module.
+/// The current token and its file, if any.
 #[derive(Debug, Default)]
 pub(crate) struct Session {
     file: Option<PathBuf>,
     token: Mutex<Option<String>>,
 }
 
-/// What a token file may hold: more is none.
+/// The largest valid token file.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
 impl Session {
-    /// Begins where `source` says; with nothing where nothing is said.
+    /// Loads the token from `source`, or starts without one.
     pub(crate) fn of(source: Option<&SessionSource>) -> Result<Self, Failure> {
         let (file, token) = match source {
             None => (None, None),
@@ -58,12 +58,12 @@ impl Session {
         self.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Takes in the token of an answer.
+    /// Stores the token of a response.
     pub(crate) fn advance(&self, token: &str) {
         *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Some(token.to_owned());
     }
 
-    /// Writes the token where it came from: whole or not at all.
+    /// Saves the token to its file atomically.
     pub(crate) fn keep(&self) -> Result<(), Failure> {
         let (Some(file), Some(token)) = (&self.file, self.token()) else { return Ok(()) };
         let mut beside = file.clone().into_os_string();

@@ -1,4 +1,4 @@
-//! `tombolo backup`, `tombolo restore`: a copy of a region, and a directory that goes on from one.
+//! `tombolo backup` copies a region's data; `tombolo restore` creates a data directory from the copy.
 
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ use crate::client::{Call, Resource};
 use crate::failure::Failure;
 use crate::output::{Grid, plain};
 
-/// The members of a backup that a table has room for.
+/// The displayed fields of a backup.
 #[derive(Debug, Deserialize)]
 struct Written {
     path: String,

@@ -1,4 +1,4 @@
-//! `tombolo conflicts`: the writes that lost against a concurrent one, listed and settled.
+//! `tombolo conflicts` lists and settles writes that lost a conflict.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -10,10 +10,10 @@ use crate::client::{Call, Resource};
 use crate::failure::Failure;
 use crate::output::{Grid, brief, plain};
 
-/// How many are asked for at once.
+/// The number of conflicts per request.
 const PAGE_ITEMS: u64 = 100;
 
-/// The members of a conflict that a table has room for.
+/// The displayed fields of a conflict.
 #[derive(Deserialize)]
 struct Conflict<'a> {
     id: String,
@@ -34,7 +34,7 @@ struct Side<'a> {
 }
 
 impl Side<'_> {
-    /// What was written and where. A deletion has no value.
+    /// Formats the value and its region. A deletion has no value.
     fn cell(&self) -> String {
         let value = self.value.map_or_else(|| "-".to_owned(), |value| brief(value.get()));
         match &self.region {
@@ -75,7 +75,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Conflicts) -> Result<(), Fail
     Ok(desk.printer.grid(&mut grid)?)
 }
 
-/// With `-o json` a line each, as they come.
+/// Prints conflicts as they arrive; with `-o json`, one per line.
 fn list(desk: &mut Desk<'_>, arguments: &Conflicts) -> Result<(), Failure> {
     let mut all = Resource::at("/v1/conflicts");
     let Conflicts { table, key, state, .. } = arguments;

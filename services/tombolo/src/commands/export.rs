@@ -35,13 +35,13 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Export) -> Result<(), Failure
     write_table(desk, &columns, kept, separator)
 }
 
-/// Hands over every item that is to be exported.
+/// Passes every exported item to `take`.
 fn each(
     desk: &mut Desk<'_>,
     arguments: &Export,
     mut take: impl FnMut(&mut Desk<'_>, &Item) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    // On a terminal that shows the items a count would be in their way.
+    // A progress count would garble items printed to the same terminal.
     let bar = if desk.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
     let mut seen = 0;
     let mut pages = scan::pages(&arguments.items);
@@ -76,7 +76,7 @@ fn write_table(
     table.flush().map_err(Failure::Output)
 }
 
-/// The fault behind an error of the table: a closed pipe must be seen as one.
+/// Unwraps a CSV error, so that a closed pipe is recognized.
 fn output(error: csv::Error) -> Failure {
     match error.into_kind() {
         csv::ErrorKind::Io(error) => Failure::Output(error),

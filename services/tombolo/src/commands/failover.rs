@@ -55,7 +55,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Failover) -> Result<(), Failu
     Ok(reply.read::<Reign>()?.write(desk.printer.out())?)
 }
 
-/// Adds the command to type next to a failure that has one.
+/// Adds the operator's next step to a failure, if there is one.
 fn advise(failure: Failure, arguments: &Failover, admin: &Address) -> Failure {
     let Failover { table, to, unplanned, force, .. } = arguments;
     let advice = match (&failure, to) {

@@ -1,4 +1,4 @@
-//! `tombolo recover-fork`: the way out for a region whose peers know another history of it.
+//! `tombolo recover-fork` recovers a region whose peers know another history of it.
 
 use serde_json::{Value, json};
 use tombolo_actors::{LeftOver, recover_fork};

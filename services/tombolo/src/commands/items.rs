@@ -1,4 +1,4 @@
-//! `tombolo get`, `put`, `patch`, `delete`: one item.
+//! `tombolo get`, `put`, `patch` and `delete` act on one item.
 
 use serde::Deserialize;
 use serde_json::json;
@@ -10,7 +10,7 @@ use crate::client::{Call, Resource};
 use crate::failure::Failure;
 use crate::output::{Grid, plain};
 
-/// What answers a write.
+/// The response to a write.
 #[derive(Debug, Deserialize)]
 struct Written {
     key: String,
@@ -33,7 +33,7 @@ pub(super) fn put(desk: &mut Desk<'_>, arguments: &Put) -> Result<(), Failure> {
     if let Some(file) = &arguments.from {
         return load::run(desk, arguments, file);
     }
-    // The parser asks for both where there is no file.
+    // The parser requires both unless there is a file.
     let (Some(key), Some(value)) = (&arguments.key, &arguments.value) else {
         let detail = "a key and a value, or --from FILE".to_owned();
         return Err(Failure::Usage { detail });
@@ -60,7 +60,7 @@ pub(super) fn patch(desk: &mut Desk<'_>, arguments: &Patch) -> Result<(), Failur
     if desk.printer.format == Format::Json {
         return Ok(desk.printer.line(&reply.body)?);
     }
-    // The answer does not say when and where: that is now and here.
+    // The response to a patch omits the time and the region.
     let [key, _, _, value] = reply.read::<ShownItem<'_>>()?.row(Extent::Whole);
     let mut grid = Grid::new(["KEY", "VALUE"]);
     grid.row([key, value]);

@@ -1,4 +1,4 @@
-//! `tombolo links`: the links of a region to the others, listed, paused, resumed and compared.
+//! `tombolo links` lists, pauses, resumes and resyncs a region's links.
 
 use serde::Deserialize;
 
@@ -13,7 +13,7 @@ struct List {
     links: Vec<Link>,
 }
 
-/// The members of a link that a table has room for.
+/// The displayed fields of a link.
 #[derive(Debug, Deserialize)]
 pub(super) struct Link {
     peer: String,
@@ -54,7 +54,6 @@ pub(super) const COLUMNS: [&str; 7] =
     ["PEER", "STATE", "LAG MS", "RTT MS", "PENDING", "BREAKER", "REASON"];
 
 impl Link {
-    /// Its row.
     pub(super) fn row(self) -> [String; 7] {
         let reasons = [self.reason.clone(), self.open_breakers(), self.clocks()];
         let reasons: Vec<_> = reasons.into_iter().flatten().collect();
@@ -79,7 +78,7 @@ impl Link {
         Some(format!("{} open since {since}{reason}", paths.join(", ")))
     }
 
-    /// Whose clock is wrong, and by how much; nothing where the two agree.
+    /// Describes the wrong clock and its skew. Returns `None` if the clocks agree.
     fn clocks(&self) -> Option<String> {
         let skew_ms = self.clock_skew_ms?;
         let by =
@@ -96,12 +95,12 @@ impl Link {
     }
 }
 
-/// Asks for the links at `admin`.
+/// Fetches the links from `admin`.
 pub(super) fn ask(client: &Client, admin: &Address) -> Result<Reply, Failure> {
     client.ask(Call::new("GET", admin, Resource::at("/v1/links")))
 }
 
-/// The links in that answer.
+/// Parses the links in a response.
 pub(super) fn read(reply: &Reply) -> Result<Vec<Link>, Failure> {
     Ok(reply.read::<List>()?.links)
 }

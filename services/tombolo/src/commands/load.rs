@@ -1,11 +1,10 @@
-//! `tombolo put TABLE --from FILE`: all items of a file, several at a time.
+//! `tombolo put TABLE --from FILE` writes the items of a file concurrently.
 //!
-//! The first pass checks the whole file, so that a file with a fault changes nothing. The second
-//! pass writes. Items of one key are written in the order of the file; others may overtake each
-//! other. If the region refuses an item, the load reports its line and goes on. If the region is
-//! overloaded, the load waits for a while. If it stays so, is full, or cannot be reached, the load
-//! stops; [`writer`] says why it can be repeated. A session needs each answer's token for the next
-//! write, so with one all items are written in order.
+//! The first pass checks the whole file, so that a faulty file changes nothing. The second pass writes. Items
+//! of one key are written in file order; others may overtake each other. If the region refuses an item, the
+//! load reports its line and continues. If the region is overloaded, the load retries for a while. If it
+//! stays so, is full, or cannot be reached, the load stops; [`writer`] explains why it can be repeated. A
+//! session needs each response's token for the next write, so it makes all writes sequential.
 
 mod patience;
 mod preview;
@@ -27,9 +26,9 @@ use crate::cli::Put;
 use crate::failure::Failure;
 use crate::files::{Item, SeenKeys, Source};
 
-/// How many are written at a time.
+/// The number of concurrent writes.
 pub(super) const JOBS: usize = 8;
-/// How many wait for each that is being written.
+/// The queue capacity of each writer thread.
 const QUEUE: usize = 4;
 
 pub(super) fn run(desk: &mut Desk<'_>, arguments: &Put, file: &Path) -> Result<(), Failure> {
@@ -37,7 +36,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Put, file: &Path) -> Result<(
         let mut source = Source::open(file, arguments.loading.options())?;
         return preview::show(desk, &mut source);
     }
-    // Asked first: what it answers decides how items are written, and whether there is a table.
+    // Fetch the table first: it must exist, and its definition decides the write mode.
     let mode = WriteMode::of_table(&desk.client, &desk.asking.url, &arguments.table)?;
     let mut source = Source::open(file, arguments.loading.options())?;
     check(&source, mode)?;
@@ -87,9 +86,9 @@ fn check(source: &Source, mode: WriteMode) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints a note that is no failure.
+/// Prints a note to standard error.
 fn tell(note: &str) {
-    // With standard error gone there is nobody left to tell.
+    // A failed write to standard error cannot be reported.
     writeln!(io::stderr(), "tombolo: {note}").ok();
 }
 

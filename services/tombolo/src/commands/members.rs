@@ -1,4 +1,4 @@
-//! `tombolo members`: who takes part, listed, added and removed.
+//! `tombolo members` lists, adds, removes and promotes members.
 
 use std::io::{self, Write as _};
 
@@ -34,7 +34,7 @@ struct Promotion {
     agreement: Agreement,
 }
 
-/// The members of a member that a table has room for.
+/// The displayed fields of a member.
 #[derive(Debug, Deserialize)]
 struct Member {
     region: String,
@@ -52,7 +52,7 @@ struct Removed {
 const COLUMNS: [&str; 4] = ["REGION", "STATE", "REPLICATION", "NOT YET CONFIRMED BY"];
 
 impl Member {
-    /// Whether members that were there before have not heard of it, or it has not heard of them.
+    /// Returns true if this member and an earlier one have not yet confirmed each other.
     fn is_being_added(&self, earlier: &[Self]) -> bool {
         let is_earlier = |region: &String| earlier.iter().any(|member| member.region == *region);
         let is_unheard = |member: &Self| member.unconfirmed_by.contains(&self.region);
@@ -94,10 +94,11 @@ struct Link {
     last_heard_ms: Option<u64>,
 }
 
-/// How long a region that takes part may say nothing: it has a few heartbeats a second.
+/// The longest silence of a healthy peer, which sends several heartbeats a second.
 const SILENCE_MS: u64 = 5_000;
 
-/// Whether the link to `region` goes on; also where it was never heard, and has shipped nothing as a member.
+/// Returns true unless the link to `region` is paused or has fallen silent. A region that never connected
+/// also passes: it has shipped nothing as a member.
 fn is_heard(desk: &mut Desk<'_>, admin: &Address, region: &str) -> Result<bool, Failure> {
     let reply = desk.client.ask(Call::new("GET", admin, Resource::at("/v1/links")))?;
     let Links { links } = reply.read()?;
@@ -188,7 +189,7 @@ mod tests {
             replication: String::new(),
             unconfirmed_by: unconfirmed_by.iter().map(ToString::to_string).collect(),
         };
-        // Nobody is at its address, or another one has not heard of it.
+        // The new member is unreachable, or another member has not confirmed it.
         for members in [
             [member("a", &[]), member("b", &["c"]), member("c", &[])],
             [member("a", &[]), member("b", &[]), member("c", &["b"])],

@@ -1,4 +1,4 @@
-//! A list that a region answers page by page, read to its end or to a limit.
+//! Reads a paginated list to its end or to a limit.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use crate::client::{Address, Call, Client, Resource};
 use crate::failure::Failure;
 
-/// See the module.
+/// A cursor over the pages of a list.
 #[derive(Debug)]
 pub(super) struct Pages {
     resource: Resource,
@@ -30,13 +30,13 @@ struct Page {
 }
 
 impl Pages {
-    /// The list that `resource` names, so many items at once, at most `limit` altogether. A limit
-    /// of none is the region's to refuse.
+    /// Reads at most `limit` items of `resource`, `page_items` per request. The region refuses a limit of
+    /// zero.
     pub(super) fn new(resource: Resource, page_items: u64, limit: Option<u64>) -> Self {
         Self { resource, page_items, left: limit.unwrap_or(u64::MAX), next: Next::First }
     }
 
-    /// The next page, which may be empty; nothing behind the last.
+    /// Fetches the next page, which may be empty. Returns `None` after the last.
     pub(super) fn next_page(
         &mut self,
         client: &Client,

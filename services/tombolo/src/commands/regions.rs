@@ -1,4 +1,4 @@
-//! `tombolo regions`: who regions are, and how far each has come.
+//! `tombolo regions` shows the identity and replication progress of regions.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -13,7 +13,7 @@ use crate::client::{Address, Call, Client, Reply, Resource};
 use crate::failure::Failure;
 use crate::output::{Grid, plain};
 
-/// The members of a region that a table has room for.
+/// The displayed fields of a region.
 #[derive(Debug, Deserialize)]
 pub(super) struct Region<'a> {
     #[serde(rename = "region")]
@@ -33,13 +33,12 @@ pub(super) const COLUMNS: [&str; 8] =
     ["REGION", "MEMBERS", "CHANGES", "EXCEPTIONS", "CLOCK", "STARTED AT", "PID", "INCARNATION"];
 
 impl Region<'_> {
-    /// Its name, fit to be shown.
+    /// Returns the name, escaped for a terminal.
     pub(super) fn name(&self) -> String {
         plain(&self.name)
     }
 
-    /// Its row. As many changes as all streams together have here: regions that are level have the
-    /// same.
+    /// Formats the row. The change count sums all streams, so it is equal in converged regions.
     pub(super) fn row(&self) -> [String; 8] {
         let changes =
             self.version_vector.values().fold(0, |sum: u64, seq| sum.saturating_add(*seq));
@@ -56,7 +55,7 @@ impl Region<'_> {
     }
 }
 
-/// Asks who is at `address`, either listener.
+/// Fetches the region's description from either listener.
 pub(super) fn ask(client: &Client, address: &Address) -> Result<Reply, Failure> {
     client.ask(Call::new("GET", address, Resource::at("/v1/region")))
 }
@@ -75,7 +74,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Regions) -> Result<(), Failur
         });
         match asked {
             Err(failure) if urls.len() > 1 => {
-                // With standard error gone there is nobody left to tell.
+                // A failed write to standard error cannot be reported.
                 writeln!(io::stderr(), "tombolo: {failure}").ok();
                 first.get_or_insert(failure.code());
             }

@@ -1,6 +1,6 @@
-//! `tombolo scan`: the items of a table, all pages of them, as they come.
+//! `tombolo scan` prints the items of a table as their pages arrive.
 //!
-//! With `-o json` a line each, as `tombolo put --from` takes them.
+//! With `-o json` it prints one item per line, which `tombolo put --from` can load.
 
 use serde_json::value::RawValue;
 
@@ -12,12 +12,12 @@ use crate::client::Resource;
 use crate::failure::Failure;
 use crate::output::progress;
 
-/// How many items are asked for at once.
+/// The number of items per request.
 const PAGE_ITEMS: u64 = 1_000;
 
 pub(super) fn run(desk: &mut Desk<'_>, arguments: &Scan) -> Result<(), Failure> {
     let mut grid = shown::items();
-    // Beside a terminal that shows the items themselves a count would only be in their way.
+    // A progress count would garble items printed to the same terminal.
     let bar = (!desk.printer.is_terminal()).then(|| progress(None));
     let mut seen = 0;
     let mut pages = pages(arguments);
@@ -44,7 +44,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Scan) -> Result<(), Failure> 
     Ok(())
 }
 
-/// All items that `arguments` name.
+/// Returns the pages of the items that `arguments` select.
 pub(super) fn pages(arguments: &Scan) -> Pages {
     let bounds = [("prefix", &arguments.prefix), ("from", &arguments.from), ("to", &arguments.to)];
     let mut resource = Resource::at("/v1/tables").below(&arguments.table).below("items");

@@ -1,11 +1,11 @@
-//! An item as a region shows it, and as people see it.
+//! Formats an item as a table row.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::output::{Grid, brief, plain};
 
-/// The members of an item that a table has room for.
+/// The displayed fields of an item.
 #[derive(Debug, Deserialize)]
 pub(super) struct ShownItem<'a> {
     pub(super) key: String,
@@ -17,27 +17,26 @@ pub(super) struct ShownItem<'a> {
     written_in: Option<String>,
 }
 
-/// How much of a value is shown.
+/// The displayed length of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Extent {
-    /// All of it.
+    /// The whole value.
     Whole,
-    /// What fits beside others.
+    /// An excerpt that fits a list.
     Brief,
 }
 
-/// A table of items.
+/// Returns an empty table of items.
 pub(super) fn items() -> Grid<4> {
     Grid::new(["KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"])
 }
 
 impl ShownItem<'_> {
-    /// A row of such a table.
     pub(super) fn row(self, extent: Extent) -> [String; 4] {
         let value = match (self.value, self.siblings) {
             (Some(value), _) => value.get(),
             (None, Some(siblings)) => siblings.get(),
-            // An absent value and the value null are one to the parser.
+            // The parser reads both an absent value and null as `None`.
             (None, None) => "null",
         };
         let value = match extent {

@@ -1,4 +1,4 @@
-//! `tombolo tables`: listed, shown, defined, altered, dropped.
+//! `tombolo tables` lists, shows, defines, alters and drops tables.
 
 mod strategy;
 

@@ -1,4 +1,4 @@
-//! A JSON value from the command line: itself, `-` for standard input, `@FILE` for a file.
+//! Reads a JSON value from an argument: a literal, `-` for standard input, or `@FILE`.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -8,11 +8,11 @@ use serde_json::value::RawValue;
 use crate::failure::Failure;
 use crate::files::{Detection, FileError, Text};
 
-/// What is read: more than any region takes, so that the region says what is too much.
+/// The read limit. It exceeds every region's limit, so that the region reports its own.
 const BYTES_MAX: u64 = 17 << 20;
 
-/// The value that `argument` names, as a JSON string if it is a text. Files in UTF-16 or with a byte
-/// order mark are converted to UTF-8.
+/// Reads the value that `argument` names, as a JSON string if `is_text`. Files in UTF-16 or with a byte order
+/// mark are converted to UTF-8.
 pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, Failure> {
     // A text may hold any character, so only a mark shows its encoding.
     let detection = if is_text { Detection::MarkOnly } else { Detection::MarkOrContent };

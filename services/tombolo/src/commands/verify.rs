@@ -26,7 +26,7 @@ struct PastVerification {
     result: Peer,
 }
 
-/// What came of comparing with one region.
+/// The result of comparing with one region.
 #[derive(Debug, Deserialize)]
 struct Peer {
     region: String,
@@ -40,7 +40,7 @@ struct Peer {
 }
 
 impl Peer {
-    /// Whether something was another there, repaired since or not.
+    /// Returns true if anything differed, even if it was repaired.
     fn differs(&self) -> bool {
         self.repaired_items + self.unrepaired_items + self.differing_exceptions > 0
     }
@@ -51,7 +51,7 @@ impl Peer {
             match (self.identical, self.differs()) {
                 (true, _) => "yes",
                 (false, true) => "no",
-                // Nobody knows.
+                // The comparison was incomplete.
                 (false, false) => "not compared",
             }
             .to_owned(),
@@ -110,7 +110,7 @@ pub(super) fn history(desk: &mut Desk<'_>) -> Result<(), Failure> {
     })
 }
 
-/// Done only where all regions were compared and held the same.
+/// Succeeds only if all regions were compared and were identical.
 fn verdict(regions: &[Peer]) -> Result<(), Failure> {
     if regions.iter().any(Peer::differs) {
         Err(Failure::Different)

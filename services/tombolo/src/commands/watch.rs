@@ -1,7 +1,7 @@
-//! `tombolo watch`: regions and their links, looked at again and again.
+//! `tombolo watch` shows regions and their links at an interval.
 //!
-//! Polls `/v1/region` and `/v1/links` of every region's admin listener; it follows no feed of
-//! changes. A region that does not answer is shown as such and asked again the next time.
+//! It polls `/v1/region` and `/v1/links` on each admin listener; it follows no change feed. An unreachable
+//! region is shown as such and polled again.
 
 use std::thread;
 
@@ -14,7 +14,7 @@ use crate::failure::Failure;
 use crate::output::Grid;
 use crate::signals::Signals;
 
-/// What one region answered.
+/// One region's description and links.
 type Seen = Result<(Reply, Reply), Failure>;
 
 pub(super) fn run(desk: &mut Desk<'_>, arguments: &Watch) -> Result<(), Failure> {
@@ -35,7 +35,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Watch) -> Result<(), Failure>
             }
             let seen = look(&desk.client, urls);
             show(desk, urls, &seen)?;
-            // Where one is away it is shown so. Where all are, nothing was seen.
+            // A poll fails only if no region answers.
             let is_any = seen.iter().any(Result::is_ok);
             let away = seen.iter().find_map(|seen| seen.as_ref().err());
             code = away.filter(|_| !is_any).map(Failure::code);
@@ -48,7 +48,7 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Watch) -> Result<(), Failure>
     })
 }
 
-/// Asks all at the same time: one that is far or away holds up no other.
+/// Polls all regions concurrently, so that a slow one delays no other request.
 fn look(client: &Client, urls: &[Address]) -> Vec<Seen> {
     let ask = |url| Ok((regions::ask(client, url)?, links::ask(client, url)?));
     thread::scope(|scope| {
@@ -105,7 +105,7 @@ fn show(desk: &mut Desk<'_>, urls: &[Address], seen: &[Seen]) -> Result<(), Fail
     Ok(desk.printer.flush()?)
 }
 
-/// A link's columns behind the region that sees it so.
+/// The reporting region, followed by the columns of a link.
 const LINK_COLUMNS: [&str; 8] = {
     let [peer, state, lag, rtt, pending, breaker, reason] = links::COLUMNS;
     ["REGION", peer, state, lag, rtt, pending, breaker, reason]

@@ -1,4 +1,4 @@
-//! What a demo consists of: places, ports, directories, links.
+//! Plans a demo's places, ports, directories and links.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -12,13 +12,13 @@ use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use crate::cli::{Demo, Distance};
 
-/// The name by which all regions of a demo know that they belong together.
+/// The cluster id of every demo.
 const CLUSTER: &str = "demo";
 
-/// The relay's jitter is drawn from this, the same in every run.
+/// The fixed seed of the relay's jitter.
 const SEED: u64 = 1;
 
-/// See the module.
+/// The validated configuration of a demo.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) regions: Vec<DemoRegion>,
@@ -38,7 +38,7 @@ pub(super) struct DemoRegion {
 }
 
 impl Plan {
-    /// Checks what was asked for.
+    /// Validates the arguments and assigns ports.
     pub(super) fn new(arguments: &Demo) -> anyhow::Result<Self> {
         super::check(arguments)?;
         let regions = arguments.regions.iter().zip(0_u16..).map(|(&name, nth)| {
@@ -63,7 +63,7 @@ impl Plan {
         })
     }
 
-    /// The relay between the regions, where there is any distance.
+    /// Starts the relay between the regions, if the demo adds latency.
     pub(super) fn relay(&self) -> anyhow::Result<Option<Wan>> {
         if self.distance == Distance::None || self.regions.len() < 2 {
             return Ok(None);
@@ -84,7 +84,7 @@ impl Plan {
         Ok(Some(Wan::start(&plan)?))
     }
 
-    /// The settings of every region, which reach each other through `relay`.
+    /// Returns the settings of all regions, which connect through `relay`.
     pub(super) fn settings(&self, relay: Option<&Wan>) -> anyhow::Result<Vec<Settings>> {
         self.regions.iter().map(|region| self.settings_of(region, relay)).collect()
     }
@@ -113,17 +113,15 @@ impl Plan {
         Ok(settings)
     }
 
-    /// Where a region's settings are written.
     pub(super) fn settings_file(&self, region: RegionId) -> PathBuf {
         self.data_dir.join(format!("{region}.toml"))
     }
 
-    /// Where backups may be written.
+    /// Returns the backup directory.
     pub(super) fn backups(&self) -> PathBuf {
         self.data_dir.join("backups")
     }
 
-    /// Where all is kept.
     pub(super) fn data_dir(&self) -> &Path {
         &self.data_dir
     }

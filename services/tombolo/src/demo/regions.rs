@@ -1,4 +1,4 @@
-//! The processes of a demo's regions.
+//! Supervises the processes of a demo's regions.
 
 use std::io::{self, Write as _};
 use std::process::Stdio;
@@ -17,17 +17,17 @@ use super::walkthrough;
 use crate::logging::say;
 use crate::serve::READY;
 
-/// How long a region may take to end in good order before it is killed.
+/// The time for a graceful shutdown, after which a region is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Everything that a process tells.
+/// A change in the state of a process.
 #[derive(Debug)]
 enum Event {
     Ready { nth: usize, pid: u32 },
     Ended { nth: usize, how: String },
 }
 
-/// The processes, and what becomes of them.
+/// The processes and their events.
 #[derive(Debug)]
 pub(super) struct Regions<'a> {
     plan: &'a Plan,
@@ -71,7 +71,7 @@ impl<'a> Regions<'a> {
         Ok(())
     }
 
-    /// Says when all are ready; then goes on for as long as any region runs.
+    /// Announces the regions once all are ready, then supervises them while any runs.
     pub(super) async fn watch(&mut self) -> anyhow::Result<()> {
         let mut starting = self.plan.regions.len();
         let mut ready = vec![false; starting];
@@ -114,7 +114,7 @@ impl<'a> Regions<'a> {
         for (region, pid) in self.plan.regions.iter().zip(&self.pids) {
             say(&line(region, pid.unwrap_or_default()))?;
         }
-        // For people: programs read one line a region, and then `ready`.
+        // Hints go to standard error: programs read one line per region, and then `ready`.
         writeln!(io::stderr(), "data in {}", self.plan.data_dir().display()).ok();
         if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             writeln!(io::stderr(), "{text}").ok();
@@ -123,11 +123,11 @@ impl<'a> Regions<'a> {
         Ok(())
     }
 
-    /// Ends all processes: in good order where they can, in any case for certain.
+    /// Stops all processes gracefully, and kills those that exceed the timeout.
     pub(super) async fn stop(mut self) -> anyhow::Result<()> {
         for pid in self.pids.iter().flatten() {
             let pid = i32::try_from(*pid).ok().and_then(Pid::from_raw);
-            // One that has ended meanwhile needs no signal.
+            // The process may have exited already.
             pid.map(|pid| kill_process(pid, Signal::TERM).ok());
         }
         let all = async { while self.running.join_next().await.is_some() {} };
@@ -139,7 +139,7 @@ impl<'a> Regions<'a> {
     }
 }
 
-/// Tells of a process until it ends; kills it when dropped.
+/// Reports a process's events until it exits. Dropping the future kills the process.
 async fn attend(
     nth: usize,
     pid: u32,
@@ -157,7 +157,7 @@ async fn attend(
         Ok(status) => format!("ended with {status}"),
         Err(error) => format!("cannot be waited for: {error}"),
     };
-    // Nobody listens any more once the demo is ending.
+    // The receiver may be gone during shutdown.
     tell.send(Event::Ended { nth, how }).await.ok();
 }
 

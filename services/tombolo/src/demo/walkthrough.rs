@@ -18,7 +18,7 @@ pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<Strin
     ))
 }
 
-/// `path` as one word of a shell.
+/// Quotes `path` as one shell word.
 fn quoted(path: &str) -> String {
     if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
         return path.to_owned();

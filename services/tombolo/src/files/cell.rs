@@ -38,7 +38,7 @@ pub(super) fn written(value: &JsonText) -> Option<String> {
     is_text.then_some(cell)
 }
 
-/// Whether a spreadsheet would evaluate this cell.
+/// Returns true if a spreadsheet would evaluate this cell.
 pub(super) fn is_formula(cell: &str) -> bool {
     cell.trim_start().starts_with(['=', '+', '-', '@'])
 }

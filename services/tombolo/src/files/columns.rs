@@ -16,14 +16,14 @@ use super::members::{Members, members, quoted};
 /// The most members that become columns.
 const COLUMNS_MAX: usize = 1_000;
 
-/// See the module. [`see`](Self::see) every item first, then write the [`names`](Self::names) and a
-/// [`row`](Self::row) for each item.
+/// The columns of an export. Pass every item to [`see`](Self::see) first, then write the
+/// [`names`](Self::names) and a [`row`](Self::row) for each item.
 #[derive(Debug)]
 pub(crate) struct Columns {
     items: u64,
-    /// Whether keys can stand in plain cells.
+    /// True if all keys fit plain cells.
     has_plain_keys: bool,
-    /// Whether all values can, as the one column of values.
+    /// True if all values fit plain cells in a single column.
     has_plain_values: bool,
     has_siblings: bool,
     /// The members of all values; `None` as soon as one value cannot be a row of members.
@@ -74,7 +74,7 @@ impl Columns {
         self.members = known.and_then(|(named, members)| named.with(members));
     }
 
-    /// The first row.
+    /// Returns the header row.
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names = vec![named("key", self.has_plain_keys)];
         if let Some(named) = self.rows() {
@@ -87,7 +87,7 @@ impl Columns {
         names
     }
 
-    /// The row of an item that was seen.
+    /// Returns the row of an item that was observed.
     pub(crate) fn row(&self, item: &Item) -> Vec<String> {
         let mut row = vec![if self.has_plain_keys {
             item.key.clone()
@@ -125,7 +125,7 @@ impl Columns {
 }
 
 impl Named {
-    /// With these members too, unless they are too many.
+    /// Adds these members. Returns `None` if there are too many columns.
     fn with(mut self, members: Members) -> Option<Self> {
         for (name, value) in members {
             let place = *self.places.entry(name.clone()).or_insert(self.columns.len());
@@ -154,7 +154,7 @@ fn is_plain_key(key: &str) -> bool {
     !key.trim().is_empty() && !is_formula(key) && !key.contains('\0')
 }
 
-/// Whether a row with these columns beside the key is read as an object with these members.
+/// Returns true if a row with these columns beside the key loads as an object with these members.
 fn could_be_row(members: &Members) -> bool {
     let is_name = |name: &str| {
         let is_plain = name.trim() == name && is_plain_key(name);

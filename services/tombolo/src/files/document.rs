@@ -20,25 +20,25 @@ use super::seen_keys::SeenKeys;
 /// No item or answer of a region has more members, so a longer object holds keys and values.
 const FEW: usize = 16;
 
-/// See the module.
+/// A streaming reader of the items in a JSON file.
 #[derive(Debug)]
 pub(super) struct Document<R> {
     reader: JsonReader<R>,
-    /// The name under which keys stand in rows.
+    /// The member that holds each row's key.
     key: Option<String>,
     /// The arrays and objects that are being read, the innermost last.
     within: Vec<Within>,
-    /// Items that were read together with the one before.
+    /// Items that are parsed but not yet returned.
     ready: VecDeque<Item>,
     keys: SeenKeys,
     form: RowForm,
-    /// The beginning of the file.
+    /// The form of the top-level values so far.
     begun: Option<Form>,
-    /// Whether the last page has a next one.
+    /// True if the last page has a cursor to a next one.
     is_cut: bool,
 }
 
-/// An array or object that is being read: where it opened, and whether its first entry comes next.
+/// An open array or object, with its start position and whether its first entry comes next.
 #[derive(Clone, Copy, Debug)]
 enum Within {
     Array(Position, bool),
@@ -73,7 +73,7 @@ impl<R: Read> Document<R> {
         self.is_cut.then(|| cut.to_owned()).into_iter().chain(self.keys.note()).collect()
     }
 
-    /// The next item; nothing at the end.
+    /// Returns the next item, or `None` at the end.
     pub(super) fn next_item(&mut self) -> Result<Option<Item>, FileError> {
         loop {
             if let Some(item) = self.ready.pop_front() {
@@ -113,7 +113,7 @@ impl<R: Read> Document<R> {
         }
     }
 
-    /// Opens what begins with `byte`, outside of everything.
+    /// Opens the top-level value that begins with `byte`.
     fn open(&mut self, byte: u8) -> Result<(), FileError> {
         let at = self.reader.at();
         match byte {
@@ -129,8 +129,8 @@ impl<R: Read> Document<R> {
         self.element()
     }
 
-    /// Checks that only items follow items. Two objects of keys and values in one file are rather
-    /// rows without `--key`.
+    /// Checks that only items follow items. Two objects of keys and values in one file are probably rows that
+    /// need `--key`.
     fn begin(&mut self, form: Form, at: Position) -> Result<(), FileError> {
         match self.begun.replace(form) {
             None => Ok(()),
@@ -139,7 +139,7 @@ impl<R: Read> Document<R> {
         }
     }
 
-    /// Reads an object until its members tell what it is.
+    /// Reads an object until its members reveal its form.
     fn open_object(&mut self, opened: Position) -> Result<(), FileError> {
         let Some(read) = self.members(FEW)? else {
             return self.begin(Form::Items, opened);
@@ -176,13 +176,12 @@ impl<R: Read> Document<R> {
         Ok(())
     }
 
-    /// Reads an entry of an array, or a row. Several pages may stand in one array, as `jq --slurp`
-    /// makes it.
+    /// Reads an array entry or a row. An array may hold several pages, as `jq --slurp` produces.
     fn element(&mut self) -> Result<(), FileError> {
         let next = self.reader.peek()?;
         let at = self.reader.at();
         if next != Some(b'{') {
-            // A fault of JSON comes first.
+            // Report a JSON syntax error first.
             self.reader.piece()?;
             return Err(Fault::NoItem.at(at));
         }
@@ -191,7 +190,7 @@ impl<R: Read> Document<R> {
             None => Item::of(at, plain(read))?,
             Some(key) => {
                 let item = Item::of_row(at, plain(read), key, &mut self.form)?;
-                // As in a table: rows with the same key show that it is no key.
+                // As in a table, a duplicate shows that the member is not a key.
                 self.keys.insert(&item.key, at)?;
                 item
             }
@@ -240,7 +239,7 @@ impl<R: Read> Document<R> {
         Ok(Some(read))
     }
 
-    /// Reads what follows the items of a page.
+    /// Reads the members that follow a page's items.
     fn end_page(&mut self, opened: Position) -> Result<(), FileError> {
         while self.reader.goes_on(opened, b'}', false)? {
             let at = self.reader.at();
@@ -254,13 +253,13 @@ impl<R: Read> Document<R> {
     }
 }
 
-/// Whether a page with this member `next` has a next one; `None` if it is no page.
+/// Returns whether `next` points to another page, or `None` if it is not a cursor.
 fn cursor(next: &JsonText) -> Option<bool> {
     let json = next.as_str();
     (json == "null" || json.starts_with('"')).then(|| json != "null")
 }
 
-/// The members without their places.
+/// Drops the members' positions.
 fn plain(read: Vec<(String, Piece)>) -> Members {
     read.into_iter().map(|(name, piece)| (name, piece.json)).collect()
 }

@@ -11,20 +11,20 @@ use super::Position;
 #[derive(Debug, thiserror::Error)]
 #[error("{at}: {fault}")]
 pub(crate) struct FileError {
-    /// Where it was noticed.
+    /// The position of the fault.
     pub(crate) at: Position,
     /// The cause, in words.
     pub(crate) fault: Fault,
 }
 
-/// See the module.
+/// The reason why a file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Fault {
-    /// The system failed to read on.
+    /// A read failed.
     #[error("it cannot be read further: {0}")]
     Unreadable(io::Error),
 
-    /// Bytes that are no text in the encoding of the file.
+    /// Bytes that are invalid in the file's encoding.
     #[error(
         "the text is not {encoding}; save it as UTF-8, or load it with its --encoding, such as \
          windows-1252"
@@ -33,10 +33,10 @@ pub(crate) enum Fault {
     /// UTF-32.
     #[error("the file is UTF-32; save it as UTF-8")]
     Utf32,
-    /// A file that holds other files.
+    /// An archive or a compressed file.
     #[error("the file is {what}")]
     Packed { what: &'static str },
-    /// A character that no text has.
+    /// A NUL character.
     #[error("a NUL character: the file is not text, or its encoding is another")]
     Nul,
 
@@ -70,7 +70,7 @@ pub(crate) enum Fault {
     /// A line break within quotes.
     #[error("the text does not end on its line; close the quote, or write the line break as \\n")]
     OpenText,
-    /// Something else that JSON does not have there.
+    /// Any other unexpected character.
     #[error("the character {character:?} cannot stand here")]
     Character { character: char },
     /// The file ends within a value.
@@ -79,11 +79,11 @@ pub(crate) enum Fault {
     /// Another fault of JSON.
     #[error("{0}")]
     Json(JsonFault),
-    /// More than any region takes.
+    /// An entry that exceeds every region's size limit.
     #[error("this has more than {bytes_max} bytes; a closing bracket or quote may be missing")]
     TooLong { bytes_max: usize },
 
-    /// A value that stands where an item should.
+    /// A value in place of an item.
     #[error("not an item; an item is {{\"key\":…,\"value\":…}}")]
     NoItem,
     /// An object that is neither an item nor a row.
@@ -95,12 +95,12 @@ pub(crate) enum Fault {
     /// An item without a value.
     #[error("an item without `value`")]
     NoValue,
-    /// An item with something that it cannot have.
+    /// An item with an unknown member.
     #[error(
         "an item has no member {name:?}; with --key key, all members but the key are the value"
     )]
     Stranger { name: String },
-    /// A row without the member that is to be its key.
+    /// A row without its key member.
     #[error("the member {name:?}, which --key names, is missing")]
     NoKeyMember { name: String },
     /// `{"id":1,"value":5}` beside `{"id":2,"value":6,"unit":"kg"}`.
@@ -112,19 +112,19 @@ pub(crate) enum Fault {
     /// A key that is neither text nor number.
     #[error("a key must be a text or a number")]
     KeyKind,
-    /// A key of no characters.
+    /// An empty key.
     #[error("the key is empty")]
     EmptyKey,
-    /// A key that no region takes.
+    /// An invalid key.
     #[error("{0}")]
     Key(#[from] KeyError),
-    /// The same key again.
+    /// A duplicate key.
     #[error("the key {key:?} appears twice, first in line {first}")]
     KeyTwice { key: String, first: u64 },
-    /// Siblings that are none.
+    /// A malformed list of siblings.
     #[error("`siblings` must be a list of {{\"value\":…}}")]
     Siblings,
-    /// A table that keeps one value of each item.
+    /// Siblings for a table that keeps one value per item.
     #[error("several values for one item; this table keeps one")]
     SideBySide,
     /// An object of keys and values beside something else.
@@ -133,10 +133,10 @@ pub(crate) enum Fault {
          the member of that name the key"
     )]
     SeveralObjects,
-    /// An answer of a region in which no items are.
+    /// A region's response that holds no items.
     #[error("this is {what}, which holds no items")]
     OtherAnswer { what: &'static str },
-    /// `items` beside what no page has.
+    /// A page with an unknown member.
     #[error(
         "{name:?} next to `items`: this is neither a page of a scan nor an object of keys and values"
     )]
@@ -148,16 +148,16 @@ pub(crate) enum Fault {
     /// Two columns of one name.
     #[error("two columns are named {name:?}")]
     ColumnTwice { name: String },
-    /// A table of nothing but keys.
+    /// A table with only the key column.
     #[error("there is no column beside the key")]
     OnlyKeys,
-    /// A value under no name.
+    /// A value in an unnamed column.
     #[error("a value in column {nth}, which has no name")]
     NamelessColumn { nth: usize },
     /// A row that is longer or shorter than the first.
     #[error("cells in this row: {cells}; in the first row: {columns}")]
     Ragged { cells: usize, columns: usize },
-    /// A cell that is to hold JSON and holds none.
+    /// Invalid JSON in a JSON column.
     #[error("the column {column:?} holds JSON, and this is not JSON: {fault}")]
     Cell { column: String, fault: JsonFault },
     /// A quote that encloses the rest of the file.
@@ -177,7 +177,7 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// This fault at that place.
+    /// Attaches a position.
     pub(crate) fn at(self, at: Position) -> FileError {
         FileError { at, fault: self }
     }

@@ -17,12 +17,12 @@ use super::item::Item;
 use super::json_reader::VALUE_BYTES_MAX;
 use super::position::Position;
 
-/// How much is read at once.
+/// The size of one read.
 const CHUNK_BYTES: usize = 64 << 10;
-/// How many chunks wait to be taken.
+/// The most queued chunks.
 const QUEUE: usize = 4;
 
-/// Input that a thread has read so far and goes on reading.
+/// Input that a background thread reads.
 #[derive(Debug)]
 pub(super) struct Incoming {
     chunks: Receiver<io::Result<Vec<u8>>>,
@@ -52,8 +52,8 @@ impl Incoming {
         Self { chunks, chunk: io::Cursor::default() }
     }
 
-    /// Copies all of it to `file`. If it pauses for `pause` behind lines of items, returns the lines
-    /// that are yet to come.
+    /// Copies the input to `file`. If it pauses for `pause` after lines of items, returns a reader of the
+    /// remaining lines.
     pub(super) fn copy(
         self,
         file: &mut File,
@@ -85,14 +85,14 @@ impl Read for Incoming {
         if read > 0 || buffer.is_empty() {
             return Ok(read);
         }
-        // Without a sender it is over.
+        // A closed channel marks the end of input.
         let Ok(chunk) = self.chunks.recv() else { return Ok(0) };
         self.chunk = io::Cursor::new(chunk?);
         self.chunk.read(buffer)
     }
 }
 
-/// How many lines `file` has, if each is an item and the last one has ended.
+/// Counts the lines of `file`, if each is an item and the last one is complete.
 fn lines_of_items(file: &mut File) -> io::Result<Option<u64>> {
     file.rewind()?;
     let mut lines = Lines { text: BufReader::new(&*file), line: 0 };
@@ -115,7 +115,7 @@ fn lines_of_items(file: &mut File) -> io::Result<Option<u64>> {
     Ok((last == *b"\n").then_some(line))
 }
 
-/// Items on a line each.
+/// A reader of one item per line.
 #[derive(Debug)]
 pub(super) struct Lines<R> {
     text: R,
@@ -124,7 +124,7 @@ pub(super) struct Lines<R> {
 }
 
 impl<R: BufRead> Lines<R> {
-    /// The next item, or what is wrong with its line; nothing at the end.
+    /// Returns the next item or its line's fault, or `None` at the end.
     pub(super) fn next_item(&mut self) -> Option<Result<Item, FileError>> {
         let mut line = Vec::new();
         while line.trim_ascii().is_empty() {

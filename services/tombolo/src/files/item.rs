@@ -19,7 +19,7 @@ const VERSION_CHARS_MIN: usize = 11;
 /// A key, its content, and the place of both in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Item {
-    /// Where it begins.
+    /// The item's start position.
     pub(crate) at: Position,
     pub(crate) key: String,
     pub(crate) content: Content,
@@ -41,7 +41,7 @@ pub(super) struct RowForm {
 }
 
 impl RowForm {
-    /// Refuses a row with these members beside its key if it has another form than those before.
+    /// Refuses a row whose form differs from earlier rows. `row` excludes the key.
     pub(super) fn check(&mut self, row: &Members) -> Result<(), Fault> {
         if row.is_empty() {
             return Ok(());
@@ -62,7 +62,7 @@ struct Sibling<'a> {
 }
 
 impl Item {
-    /// An item, if a region can have that key.
+    /// Creates an item, if the key is valid.
     pub(super) fn new(at: Position, key: String, content: Content) -> Result<Self, FileError> {
         let checked = if key.is_empty() {
             Err(Fault::EmptyKey)
@@ -73,7 +73,7 @@ impl Item {
         Ok(Self { at, key, content })
     }
 
-    /// An item in an answer of a region.
+    /// Parses an item from a region's response.
     pub(crate) fn of_answer(answer: &RawValue) -> Result<Self, Failure> {
         let json = JsonText::from_checked(answer.get());
         Self::read(Position::START, &json).map_err(|error| Failure::Answer {
@@ -145,8 +145,8 @@ impl Content {
         }
     }
 
-    /// The members beside the key. A single `value` or `siblings` is the content itself; others form
-    /// an object.
+    /// Builds the content from the members beside the key. A single `value` or `siblings` is the content
+    /// itself; others form an object.
     pub(super) fn of(mut members: Members, at: Position) -> Result<Self, FileError> {
         match &mut members[..] {
             [] => Err(Fault::NoValue.at(at)),
@@ -163,13 +163,13 @@ impl Content {
     }
 }
 
-/// Whether this member has the form in which a region adds it to an item.
+/// Returns true if this member looks like metadata that a region adds to an item.
 fn is_added(name: &str, value: &JsonText) -> bool {
     let json = value.as_str();
     let text = json.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
     let is_of_version = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     match (name, text) {
-        // The first letter stands for the number of the format.
+        // The first letter encodes the format number.
         ("version", Some(text)) => {
             text.len() >= VERSION_CHARS_MIN
                 && text.starts_with('A')
@@ -186,7 +186,7 @@ fn is_added(name: &str, value: &JsonText) -> bool {
     }
 }
 
-/// Whether this member is the content of an item rather than a part of its value.
+/// Returns true if this member is an item's content rather than a part of its value.
 fn is_content(name: &str) -> bool {
     matches!(name, "value" | "siblings")
 }

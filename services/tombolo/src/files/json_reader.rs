@@ -13,10 +13,10 @@ use super::position::Position;
 
 /// The longest value, white space included. No region accepts as much.
 pub(super) const VALUE_BYTES_MAX: usize = 64 << 20;
-/// How much of a word an error shows.
+/// The most characters of a word that an error shows.
 const WORD_CHARS: usize = 20;
 
-/// See the module.
+/// A streaming JSON reader that tracks its position.
 #[derive(Debug)]
 pub(super) struct JsonReader<R> {
     reader: BufReader<R>,
@@ -24,7 +24,7 @@ pub(super) struct JsonReader<R> {
     value_bytes_max: usize,
 }
 
-/// A value, and where it begins.
+/// A value and its start position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Piece {
     pub(super) at: Position,
@@ -36,7 +36,7 @@ impl<R: Read> JsonReader<R> {
         Self { reader: text, at: Position::START, value_bytes_max: VALUE_BYTES_MAX }
     }
 
-    /// Where the next byte stands.
+    /// Returns the position of the next byte.
     pub(super) fn at(&self) -> Position {
         self.at
     }
@@ -63,8 +63,8 @@ impl<R: Read> JsonReader<R> {
         self.reader.consume(1);
     }
 
-    /// Whether the array or object that began at `opened` has another entry. Consumes the comma before
-    /// the entry, or the closing byte `close`.
+    /// Returns true if the array or object that began at `opened` has another entry. Consumes the comma
+    /// before the entry, or the closing byte `close`.
     pub(super) fn goes_on(
         &mut self,
         opened: Position,
@@ -95,7 +95,7 @@ impl<R: Read> JsonReader<R> {
     pub(super) fn name(&mut self) -> Result<String, FileError> {
         if self.peek()? != Some(b'"') {
             let at = self.at;
-            // A quote of another kind says more than that there is none.
+            // Prefer a specific fault, such as the wrong kind of quote.
             return Err(match self.piece() {
                 Err(FileError {
                     fault: fault @ (Fault::SingleQuote | Fault::TypographicQuote | Fault::Comment),
@@ -149,7 +149,7 @@ struct Extent {
 }
 
 impl Extent {
-    /// How many of these bytes belong to the value, and whether it ends there.
+    /// Returns the number of bytes that belong to the value, and whether it ends there.
     fn of(&mut self, bytes: &[u8]) -> (usize, bool) {
         for (at, byte) in bytes.iter().enumerate() {
             let is_first = !core::mem::replace(&mut self.is_begun, true);
@@ -173,7 +173,7 @@ impl Extent {
                 b',' | b':' | b']' | b'}' | b'[' | b'{' | b' ' | b'\t' | b'\r' | b'\n'
                     if self.depth == 0 =>
                 {
-                    // What stands alone here is taken, so that it is named and not read for ever.
+                    // Consume a stray delimiter, so that it is reported and the reader advances.
                     return (if is_first { at + 1 } else { at }, true);
                 }
                 _ => {}
@@ -183,7 +183,7 @@ impl Extent {
     }
 }
 
-/// Turns a fault of the parser into what a person sees in `text`.
+/// Translates a parser error into the mistake that a person would see in `text`.
 fn explained(text: &[u8], begin: Position, error: JsonError) -> FileError {
     let JsonError { offset, fault } = error;
     let (before, rest) = text.split_at(offset.min(text.len()));

@@ -52,7 +52,7 @@ pub(super) fn quoted(text: &str) -> JsonText {
     JsonText::from_checked(&serde_json::Value::from(text).to_string())
 }
 
-/// The answer without items that has these members.
+/// Names the kind of response that has these members, if it is one without items.
 pub(super) fn other_answer(members: &[(String, JsonText)]) -> Option<&'static str> {
     let value = |name: &str| members.iter().find(|member| member.0 == name).map(|member| &member.1);
     let is_one = |(_, names, begin): &&(&str, &[&str], &str)| {

@@ -25,7 +25,7 @@ impl Position {
         if self.column == 1 { Self::line(self.line) } else { self }
     }
 
-    /// The place behind `text`, which begins here and may end within a character.
+    /// Returns the position after `text`, which begins here and may end within a character.
     #[must_use]
     pub(crate) fn after(self, text: &[u8]) -> Self {
         let begins_character = |byte: &&u8| **byte & 0xC0 != 0x80;

@@ -18,7 +18,7 @@ const ROW_BYTES_MAX: usize = 64 << 20;
 /// NUL appears in no text, so no other row looks like it.
 const END: &str = "\n\0\n";
 
-/// See the module.
+/// A CSV reader that tracks line numbers.
 #[derive(Debug)]
 pub(super) struct Rows<R> {
     reader: csv::Reader<LineTracker<Chain<BufReader<R>, &'static [u8]>>>,
@@ -41,7 +41,7 @@ impl<R: Read> Rows<R> {
         let read = self.reader.read_record(&mut self.row);
         let end = self.reader.position().byte();
         let at = Position::line(self.reader.get_mut().line_at(begin));
-        // The parser reads ahead: a fault behind this row is reported after the rows before it.
+        // The parser reads ahead, so defer a fault that lies after this row.
         let is_here = |(byte, _): &mut (u64, Fault)| *byte < end || read.is_err();
         if let Some((_, fault)) = self.reader.get_mut().quotes.fault.take_if(is_here) {
             return Err(fault.at(at));
@@ -68,7 +68,7 @@ impl<R: Read> Rows<R> {
 /// The first row of a table that begins with `text`.
 pub(super) fn first(text: &[u8], separator: u8) -> Vec<String> {
     let mut row = StringRecord::new();
-    // What cannot be read names no columns, and is told when all of it is read.
+    // Ignore errors here: the full read reports them.
     reader(separator).from_reader(text).read_record(&mut row).ok();
     row.iter().map(|name| name.trim().to_owned()).collect()
 }
@@ -84,9 +84,9 @@ fn reader(separator: u8) -> ReaderBuilder {
 #[derive(Debug)]
 struct LineTracker<R> {
     inner: R,
-    /// How many more bytes this row may have.
+    /// The remaining byte budget of this row.
     left: usize,
-    /// How many bytes were read.
+    /// The number of bytes read.
     bytes: u64,
     line: u64,
     last: u8,
@@ -95,20 +95,20 @@ struct LineTracker<R> {
     quotes: Quotes,
 }
 
-/// Finds the first quote that RFC 4180 has no meaning for.
+/// Finds the first quote that violates RFC 4180.
 #[derive(Debug)]
 struct Quotes {
     separator: u8,
     cell: Cell,
-    /// Its offset, and what is wrong.
+    /// The quote's offset and fault.
     fault: Option<(u64, Fault)>,
 }
 
-/// How far a cell is read.
+/// The scanner's state within a cell.
 #[derive(Clone, Copy, Debug)]
 enum Cell {
     Begins,
-    /// It has spaces only.
+    /// Only spaces so far.
     Spaces,
     Plain,
     Quoted,
@@ -117,7 +117,7 @@ enum Cell {
 }
 
 impl Quotes {
-    /// Goes on with the byte at this offset.
+    /// Scans the byte at offset `at`.
     fn saw(&mut self, byte: u8, at: u64) {
         let ends_cell = byte == self.separator || matches!(byte, b'\r' | b'\n');
         let misplaced = match (self.cell, byte) {

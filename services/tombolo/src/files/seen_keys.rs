@@ -6,16 +6,16 @@ use std::hash::{BuildHasher as _, RandomState};
 use super::fault::{Fault, FileError};
 use super::position::Position;
 
-/// How many keys are remembered, in 16 bytes each. Later keys are compared with these only.
+/// The most remembered keys, at 16 bytes each. Later keys are compared only with these.
 const KEYS_MAX: usize = 1 << 21;
 
-/// See the module.
+/// A bounded map from key hashes to their first lines.
 #[derive(Debug)]
 pub(crate) struct SeenKeys {
     seed: RandomState,
     lines: HashMap<u64, u64>,
     most: usize,
-    /// Whether a key found no room.
+    /// True if a key did not fit.
     is_full: bool,
 }
 

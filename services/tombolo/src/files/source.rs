@@ -22,16 +22,16 @@ use super::text::{Detection, Text};
 use crate::failure::Failure;
 use crate::output::progress;
 
-/// How much is read at once. The separator of a table is found in the first part.
+/// The size of the read buffer. A table's separator is detected in the first buffer.
 const BUFFER_BYTES: usize = 64 << 10;
-/// How long input may pause before it is taken for a stream.
+/// Input that pauses this long is treated as a stream.
 const PAUSE: Duration = Duration::from_secs(5);
 /// Files with these endings are JSON whatever they begin with, so that errors speak of JSON.
 const JSON_ENDINGS: [&str; 3] = ["json", "jsonl", "ndjson"];
-/// Where keys stand unless it is said.
+/// The default name of the key column.
 const KEY: &str = "key";
 
-/// What a file does not tell itself.
+/// Options that cannot be detected from the file.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadOptions {
     /// The column or member that holds the key.
@@ -40,7 +40,7 @@ pub(crate) struct ReadOptions {
     pub(crate) cells: Cells,
 }
 
-/// See the module.
+/// A file of items that can be read repeatedly.
 #[derive(Debug)]
 pub(crate) struct Source {
     name: String,
@@ -89,28 +89,28 @@ impl Source {
         Ok(Self { name, file, options, bar: progress(Some(bytes)), is_json, stream })
     }
 
-    /// Shows how much of it is read.
+    /// Returns the progress bar.
     pub(crate) fn bar(&self) -> &ProgressBar {
         &self.bar
     }
 
-    /// Its items, from the first.
+    /// Reads the items from the start.
     pub(crate) fn items(&self) -> Result<Items<'_>, Failure> {
         let form = self.form().map_err(|error| self.error(error))?;
         Ok(Items { name: &self.name, form })
     }
 
-    /// Whether more lines may follow the file.
+    /// Returns true if more lines may follow the file.
     pub(crate) fn is_stream(&self) -> bool {
         self.stream.is_some()
     }
 
-    /// Waits for the next line that follows the file; nothing at the end.
+    /// Waits for the next line of the stream. Returns `None` at the end.
     pub(crate) fn next_of_stream(&mut self) -> Option<Result<Item, FileError>> {
         self.stream.as_mut()?.next_item()
     }
 
-    /// The fault in this file.
+    /// Adds the file's name to a fault.
     pub(crate) fn error(&self, error: FileError) -> Failure {
         Failure::File { name: self.name.clone(), error }
     }
@@ -133,7 +133,7 @@ impl Source {
 }
 
 impl Items<'_> {
-    /// The next item; nothing at the end.
+    /// Returns the next item, or `None` at the end.
     pub(crate) fn next_item(&mut self) -> Result<Option<Item>, Failure> {
         let item = match &mut self.form {
             Form::Json(document) => document.next_item(),

@@ -19,10 +19,10 @@ use super::seen_keys::SeenKeys;
 
 /// The separators of columns.
 const SEPARATORS: [u8; 4] = *b",;\t|";
-/// How many columns an error or a note names.
+/// The most columns that an error or a note names.
 const COLUMNS_TOLD: usize = 20;
 
-/// See the module.
+/// A streaming reader of the items in a CSV file.
 #[derive(Debug)]
 pub(super) struct Table<R> {
     rows: Rows<R>,
@@ -32,7 +32,7 @@ pub(super) struct Table<R> {
     cells: Cells,
 }
 
-/// How plain cells are read.
+/// The typing of plain cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cells {
     /// Numbers and booleans as such, the rest as text; see [`cell`].
@@ -49,7 +49,7 @@ struct Column {
     seen: Seen,
 }
 
-/// What the plain cells of a column were taken for. Empty ones do not count.
+/// The types found in a column's plain cells. Empty cells do not count.
 #[derive(Debug, Default)]
 struct Seen {
     numbers: bool,
@@ -72,7 +72,7 @@ impl<R: Read> Table<R> {
         Ok(Self { rows, columns, keys: SeenKeys::default(), form: RowForm::default(), cells })
     }
 
-    /// The next item; nothing at the end.
+    /// Returns the next item, or `None` at the end.
     pub(super) fn next_item(&mut self) -> Result<Option<Item>, FileError> {
         while let Some(at) = self.rows.advance()? {
             if self.rows.cells().iter().any(|cell| !cell.trim().is_empty()) {

@@ -11,12 +11,12 @@ use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use super::Position;
 use super::fault::Fault;
 
-/// How much is decoded at once.
+/// The number of bytes decoded at once.
 const PIECE_BYTES: usize = 64 << 10;
-/// Room for the decoded text: a decoder writes at most three bytes for each that it reads.
+/// The capacity for decoded text: a decoder writes at most three bytes for each that it reads.
 const DECODED_BYTES: usize = 3 * PIECE_BYTES + 16;
 
-/// See the module. An error about the text itself holds a [`FileError`](super::FileError).
+/// A reader that decodes to UTF-8. An error about the text itself holds a [`FileError`](super::FileError).
 pub(crate) struct Text<R> {
     source: R,
     decoder: Decoder,
@@ -35,7 +35,7 @@ impl<R> core::fmt::Debug for Text<R> {
     }
 }
 
-/// How the encoding of a text is found if the user names none.
+/// The way to detect the encoding if the user names none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Detection {
     /// By a byte order mark only: the text may hold any character.
@@ -73,7 +73,7 @@ impl<R: Read> Text<R> {
         })
     }
 
-    /// Decodes the next piece. `decoded` has room for all of it.
+    /// Decodes the next chunk, which always fits in `decoded`.
     fn decode(&mut self) -> io::Result<()> {
         let room = u64::try_from(PIECE_BYTES - self.raw.len()).unwrap_or_default();
         let read = self.source.by_ref().take(room).read_to_end(&mut self.raw)?;
@@ -101,7 +101,7 @@ impl<R: Read> Text<R> {
     }
 }
 
-/// The encoding that the first bytes show, without a mark.
+/// Detects the encoding from the first bytes of a text without a byte order mark.
 fn looks_like(beginning: &[u8], detection: Detection) -> io::Result<&'static Encoding> {
     let fault = match (beginning, detection) {
         (_, Detection::MarkOnly) => return Ok(UTF_8),
@@ -175,7 +175,7 @@ mod tests {
             "line 2, column 7: the text is not UTF-8; save it as UTF-8, or load it with its \
              --encoding, such as windows-1252"
         );
-        // It ends within a character.
+        // The input ends within a character.
         assert!(
             read(b"\xc3", None, Detection::MarkOrContent)
                 .unwrap_err()

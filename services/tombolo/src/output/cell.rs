@@ -1,12 +1,12 @@
-//! Text from a region as it may be shown on a terminal.
+//! Escapes text from a region for display on a terminal.
 //!
-//! Keys and values are whatever clients have written. Control characters would let them move the
-//! cursor, clear the screen or speak to the terminal, so they are shown and not sent.
+//! Keys and values are untrusted. Raw control characters could move the cursor, clear the screen or send
+//! terminal commands.
 
 /// The longest value in a table, in characters.
 const CHARS_MAX: usize = 60;
 
-/// `text` with its control characters escaped.
+/// Escapes the control characters in `text`.
 pub(crate) fn plain(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -19,7 +19,7 @@ pub(crate) fn plain(text: &str) -> String {
     shown
 }
 
-/// The same, cut to what a table has room for.
+/// Escapes `text` and truncates it to fit a cell.
 pub(crate) fn brief(text: &str) -> String {
     match text.char_indices().nth(CHARS_MAX) {
         Some((end, _)) => plain(&text[..end]) + "…",
@@ -27,7 +27,7 @@ pub(crate) fn brief(text: &str) -> String {
     }
 }
 
-/// What changes the direction of the text around it.
+/// Returns true for characters that change the direction of text.
 fn is_invisible(c: char) -> bool {
     matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

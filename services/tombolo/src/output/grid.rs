@@ -1,8 +1,8 @@
-//! A table with columns that line up, written at once or page by page.
+//! Writes a table with aligned columns, at once or page by page.
 
 use std::io::{self, Write};
 
-/// See the module. A column is as wide as the widest cell so far, its name included.
+/// A text table. Each column is as wide as its widest cell so far, including the header.
 #[derive(Debug)]
 pub(crate) struct Grid<const N: usize> {
     names: [&'static str; N],
@@ -17,7 +17,7 @@ impl<const N: usize> Grid<N> {
         Self { names, widths: names.map(width), rows: Vec::new(), has_head: false }
     }
 
-    /// Adds a row, whose cells are fit to be shown.
+    /// Adds a row. The cells must already be escaped.
     pub(crate) fn row(&mut self, cells: [String; N]) {
         for (known, cell) in self.widths.iter_mut().zip(&cells) {
             *known = width(cell).max(*known);
@@ -25,7 +25,7 @@ impl<const N: usize> Grid<N> {
         self.rows.push(cells);
     }
 
-    /// Writes the rows that were added since the last time, the first time under their names.
+    /// Writes the rows added since the last call. The first call also writes the header.
     pub(crate) fn write(&mut self, out: &mut impl Write) -> io::Result<()> {
         if !core::mem::replace(&mut self.has_head, true) {
             self.write_row(out, &self.names)?;

@@ -10,7 +10,7 @@ use crate::support::{
     Asked, Client, Cluster, Distance, PATIENCE, Region, eventually, level, until,
 };
 
-/// Calls that wait for a dead member's confirmation end soon.
+/// Shortens the wait for a dead member's confirmation.
 fn impatient(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(1);
 }
@@ -28,7 +28,7 @@ fn wait_for_voters(region: &Region, voters: &[&str]) {
     });
 }
 
-/// Whether a majority agrees on a new table in time, even if not all members confirm it.
+/// Returns true if a majority agrees on a new table in time, even if not all members confirm it.
 fn defines(region: &Region, table: &str) -> bool {
     let path = format!("/v1/tables/{table}");
     region.ask("PUT", &path, Some(&json!({"type": "register"})));

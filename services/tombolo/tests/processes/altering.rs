@@ -1,5 +1,5 @@
-//! Changing a table's default consistency while its items are written: in every region at the point
-//! of the log where it stands, and for good.
+//! A change to a table's default consistency is durable, and applies at the same log position in every
+//! region.
 
 use serde_json::json;
 
@@ -20,19 +20,19 @@ fn shown(region: &Region) -> String {
 fn an_alteration_is_confirmed_by_all_regions_and_outlives_kill_and_stop() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
-    // `a` orders definitions; the others ask it.
+    // `a` orders definitions; the others forward to it.
     for (nth, (region, consistency)) in
         NAMES.into_iter().zip(["session", "monotonic_reads", "read_your_writes"]).enumerate()
     {
         cluster.at(region).put("notes", "k", nth);
         let table = alter(cluster.at(region), consistency).expect(200);
         assert_eq!((&table["name"], &table["consistency"]), (&json!("notes"), &json!(consistency)));
-        // Confirmed: there is nothing to wait for.
+        // All regions have confirmed, so no wait is needed.
         assert_eq!(cluster.all().map(shown), [consistency; 3]);
     }
     cluster.level();
 
-    // Out of the journal, and then out of the state that a clean stop leaves.
+    // Recover from the journal, and then from the state after a clean stop.
     for name in NAMES {
         cluster.at_mut(name).kill();
     }

@@ -1,4 +1,4 @@
-//! A region that is copied while it runs, and regions that go on from a copy.
+//! Tests online backups and restores.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,13 +19,13 @@ fn cluster_with_backups() -> (Cluster, TempDir) {
     (cluster, root)
 }
 
-/// A backup of `region`, as it is told of.
+/// Backs up `region` and returns the command's report.
 fn back_up(region: &Region, path: &Path) -> Value {
     let asked = Asked::of(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
     asked.expect(0).json()
 }
 
-/// Restores the directory of `region`, which is not running and has lost it.
+/// Restores the lost directory of `region`, which must be stopped.
 fn restore(region: &Region, backup: &Path) -> Asked {
     let [backup, settings] = [backup, &region.settings_file].map(|path| path.to_str().unwrap());
     Asked::nobody(&["restore", "--from", backup, "--config", settings, "-o", "json"])
@@ -47,7 +47,7 @@ fn a_region_that_lost_everything_goes_on_from_a_backup_and_is_given_what_came_af
     let mut tally = Tally::default();
     write(&cluster, 1);
     let before = incarnation(cluster.at("b"));
-    // Nobody waits for it.
+    // Writes continue during the backup.
     let load = Load::begin(&cluster, 2);
     let path = root.path().join("b/first");
     let backup = back_up(cluster.at("b"), &path);
@@ -71,7 +71,7 @@ fn a_region_that_lost_everything_goes_on_from_a_backup_and_is_given_what_came_af
     check(&cluster, 1);
 }
 
-/// Writes in every region; after so many rounds every counter is as high.
+/// Writes one round in every region. Each counter equals the number of rounds.
 fn write(cluster: &Cluster, round: i64) {
     for region in cluster.all() {
         for nth in 0..5 {
@@ -94,7 +94,7 @@ fn check(cluster: &Cluster, rounds: i64) {
     }
 }
 
-/// What one of the backups has is there, wherever it was written.
+/// A write survives if any backup holds it.
 #[test]
 fn a_cluster_that_lost_everything_goes_on_from_backups_of_different_moments() {
     let (mut cluster, root) = cluster_with_backups();
@@ -117,14 +117,14 @@ fn a_cluster_that_lost_everything_goes_on_from_backups_of_different_moments() {
     for name in ["a", "b", "c"] {
         cluster.at_mut(name).wait_ready();
     }
-    // Nobody has a log of it, so they catch up by each other's state, and are not asked before.
+    // No journal has the changes, so regions use state transfer. Wait for it before reading.
     for region in cluster.all() {
         eventually("it is ready", || region.ask("GET", "/readyz", None).status == 200);
         assert_eq!(region.about()["version_vector"], json!(level.vector));
     }
     assert_eq!(cluster.level(), level);
     check(&cluster, 3);
-    // Everybody still writes.
+    // All regions still accept writes.
     write(&cluster, 4);
     cluster.level();
     check(&cluster, 4);
@@ -145,7 +145,7 @@ fn what_cannot_be_restored_is_refused_with_an_exit_code_and_leaves_nothing() {
     }
     assert!(!outside.exists());
 
-    // A region that runs, and one that merely has something.
+    // A directory with data is refused, whether or not its region runs.
     assert!(restore(cluster.at("b"), &path).expect(4).errors.contains("is not empty"));
     cluster.at_mut("b").stop();
     restore(cluster.at("b"), &path).expect(4);
@@ -175,7 +175,7 @@ fn what_cannot_be_restored_is_refused_with_an_exit_code_and_leaves_nothing() {
     bytes[4_096] ^= 1;
     fs::write(&file, &bytes).unwrap();
 
-    // What a crash leaves in the middle of it.
+    // Simulate a crash during the restore.
     restore(cluster.at("b"), &path).expect(0);
     let mark = cluster.at("b").data_dir.join("restoring");
     fs::write(&mark, "").unwrap();

@@ -1,4 +1,4 @@
-//! Reads that miss nothing which any region has acknowledged longer ago than they allow.
+//! A bounded read sees every write that any region acknowledged before its staleness bound.
 
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ fn read(region: &Region, parameters: &str) -> Reply {
     region.ask("GET", &format!("{}?consistency=bounded&{parameters}", item("notes", "k")), None)
 }
 
-/// Whether the reader was shown something, by that region.
+/// Returns true if region `name` served the read successfully.
 fn is_served_by(reply: &Reply, name: &str) -> bool {
     reply.status == 200 && reply.header("tombolo-served-by") == Some(name)
 }
@@ -45,7 +45,7 @@ fn nothing_is_missing_that_was_acknowledged_longer_ago() {
         let due = acknowledged.iter().rfind(is_due).map_or(0, |(_, value)| *value);
         assert!(reply.body["value"].as_u64().unwrap() >= due as u64, "{due}: {reply:?}");
     }
-    // No answer to a heartbeat is as young as that.
+    // No heartbeat reply can be this recent.
     let refused = read(b, "max_staleness_ms=10&wait_ms=100");
     assert_eq!((refused.status, &refused.body["code"]), (503, &json!("stale_replica")));
 }

@@ -1,4 +1,4 @@
-//! Circuit breakers between real processes: they open soon, say why, and close when the peer is well.
+//! Circuit breakers open quickly, report their cause, and close when the peer recovers.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tombolo_wan::LinkShape;
 
 use crate::support::{Asked, Cluster, Distance, PATIENCE, Region, eventually, item, until};
 
-/// How soon the breakers towards a stopped region must open.
+/// The deadline for opening the breakers towards a stopped region.
 const OPEN_WITHIN: Duration = Duration::from_secs(2);
 
 const CLOSED: [Option<&str>; 3] = [None; 3];
@@ -119,7 +119,7 @@ fn a_slow_region_is_avoided_while_its_replication_goes_on() {
             rtt >= Duration::from_millis(2 * ms - 50)
         });
     }
-    // The quorum does not wait for the probe to `b`, which is judged all the same.
+    // The quorum does not wait for the probe to `b`, but the breaker still measures it.
     assert_eq!(a.value("carts", "k"), 0);
     wait_for(PATIENCE, &[a], [None, Some("slowness"), Some("slowness")]);
     assert_b_is_avoided(a);

@@ -1,5 +1,5 @@
-//! A region that was away for longer than the others keep their logs: it catches up by their state,
-//! keeps what it has written itself, and shows nothing in between.
+//! A region that is behind its peers' journals uses state transfer. It keeps its own writes and exposes no
+//! partial state.
 
 use std::fs;
 use std::num::NonZeroU64;
@@ -17,15 +17,15 @@ use crate::support::{
     noise, rarely, until,
 };
 
-/// What a region writes that is to be away for too long for its own log.
+/// Enough writes to exceed the journal's retention.
 const MANY: usize = 200;
 /// Characters of each value.
 const CHARACTERS: usize = 12_000;
 
-/// How often it is looked at what a region shows meanwhile.
+/// The interval between reads during a transfer.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
-/// As little log as may be.
+/// Minimizes journal retention.
 fn short_log(settings: &mut Settings) {
     settings.http.value_bytes_max = 16 << 10;
     settings.leader.group_bytes_max = 128 << 10;
@@ -36,7 +36,7 @@ fn short_log(settings: &mut Settings) {
     settings.overlay.sealed_layers_max = 64;
 }
 
-/// A cluster whose regions keep as little log as may be, with settings changed by `change` as well.
+/// Starts a cluster with minimal journal retention, and applies `change` to its settings.
 pub(crate) fn cluster_of_short_logs(change: &dyn Fn(&mut Settings)) -> Cluster {
     Cluster::start_with(Distance::None, &|settings| {
         short_log(settings);
@@ -61,7 +61,7 @@ pub(crate) fn cluster_without_c(distance: Distance) -> Cluster {
     cluster
 }
 
-/// Writes more than a log keeps, each item on top of the one before.
+/// Writes more than the journal retains. Each write depends on the previous one.
 pub(crate) fn write_many(region: &Region, seed: u64) {
     let value = noise(&mut Random::new(seed), CHARACTERS);
     for nth in 0..MANY {
@@ -70,7 +70,7 @@ pub(crate) fn write_many(region: &Region, seed: u64) {
     eventually("the log has moved on", || has_moved_on(region));
 }
 
-/// Whether the log of `region` keeps less than [`write_many`] writes.
+/// Returns true if the journal of `region` retains less than [`write_many`] writes.
 fn has_moved_on(region: &Region) -> bool {
     region.metric("tombolo_journal_kept_bytes") < 2_000_000.0
 }
@@ -79,7 +79,7 @@ fn key(region: &Region, nth: usize) -> String {
     format!("many-{}-{nth:03}", region.name)
 }
 
-/// Connects `c` with the others again, once neither of them has in its log what it missed.
+/// Reconnects `c` once both peers have trimmed the changes that it missed.
 pub(crate) fn reunite(cluster: &Cluster) {
     let [a, b, _] = cluster.all();
     // Writes may go on meanwhile, so the two vectors need never be equal.
@@ -96,7 +96,7 @@ pub(crate) fn reunite(cluster: &Cluster) {
     }
 }
 
-/// Waits until all regions may be asked and hold the same.
+/// Waits until all regions serve requests and have converged.
 fn level(cluster: &Cluster) -> Level {
     eventually("all have the same vector and may be asked", || {
         let shown = cluster.all().map(|region| {
@@ -117,7 +117,7 @@ pub(crate) fn has_caught_up(region: &Region) -> bool {
     region.log().contains("caught up by state")
 }
 
-/// Reads an item of `a`'s and one that it rests on, over and over: never the one without the other.
+/// Checks repeatedly that `later` is never visible without its dependency `earlier`.
 fn watch(mut client: Client, later: &str, earlier: &str, is_over: &AtomicBool) {
     let mut shown = |path: &str| {
         let reply = client.call("GET", path, None).unwrap();
@@ -147,7 +147,7 @@ fn a_region_that_was_away_longer_than_the_log_catches_up_by_state() {
     };
     let answered = named(a);
     write_many(a, 1);
-    // The definition waits for c, and is done here.
+    // The definition times out on c, but is applied here.
     let later = json!({"type": "flag"});
     assert_eq!(a.ask("PUT", "/v1/tables/lit", Some(&later)).status, 503);
     a.ask("PUT", &item("lit", "hall"), Some(&json!(true))).expect(201);
@@ -169,10 +169,10 @@ fn a_region_that_was_away_longer_than_the_log_catches_up_by_state() {
         assert_eq!(region.value("lit", "hall"), true);
         assert_ne!(region.value("notes", &key(a, MANY / 2)), Value::Null);
     }
-    // What was answered elsewhere is known, and not done again.
+    // The idempotency record was transferred too, so the retry is not applied.
     assert_eq!(named(c), answered);
     eventually("c compares itself with the others", || c.log().contains("compared with a peer"));
-    // From now on by the log, in both directions.
+    // Journal shipping resumes in both directions.
     c.put("notes", "after", 1);
     a.put("notes", "after", 2);
     level(&cluster);
@@ -237,7 +237,7 @@ fn a_crash_half_way_shows_nothing_and_it_goes_on() {
     }
 }
 
-/// What it wrote in its earlier life nobody's log has any more.
+/// No journal retains the writes of the region's earlier incarnation.
 #[test]
 fn a_region_that_has_lost_its_directory_is_given_what_it_had_also_past_the_log() {
     let mut cluster = cluster_without_c(Distance::None);
@@ -270,7 +270,7 @@ fn writes_go_on_in_all_regions_while_one_catches_up_and_none_is_lost() {
     meanwhile.end(&mut tally);
     level(&cluster);
     tally.check(&cluster);
-    // After catching up, a region runs a comparison of its own and refuses a second one.
+    // After a state transfer, a region runs its own comparison and refuses a second one.
     let asked = until(PATIENCE, "c is free to compare", || {
         let asked = Asked::of(cluster.at("c"), &["verify"]);
         if asked.errors.contains("verify_running") {

@@ -1,4 +1,4 @@
-//! What a link shows of the peer's clock: of regions on one machine, that it is the same.
+//! Links between regions on one machine report almost no clock skew.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ fn the_way_between_two_regions_is_not_taken_for_a_difference_of_their_clocks() {
     let cluster = Cluster::start_with(Distance::Relay(delay), &|_| {});
     let a = cluster.at("a");
     for peer in ["b", "c"] {
-        // A clock that was read without the way back would seem to be 150 ms behind.
+        // Without correcting for the return trip, the peer's clock would seem 150 ms behind.
         eventually("the skew is known and small", || {
             a.link(peer)["clock_skew_ms"].as_i64().is_some_and(|ms| ms.abs() < 75)
         });

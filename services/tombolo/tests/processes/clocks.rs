@@ -1,4 +1,4 @@
-//! Clocks that are wrong: nothing is lost, nobody is held up, and whose clock it is is shown.
+//! A wrong clock loses no data, blocks no region, and is reported.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::support::{Cluster, Distance, Region, eventually, item};
 const HALF_AN_HOUR_MS: i64 = 1_800_000;
 const MONTH_MS: i64 = 30 * 86_400_000;
 
-/// Restarts a region with its clock off by so much.
+/// Restarts a region with its clock shifted by `offset_ms`.
 fn set_clock(cluster: &mut Cluster, region: &str, offset_ms: i64) {
     cluster.at_mut(region).stop();
     let file = &cluster.at(region).settings_file;
@@ -21,7 +21,7 @@ fn set_clock(cluster: &mut Cluster, region: &str, offset_ms: i64) {
     cluster.at_mut(region).start();
 }
 
-/// Settings with the clock of `a` ahead and that of `b` behind by so much.
+/// Sets the clock of `a` ahead and that of `b` behind by `offset_ms`.
 fn shifted(offset_ms: i64) -> impl Fn(&mut Settings) {
     move |settings| {
         settings.clock.offset_ms = match settings.region.name.as_str() {
@@ -37,7 +37,7 @@ fn written_at(region: &Region, key: &str) -> String {
     shown["written_at"].as_str().unwrap().to_owned()
 }
 
-/// Waits until `region` shows that value of the item.
+/// Waits until `value` is visible in `region`.
 fn shows(region: &Region, key: &str, value: &str) {
     eventually("it shows what was written elsewhere", || region.value("notes", key) == value);
 }
@@ -51,7 +51,7 @@ fn last_write_wins_loses_nothing_where_clocks_are_an_hour_apart() {
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     cluster.level();
-    // Whoever has seen a write comes after it, whatever its clock says.
+    // A write is ordered after the writes that its region has applied, regardless of clocks.
     a.put("notes", "seen", "first");
     shows(b, "seen", "first");
     let first = written_at(b, "seen");
@@ -63,7 +63,7 @@ fn last_write_wins_loses_nothing_where_clocks_are_an_hour_apart() {
     for region in [a, b] {
         shows(region, "seen", "third");
     }
-    // Of two that have not seen each other the one with the later clock stands, and the other is kept.
+    // The concurrent write with the later clock wins, and the other is kept as a conflict.
     for peer in ["b", "c"] {
         a.steer(peer, "pause");
     }
@@ -96,15 +96,15 @@ fn stamps_do_not_go_back_when_a_clock_is_set_back() {
     let before = put(&cluster, "ahead");
     set_clock(&mut cluster, "a", 0);
     let after = put(&cluster, "set back");
-    // Within one millisecond a counter goes on, and what is written later stands.
+    // The stamp's counter advances within one millisecond, so the later write wins.
     assert!(after >= before, "{before} {after}");
     cluster.level();
     assert_eq!(cluster.at("c").value("notes", "k"), "set back");
     assert!(cluster.at("a").metric("tombolo_clock_ahead_seconds") > 1_000.0);
 }
 
-/// One write under a clock that is a month ahead reaches everybody at once, and so does what is written
-/// on top of it. Once the clock is right, nothing but that item's time tells of it.
+/// A write stamped a month ahead replicates at once, as do its successors. After the clock is corrected, only
+/// that item's timestamp is affected.
 #[test]
 fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
     let mut cluster = Cluster::start();
@@ -121,7 +121,7 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
             });
             let ahead_s = region.metric("tombolo_wrong_clock_seconds{region=\"a\"}");
             assert!((2_500_000.0..2_700_000.0).contains(&ahead_s), "{ahead_s}");
-            // It moves nobody else's clock by more than is allowed.
+            // Other clocks advance by at most the maximum clock skew.
             assert!(region.metric("tombolo_clock_ahead_seconds") <= 1.0);
         }
         eventually("it knows that its own clock is wrong", || {
@@ -147,7 +147,7 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
     cluster.level();
 }
 
-/// The record is stamped a month ago, and no older than any other.
+/// The idempotency record is stamped a month ago, but must not expire early.
 #[test]
 fn a_named_request_is_done_once_though_the_clock_was_a_month_behind() {
     let mut cluster = Cluster::start_with(Distance::None, &|settings| {
@@ -172,7 +172,7 @@ fn a_named_request_is_done_once_though_the_clock_was_a_month_behind() {
     }
 }
 
-/// The far stamp is in all that a region shows, so also in what others catch up with by state.
+/// The future stamp is part of the region's state, so state transfer must accept it too.
 #[test]
 fn a_region_catches_up_with_one_whose_clock_was_a_month_ahead() {
     let mut cluster = catch_up::cluster_of_short_logs(&|_| {});

@@ -1,5 +1,4 @@
-//! Deleted items leave nothing behind once every region has applied their removal, and never
-//! come back.
+//! Tombstones are collected once every region has applied the removal, and deleted items never return.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +14,7 @@ use crate::support::{Cluster, Distance, Region, eventually, item, noise};
 /// Items that are deleted.
 const MANY: usize = 60;
 
-/// Removals are forgotten often, and layers are small.
+/// Collects tombstones often and keeps layers small.
 fn forgetful(settings: &mut Settings) {
     settings.items.removals_forgotten_every = Duration::from_millis(100);
     settings.overlay.seal_bytes = 64 << 10;
@@ -27,7 +26,7 @@ fn forgotten(region: &Region) -> f64 {
     region.metric("tombolo_items_forgotten_total")
 }
 
-/// Writes more than a layer holds: rows go together with layers that are moved into the state.
+/// Writes more than a layer holds, because tombstones are collected when layers are materialized.
 fn push(region: &Region, random: &mut Random) {
     for nth in 0..8 {
         region.put("notes", &format!("push-{nth}"), noise(random, 12_000));
@@ -76,7 +75,7 @@ fn what_all_have_deleted_is_forgotten_unless_one_is_away_and_is_written_anew() {
         });
     }
 
-    // The same keys again, from nothing, and on the condition of what another region has shown.
+    // Recreate the collected keys, then write conditionally on a version from another region.
     c.put("notes", "k00", "anew");
     b.increment("hits", "home", 2);
     c.increment("hits", "home", 1);
@@ -111,7 +110,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// The copy holds alive what has been removed since, and no log tells of it any more.
+/// The copy holds an item that was deleted since, and no journal retains the deletion.
 #[test]
 fn an_old_copy_gives_up_what_all_others_have_removed_and_forgotten() {
     let mut cluster = cluster_of_short_logs(&forgetful);
@@ -145,7 +144,7 @@ fn an_old_copy_gives_up_what_all_others_have_removed_and_forgotten() {
     copy(&old, &data_dir);
     cluster.at_mut("b").start();
     let b = cluster.at("b");
-    // Before it has again what all others have it decides nothing.
+    // The region refuses writes until it has caught up.
     eventually("it has caught up", || {
         let put = b.ask("PUT", &item("notes", "new"), Some(&json!(1)));
         assert!(put.status == 201 || put.body["code"] == "catching_up", "{put:?}");

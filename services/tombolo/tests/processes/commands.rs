@@ -1,4 +1,4 @@
-//! The commands that ask a region: what they answer, on which stream, and with which exit code.
+//! Tests the output, streams and exit codes of the client commands.
 
 mod loading;
 mod session;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::{Asked, Cluster, Region, eventually};
 
-/// A region with the tables `notes` and `hits`.
+/// Defines the tables `notes` and `hits`.
 fn with_tables(region: &Region) {
     region.define("notes", "register");
     region.define("hits", "counter");
@@ -68,7 +68,7 @@ fn a_key_is_the_same_item_wherever_it_is_written_in_the_request() {
         serde_json::from_str::<Value>(line).unwrap()["key"].as_str().unwrap().to_owned()
     });
     assert_eq!(found.collect::<Vec<_>>(), sorted);
-    // A terminal is not spoken to by what clients have written.
+    // Control characters in stored data do not reach the terminal.
     let shown = Asked::of(a, &["scan", "notes", "--prefix", "tab"]).expect(0);
     assert!(shown.lines()[1].starts_with("tab\\u{9}here"), "{shown:?}");
 }
@@ -96,7 +96,7 @@ fn the_exit_code_says_what_became_of_it() {
     ask(&["get", "notes", "k", "--url", "https://localhost"], 2);
     ask(&["put", "notes", "k", "@no/such/file"], 1);
 
-    // Programs get the refusal as it came.
+    // Programs get the refusal verbatim.
     let refused = ask(&["-o", "json", "put", "hits", "home", "1"], 4);
     let refused: Value = serde_json::from_str(&refused).unwrap();
     assert_eq!((&refused["status"], &refused["retryable"]), (&json!(422), &json!(false)));
@@ -104,7 +104,7 @@ fn the_exit_code_says_what_became_of_it() {
 
 #[test]
 fn nobody_who_can_be_reached_is_an_exit_code_of_its_own() {
-    // A port that was free a moment ago and that no system gives by itself.
+    // This port was just free, and lies outside the ephemeral range.
     let [port] = crate::support::free_ports();
     let url = format!("127.0.0.1:{port}");
     for arguments in [

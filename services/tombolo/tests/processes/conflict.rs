@@ -1,5 +1,4 @@
-//! The same written in two regions that do not hear of each other: after healing all regions show
-//! the same. Tables are defined wherever one asks, and never twice.
+//! Regions converge after concurrent writes during a partition. Any region can define a table, but only once.
 
 use std::time::Duration;
 
@@ -33,7 +32,7 @@ fn of_two_names_for_one_user_all_regions_show_the_later_one() {
     c.put("users", "1", json!({"username": "alice_updated"}));
     c.put("users", "2", json!({"username": "alice_updated"}));
     let later = item(c, "users", "2");
-    // The stamps of two regions are compared by their clocks, which here are one.
+    // Stamps follow the regions' clocks, and all regions share one clock here.
     eventually("time has gone by", || {
         a.put("users", "2", json!({"username": "alice_new"}));
         let own = item(a, "users", "2");
@@ -52,8 +51,8 @@ fn of_two_names_for_one_user_all_regions_show_the_later_one() {
         assert_eq!(shown[0], shown[1]);
         assert_eq!(shown[0], shown[2]);
     }
-    // Every loser is counted where it has lost; more of them in c, where a's writes to the second
-    // user came one after the other.
+    // Each region counts the writes that lose there. c may count more, because a's writes to the second user
+    // arrive one by one.
     for region in cluster.all() {
         eventually("both are counted", || region.metric("tombolo_conflicts_opened_total") >= 2.0);
     }
@@ -115,7 +114,7 @@ fn a_table_is_defined_through_any_region_and_once() {
     };
     let defined = define(b, "register").expect(201);
     for region in [a, b, c] {
-        // Confirmed by all means that all have it when the answer is there.
+        // All regions hold the table by the time the response arrives.
         assert_eq!(region.ask("GET", "/v1/tables/notes", None).expect(200), defined);
         assert_eq!(define(region, "register").expect(200), defined);
         assert_eq!(define(region, "counter").expect(409)["code"], "table_exists");
@@ -139,14 +138,14 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     });
     c_alone(&cluster, "pause");
 
-    // Where definitions are ordered, and where they are only asked for: c has not confirmed.
+    // Both the sequencer and a forwarding region report that c has not confirmed.
     for (region, table) in [(a, "of_a"), (b, "of_b")] {
         let pending = define(region, table).expect(503);
         assert_eq!(pending["code"], "definition_pending");
         assert_eq!(pending["regions"], json!(["c"]));
         assert_eq!(pending["outcome"], "applied_locally");
     }
-    // In c it is not even ordered.
+    // c cannot even reach the sequencer.
     let pending = define(c, "of_c").expect(503);
     assert_eq!(pending["code"], "definition_pending");
     assert_eq!(pending["regions"], json!(["a"]));

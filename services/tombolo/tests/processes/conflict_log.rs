@@ -1,5 +1,4 @@
-//! What regions that did not hear of each other wrote at the same time: every region lists the same
-//! conflicts under the same ids, and settling one anywhere settles it everywhere.
+//! Every region lists the same conflicts under the same ids. Settling one anywhere settles it everywhere.
 
 use serde_json::{Value, json};
 
@@ -46,7 +45,7 @@ fn settle(region: &Region, record: &Value, action: &str) -> Value {
     region.ask("POST", &format!("/v1/conflicts/{id}/{action}"), None).expect(200)
 }
 
-/// The same as a named request, which is done once wherever it is asked for.
+/// Settles a conflict with an idempotent request, which applies once across all regions.
 #[track_caller]
 fn settle_once(region: &Region, record: &Value, action: &str) -> Value {
     let path = format!("/v1/conflicts/{}/{action}", record["id"].as_str().unwrap());
@@ -71,7 +70,7 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
     assert_eq!((kept, b.value("notes", "k")), (kept, kept.clone()));
     assert_eq!((&record["state"], &record["reason"]), (&json!("open"), &json!("concurrent")));
 
-    // It outlives a write of somebody who was only shown what stands.
+    // The conflict survives a write by a client that saw only the winning value.
     put(b, "notes", &json!("third"));
     cluster.level();
     let open = conflicts(&cluster, "notes");
@@ -85,7 +84,7 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
         assert_eq!(region.value("notes", "k"), *lost);
     }
 
-    // It is told of still, and another region, which knows that it was done, takes it back.
+    // The conflict stays listed. One region recognizes the retry, and another undoes the restore.
     assert_eq!(settle_once(b, record, "restore"), restored);
     assert_eq!(listed(&cluster, "/v1/conflicts?table=notes"), [restored]);
     let replaced =

@@ -1,4 +1,4 @@
-//! More clients than a region may open files: some wait, and the region goes on.
+//! If clients exceed a region's limit on open files, some wait and the region keeps working.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -8,10 +8,10 @@ use serde_json::json;
 
 use crate::support::{Cluster, Distance, Region, eventually, item};
 
-/// What each region may open: enough for about a hundred clients.
+/// Each region's limit on open files: enough for about a hundred clients.
 const FILES_MAX: u64 = 400;
 const CROWD: usize = 200;
-/// They fill several files of the journal.
+/// Enough writes to fill several journal segments.
 const LARGE_WRITES: usize = 24;
 
 /// Regions inherit the limit. Each test has a process of its own, so no other test does.
@@ -20,14 +20,14 @@ fn limit_open_files() {
     setrlimit(Resource::Nofile, limit).unwrap();
 }
 
-/// A client that has asked something and keeps its connection.
+/// Sends one request and keeps the connection open.
 fn idle_client(address: SocketAddr) -> TcpStream {
     let mut client = TcpStream::connect(address).unwrap();
     client.write_all(b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
     client
 }
 
-/// What a metric says of the API listener.
+/// Reads a metric of the API listener.
 fn metric(region: &Region, name: &str) -> usize {
     let metrics = String::from_utf8(region.ask_admin("GET", "/metrics").bytes).unwrap();
     let series = format!("{name}{{listener=\"api\"}} ");
@@ -50,7 +50,7 @@ fn clients_for_whom_there_are_no_files_wait_and_the_region_goes_on() {
 
     let mut crowd: Vec<_> = (0..CROWD).map(|_| idle_client(address)).collect();
     eventually("no more are accepted", || metric(a, "tombolo_http_connections") == most);
-    // Regions that come back reach this one, and whoever has a connection is served.
+    // A restarted peer can still connect, and connected clients are served.
     cluster.at_mut("b").kill();
     cluster.at_mut("b").start();
     let a = cluster.at("a");

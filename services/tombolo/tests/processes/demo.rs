@@ -1,4 +1,4 @@
-//! `tombolo demo`: soon ready, the same data again, nothing left behind, and errors that help.
+//! `tombolo demo` starts quickly, keeps its data, leaves no processes behind and reports helpful errors.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use crate::support::{Client, Demo, Turn, base_port, eventually, is_gone, tombolo
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
-/// How soon a demo must be ready.
+/// The deadline for a demo's startup.
 const READY_TIME_MAX: Duration = Duration::from_secs(5);
 
 fn kill(pid: u32) {
@@ -106,7 +106,7 @@ fn a_region_that_dies_is_started_again_where_that_is_asked_for() {
     }
 }
 
-/// Runs a demo that cannot start; answers its exit code and what it said.
+/// Runs a demo that cannot start. Returns its exit code and standard error.
 fn failing(arguments: &[&str]) -> (Option<i32>, String) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");

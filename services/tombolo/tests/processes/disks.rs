@@ -1,4 +1,4 @@
-//! Disks that are full, and directories that are new: what a region answers, and who can read its files.
+//! Tests regions on full disks and on empty directories.
 
 use std::path::Path;
 
@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use crate::support::{Cluster, Distance, PATIENCE, Region, SmallDisk, eventually, item};
 
-/// The status of a write, and its code where it was refused.
+/// Returns the status of a write, and its code if it was refused.
 fn put(region: &Region, value: &Value) -> (u16, Value) {
     let reply = region.ask("PUT", &item("notes", "written"), Some(value));
     (reply.status, reply.body["code"].clone())
 }
 
-/// Leaves no room: the region first uses up what it has prepared.
+/// Fills the disk, and exhausts the region's preallocated space.
 fn fill_up(disk: &SmallDisk, region: &Region) {
     disk.fill();
     let large = json!("v".repeat(1_000_000));
@@ -20,7 +20,7 @@ fn fill_up(disk: &SmallDisk, region: &Region) {
     disk.fill();
 }
 
-/// Fills the disk under a region, ends it, and starts it again; then there is room.
+/// Restarts a region on a full disk, then frees space.
 fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
     let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
     let Some(disk) = mount(&cluster.at("b").data_dir) else { return };
@@ -33,7 +33,7 @@ fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
     cluster.at("a").define("notes", "register");
     cluster.at("b").put("notes", "before", 1);
     cluster.level();
-    // With a peer away it begins a new incarnation, for which there is no room either.
+    // With a peer down, the region begins a new incarnation, which also needs space.
     for is_peer_away in [false, true] {
         if is_peer_away {
             cluster.at_mut("c").stop();
@@ -63,7 +63,7 @@ fn so_is_one_on_btrfs() {
     fill_and_restart(SmallDisk::mount_btrfs);
 }
 
-/// Its state is moved to the file when that is full, and is larger than its cache.
+/// The state exceeds its cache, and is materialized while the disk is full.
 #[test]
 fn a_region_on_a_full_disk_is_read_and_ends_when_it_is_told_to() {
     let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
@@ -94,7 +94,7 @@ fn a_region_on_a_full_disk_is_read_and_ends_when_it_is_told_to() {
     cluster.at_mut("b").stop();
 }
 
-/// One that was lost, among others that have data.
+/// Two regions lose their directories while the third keeps the data.
 #[test]
 fn a_region_that_begins_empty_is_not_read_before_it_has_what_the_others_have() {
     let mut cluster = Cluster::start();
@@ -111,7 +111,7 @@ fn a_region_that_begins_empty_is_not_read_before_it_has_what_the_others_have() {
     for name in ["b", "c"] {
         let region = cluster.at(name);
         eventually("it is read", || {
-            // Before its process listens nobody answers.
+            // The process may not be listening yet.
             let Ok(reply) = region.client().call("GET", &item("notes", "k"), None) else {
                 return false;
             };
@@ -127,7 +127,7 @@ fn a_region_that_begins_empty_is_not_read_before_it_has_what_the_others_have() {
     assert_eq!(cluster.level().items, 1);
 }
 
-/// As after a power cut that has taken one disk: the others listen a moment later.
+/// Simulates a power cut that destroys one disk. The other regions start a moment later.
 #[test]
 fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
     let mut cluster = Cluster::start_with(Distance::None, &|settings| {
@@ -146,7 +146,7 @@ fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
         assert_ne!(reply.status, 404, "{reply:?}");
         Some(reply.body["code"].clone())
     };
-    // The first dials are refused meanwhile.
+    // Its first connection attempts are refused meanwhile.
     eventually("it answers", || code(cluster.at("b")) == Some(json!("starting")));
     assert_eq!(code(cluster.at("b")), Some(json!("starting")));
     for name in ["a", "c"] {

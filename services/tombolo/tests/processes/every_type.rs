@@ -1,9 +1,8 @@
-//! Every data type under every resolver, written in three regions that hear nothing of each other:
-//! once they do, each shows what the promises say, and lists everything that was discarded.
+//! Writes every data type under every resolver in three partitioned regions. After healing, each must return
+//! the specified values and list every losing write.
 //!
-//! What is to be expected comes from a model that shares nothing with what is tested but the
-//! words of the promises. The one thing that it takes from the regions is that later is larger: the
-//! test lets their clock, which is one, move on between any two writes.
+//! An independent model of the specification supplies the expected results. It assumes only that later writes
+//! have larger stamps: the test lets the shared clock advance between any two writes.
 
 mod cell;
 mod item;
@@ -28,7 +27,7 @@ fn what_is_written_apart_is_shown_and_discarded_alike_everywhere() {
         world.write_apart(6);
         world.apart("resume");
         world.compare();
-        // On top of what is contested, by whoever has heard of it.
+        // Overwrite contested items from regions that have applied all earlier writes.
         world.write_in_turn();
         world.compare();
     }
@@ -48,12 +47,12 @@ fn what_is_settled_anywhere_is_settled_alike_everywhere() {
         world.write_apart(4);
         world.apart("resume");
         world.compare();
-        // One after the other, each in a region of its own, and the next once all have heard.
+        // Settle one conflict at a time in a random region, and converge after each.
         for _ in 0..6 {
             world.settle(1);
             world.compare();
         }
-        // The same conflicts settled in several regions at once, one way and the other.
+        // Settle the same conflicts concurrently in several regions, in different ways.
         world.apart("pause");
         world.settle(30);
         world.write_apart(1);

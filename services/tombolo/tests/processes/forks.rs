@@ -1,5 +1,5 @@
-//! A directory that has another history than its peers know, under one name: the region does not start
-//! on it, peers that come later refuse it, and there is a way out on which nothing is lost.
+//! A region does not start on a forked directory, and peers that connect later refuse it. Recovery loses no
+//! write.
 
 use std::fs;
 
@@ -13,7 +13,7 @@ fn add_element(region: &Region, element: &str) {
     region.ask("PATCH", &item("tags", "all"), Some(&json!({"add": [element]}))).expect(200);
 }
 
-/// What a region writes in one of both histories: seven changes.
+/// Writes the seven changes of one history.
 fn write(region: &Region, history: &str, by: i64) {
     region.put("notes", "both", history);
     region.put("notes", history, "of one");
@@ -24,8 +24,8 @@ fn write(region: &Region, history: &str, by: i64) {
     add_element(region, history);
 }
 
-/// Leaves `region` stopped, on a directory to which it wrote `unshipped` while its peers had paused their
-/// links; what they know in its place is what it wrote on an older copy, which was put back meanwhile.
+/// Forks `region` and leaves it stopped. Its directory holds `unshipped`, written while its links were
+/// paused. Its peers hold other changes under the same dots, written on an older copy.
 fn fork(region: &mut Region, peers: &[&Region], unshipped: &str) {
     let (name, directory) = (region.name.clone(), region.data_dir.clone());
     let steer = |action| {
@@ -85,7 +85,7 @@ fn recover(region: &Region, more: &[&str]) -> Asked {
     Asked::nobody(&[&["recover-fork", "--config", settings, "-o", "json"], more].concat())
 }
 
-/// Asserts that all have what both histories of `b` wrote, once.
+/// Asserts that all regions hold the writes of both histories exactly once.
 fn have_both(regions: &[&Region]) {
     level(regions);
     for region in regions {
@@ -98,7 +98,7 @@ fn have_both(regions: &[&Region]) {
             assert_ne!(region.value("notes", written), Value::Null, "{}: {written}", region.name);
         }
         assert_eq!(region.value("tags", "all"), json!(["common", "copy", "original"]));
-        // Of the two that knew nothing of each other one stands, and the other is not lost.
+        // One of the concurrent writes wins, and the other is kept as a conflict.
         let conflicts = region.ask("GET", "/v1/conflicts?table=notes", None).expect(200);
         let lost = conflicts["conflicts"].as_array().unwrap();
         assert_eq!((lost.len(), &lost[0]["state"]), (1, &json!("open")), "{conflicts}");
@@ -131,7 +131,7 @@ fn a_region_does_not_start_while_a_peer_knows_another_history_of_it() {
         cluster.all().iter().all(|region| region.about()["version_vector"][heir] == 7)
     });
     have_both(&cluster.all());
-    // It goes on under a name of its own, and a restart takes nothing in again.
+    // The region continues under its own incarnation, and a restart imports nothing twice.
     cluster.at("b").increment("hits", "again", 1);
     cluster.at_mut("b").stop();
     let refused = recover(cluster.at("b"), &[]).expect(4);
@@ -146,7 +146,7 @@ fn peers_that_come_later_refuse_another_history_also_of_an_earlier_life() {
     for peer in ["a", "c"] {
         cluster.at_mut(peer).stop();
     }
-    // Nobody can say who it is: it begins a new life on top of the other history.
+    // No peer can confirm its identity, so it begins a new incarnation on the forked history.
     cluster.at_mut("b").start();
     let b = cluster.at("b");
     b.put("notes", "later", 1);
@@ -165,10 +165,10 @@ fn peers_that_come_later_refuse_another_history_also_of_an_earlier_life() {
     eventually("the log says so", || {
         cluster.at("b").log().contains("the history of this region has forked")
     });
-    // Neither side takes anything of the other.
+    // Neither side accepts the other's changes.
     assert_eq!(cluster.at("a").value("notes", "later"), Value::Null);
     assert_eq!(cluster.at("b").value("notes", "original"), Value::Null);
-    // Nor are they compared: where two changes have one name, what is joined counts twice.
+    // Verification is refused too: joining two changes with one dot would count twice.
     for [asker, other] in [["a", "b"], ["b", "a"], ["b", "c"]] {
         let answer = cluster.at(asker).ask_admin("POST", "/v1/verify").expect(200);
         let mut told = answer["regions"].as_array().unwrap().iter();

@@ -1,5 +1,4 @@
-//! Whatever is sent to whichever port: the connection ends or is refused in form, nothing grows,
-//! nobody else notices.
+//! A region refuses invalid input on every port, without leaking resources or disturbing other clients.
 
 mod garbage;
 mod impostor;
@@ -14,14 +13,14 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::support::{Cluster, Distance, Level, PATIENCE, Region, eventually};
 
-/// Connections at a time.
+/// The number of simultaneous connections.
 const CROWD: usize = 1_000;
-/// How long one of them waits to be let in, in which it knocks twice; the others then do not try.
+/// The connect timeout, which allows two attempts. No further connection is tried after it expires.
 const AT_THE_DOOR: Duration = Duration::from_millis(2_500);
-/// The growth of memory that one round of nine crowds may cause: under 1 KiB a connection.
+/// The memory growth allowed in one round of nine floods: under 1 KiB per connection.
 const RESIDENT_BYTES_SLACK: u64 = 8 << 20;
 
-/// A cluster that gives a stranger a third of a second to say who it is, and holds one item.
+/// Starts a cluster with one item and 300 ms timeouts for hellos and bodies.
 fn cluster() -> Cluster {
     let cluster = Cluster::start_with(Distance::None, &|settings| {
         settings.replication.hello_timeout = Duration::from_millis(300);
@@ -44,12 +43,12 @@ fn eventually_up(cluster: &Cluster) {
 fn thrown_at(address: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    // It may be closed before everything is taken.
+    // The region may close the connection before it has read everything.
     stream.write_all(bytes).ok();
     read_to_the_end(&mut stream)
 }
 
-/// Everything until the other side closes; fails where it does not.
+/// Reads until the other side closes, and fails if it does not.
 fn read_to_the_end(stream: &mut TcpStream) -> Vec<u8> {
     let mut received = Vec::new();
     if let Err(error) = stream.read_to_end(&mut received) {
@@ -59,7 +58,7 @@ fn read_to_the_end(stream: &mut TcpStream) -> Vec<u8> {
     received
 }
 
-/// Fails unless nothing was answered, or a refusal in the form of the contract.
+/// Asserts that the response is empty or a well-formed refusal.
 fn assert_refused(what: &str, answer: &[u8]) {
     let text = String::from_utf8_lossy(answer);
     let form = ["application/problem+json", "content-length: 0"];
@@ -68,7 +67,7 @@ fn assert_refused(what: &str, answer: &[u8]) {
     assert!(answer.is_empty() || is_refusal, "{what} is answered {text}");
 }
 
-/// That a region works as before, and holds what it held.
+/// Asserts that the cluster still works and its data is unchanged.
 fn assert_well(cluster: &Cluster, before: &Level) {
     assert_eq!(cluster.at("a").value("notes", "k"), 1);
     eventually_up(cluster);
@@ -81,7 +80,7 @@ fn links_lost(region: &Region) -> usize {
     region.log().matches("the link is down").count()
 }
 
-/// Throws all of it at one listener at once.
+/// Sends all inputs to one listener concurrently.
 fn throw_all(address: SocketAddr, all: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
     let throw = |(what, bytes): (String, Vec<u8>)| {
         thread::spawn(move || (what, thrown_at(address, &bytes)))
@@ -108,11 +107,11 @@ fn garbage_on_any_port_is_refused_and_nobody_else_notices() {
     assert_well(&cluster, &before);
 }
 
-/// Opens as many connections as are let in, a crowd at most, and says `word` on each.
+/// Opens connections until one fails or the limit is reached, and sends `word` on each.
 fn crowd(address: SocketAddr, word: &[u8]) -> Vec<TcpStream> {
     let connect = |_| {
         let mut stream = TcpStream::connect_timeout(&address, AT_THE_DOOR).ok()?;
-        // A full house may have closed the door again.
+        // A full listener may have closed the connection already.
         stream.write_all(word).ok();
         Some(stream)
     };
@@ -139,7 +138,7 @@ fn crowds_that_say_nothing_or_half_a_word_leave_nothing_behind() {
                 assert_eq!(a.value("notes", "k"), 1, "the others are answered");
                 assert!(crowd.len() > 250, "{} were let in", crowd.len());
                 for stream in crowd.iter().step_by(2) {
-                    // Half of them go without a word, half by halves.
+                    // Half-close every second connection, and just drop the rest.
                     stream.shutdown(Shutdown::Write).ok();
                 }
                 drop(crowd);
@@ -197,6 +196,6 @@ fn whoever_is_too_slow_is_sent_away() {
     for ((_, bytes), answer) in trickles.iter().zip(&answers) {
         assert_refused(&String::from_utf8_lossy(bytes), answer);
     }
-    // Nothing of it was done.
+    // No write was applied.
     assert_eq!(a.value("notes", "k"), serde_json::Value::Null);
 }

@@ -1,5 +1,5 @@
-//! Who a data directory is: one process, one region, one history. A region that may have forgotten
-//! something writes under a new incarnation; one that has lost something does not start.
+//! A data directory belongs to one process, one region and one history. A region that may have been rolled
+//! back begins a new incarnation; one with an incomplete directory does not start.
 
 use std::fs;
 use std::path::Path;
@@ -10,18 +10,18 @@ use serde_json::json;
 
 use crate::support::{Cluster, Distance, Region, eventually, tombolo};
 
-/// Runs `serve` with these settings and this environment, which must end it.
+/// Runs `serve` with settings and an environment that must make it exit.
 pub(crate) fn serve(settings_file: &Path, environment: &[(&str, &str)]) -> Output {
     let mut command = tombolo();
     command.arg("serve").arg("--config").arg(settings_file);
     command.envs(environment.iter().copied()).output().unwrap()
 }
 
-/// Asserts that a region did not start, and answers why.
+/// Asserts that a region did not start, and returns the reason.
 #[track_caller]
 pub(crate) fn refused(output: &Output) -> &str {
     assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(1), &b""[..]), "{output:?}");
-    // Threads that end meanwhile may write to the log before and after it.
+    // Exiting threads may log before and after the error.
     let said = str::from_utf8(&output.stderr).unwrap();
     let mut errors = said.lines().filter(|line| line.starts_with("tombolo: "));
     let error = errors.next().unwrap_or_else(|| panic!("no error: {said}"));
@@ -29,7 +29,7 @@ pub(crate) fn refused(output: &Output) -> &str {
     error
 }
 
-/// Ports that a running region does not have.
+/// Ports that no running region uses.
 const OTHER_PORTS: [(&str, &str); 3] = [
     ("TOMBOLO__LISTEN__API", "127.0.0.1:0"),
     ("TOMBOLO__LISTEN__ADMIN", "127.0.0.1:0"),
@@ -88,7 +88,7 @@ fn a_second_process_on_a_copy_of_the_directory_is_refused_while_the_first_runs()
         let data_dir = ("TOMBOLO__REGION__DATA_DIR", copy.to_str().unwrap());
         serve(&cluster.at("b").settings_file, &[&OTHER_PORTS[..], &[data_dir]].concat())
     };
-    // Whether the first has written since or not.
+    // The copy is refused whether or not the first process has written since.
     for written in [false, true] {
         cluster.at_mut("b").stop();
         copy_directory(&cluster.at("b").data_dir, &copy);
@@ -159,7 +159,7 @@ fn a_directory_that_has_lost_a_part_is_refused_and_says_how_to_recover() {
         }
         fs::rename(&away, &there).unwrap();
     }
-    // With all its parts it is what it was.
+    // With all parts back, the region starts unchanged.
     cluster.at_mut("b").start();
     let level = cluster.level();
     assert_eq!((level.items, level.replicas("b").len()), (3, 1));
@@ -184,7 +184,7 @@ fn the_directory_of_another_region_or_cluster_is_refused() {
     assert_eq!(cluster.level().replicas("b").len(), 1);
 }
 
-/// Ends the region, in good order or not.
+/// Kills the region if `nth` is even, and stops it gracefully otherwise.
 fn end(region: &mut Region, nth: usize) {
     if nth.is_multiple_of(2) { region.kill() } else { region.stop() }
 }
@@ -245,7 +245,7 @@ fn regions_that_start_at_the_same_time_confirm_each_other() {
     }
 }
 
-/// The very files are there again, as in a snapshot of a whole disk.
+/// The original files return, as with a snapshot of the whole disk.
 #[test]
 fn what_is_written_on_a_snapshot_while_the_peers_are_away_stands_beside_what_they_have() {
     let mut cluster = cluster_with_notes();
@@ -308,7 +308,7 @@ fn who_orders_and_has_lost_its_directory_orders_nothing_before_it_knows_what_it_
     let [code, outcome] = ["code", "outcome"].map(|member| refused[member].as_str().unwrap());
     assert_eq!((code, outcome), ("definition_pending", "not_applied"));
     assert_eq!(refused["regions"], json!(["b", "c"]));
-    // Also the one that is to go may know something, unless it is lost.
+    // The region to remove must be consulted too, unless it is declared lost.
     for (gone, unheard) in [("c", json!(["b", "c"])), ("c?lost=true", json!(["b"]))] {
         let path = format!("/v1/members/{gone}");
         let removed = cluster.at("a").ask_admin("DELETE", &path).expect(503);

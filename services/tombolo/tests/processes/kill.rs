@@ -1,12 +1,12 @@
-//! Regions that are killed at random moments under load: what was acknowledged is everywhere,
-//! exactly once, and what is missing is fetched from where it stopped.
+//! Kills regions at random moments under load. Every acknowledged write must apply exactly once everywhere,
+//! and replication must resume from its last position.
 
 use serde_json::Value;
 use tombolo_simulation::Random;
 
 use crate::support::{Cluster, Load, Region, Tally, eventually, noise};
 
-/// How many changes the replicas of this region have written.
+/// Counts the changes that this region's replicas have written.
 fn written(region: &Region) -> u64 {
     let about = region.about();
     let own = |(replica, _): &(&String, &Value)| replica.split(':').next() == Some(&region.name);
@@ -14,19 +14,19 @@ fn written(region: &Region) -> u64 {
     vector.iter().filter(own).map(|(_, seq)| seq.as_u64().unwrap()).sum()
 }
 
-/// Waits until a region has written so many changes more.
+/// Waits until a region has written `changes` more changes.
 pub(crate) fn advance(region: &Region, changes: u64) {
     let before = written(region);
     eventually("the load goes on", || written(region) >= before + changes);
 }
 
-/// How many changes all regions have written together. A third of a load's changes are registers.
+/// Counts the changes of all regions. A third of a load's changes are register writes.
 pub(crate) fn written_by_all(cluster: &Cluster) -> u64 {
     cluster.all().into_iter().map(written).sum()
 }
 
-/// Kills the victims at random moments under load, together, and starts them again at a random
-/// moment; then lets the load go on in all regions before it ends.
+/// Kills the victims under load and restarts them together, at random moments. The load then continues
+/// briefly in all regions.
 fn round(cluster: &mut Cluster, random: &mut Random, victims: &[&str], tally: &mut Tally) {
     let before = written_by_all(cluster);
     let load = Load::begin(cluster, random.next_u64());
@@ -76,8 +76,8 @@ fn every_acknowledged_write_outlives_the_killing_of_all_regions() {
     rounds(3, &[&["a", "b", "c"], &["c", "a", "b"]]);
 }
 
-/// The bytes and the batches that b was sent by the others together: it asks whom it meets first,
-/// whoever wrote what it missed.
+/// Sums the bytes and batches sent to b. It requests missed changes from the first peer that it reaches,
+/// regardless of their origin.
 fn to_b(cluster: &Cluster) -> (u64, u64) {
     let sent = |what| ["a", "c"].iter().map(|peer| cluster.at(peer).link_number("b", what)).sum();
     (sent("bytes_sent"), sent("batches_sent"))

@@ -1,8 +1,8 @@
-//! The binary as it is run: real processes, sockets, signals, disks and distances.
+//! Tests the binary with real processes, sockets, signals, disks and latencies.
 //!
-//! Every test starts processes of its own on ports and directories of its own, waits for what it
-//! can ask for instead of for a time, and leaves nothing behind, also when it fails. They run one
-//! after the other: several facts hold within a stated time, which a crowded machine would deny.
+//! Every test has its own processes, ports and directories, and cleans up even if it fails. Tests wait for
+//! conditions instead of sleeping. They run one at a time, because several assert deadlines that a busy
+//! machine would miss.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 #![expect(clippy::panic, reason = "a condition that is never met fails the test")]
 

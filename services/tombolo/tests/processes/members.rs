@@ -1,5 +1,5 @@
-//! Regions that are added and removed while the others work: nothing that was acknowledged is lost,
-//! and nothing of who was removed comes back.
+//! Adds and removes regions under load. No acknowledged write is lost, and a removed region's stranded writes
+//! never enter the cluster.
 
 mod lost;
 mod newcomers;
@@ -18,17 +18,17 @@ use crate::support::{
     item, level, until,
 };
 
-/// The settings of a region that is to be added: it names itself and one member.
+/// Configures a joining region whose settings name itself and `a`.
 pub(crate) fn newcomer(cluster: &Cluster, name: &str) -> Region {
     newcomer_of(cluster, "a", name)
 }
 
-/// The same with another member.
+/// Configures a joining region whose settings name itself and `known`.
 fn newcomer_of(cluster: &Cluster, known: &str, name: &str) -> Region {
     newcomer_by(cluster, (known, cluster.at(known).replication), name)
 }
 
-/// The same with whoever listens there.
+/// Configures a joining region with the name and address of any member.
 fn newcomer_by(cluster: &Cluster, known: (&str, std::net::SocketAddr), name: &str) -> Region {
     let [api, admin, replication] = free_ports();
     let address = |port: u16| ([127, 0, 0, 1], port).into();
@@ -48,14 +48,14 @@ fn newcomer_by(cluster: &Cluster, known: (&str, std::net::SocketAddr), name: &st
     Region::new(&settings)
 }
 
-/// Has `asked` add `region`.
+/// Sends `asked` a request to add `region`.
 #[track_caller]
 pub(crate) fn add(asked: &Region, region: &Region) -> Reply {
     let body = json!({"region": region.name, "replication": region.replication.to_string()});
     asked.tell_admin("POST", "/v1/members", Some(&body))
 }
 
-/// Has `asked` remove the region of that name.
+/// Sends `asked` a request to remove the region `name`.
 #[track_caller]
 fn remove(asked: &Region, name: &str) -> Reply {
     asked.ask_admin("DELETE", &format!("/v1/members/{name}"))
@@ -76,12 +76,12 @@ pub(crate) fn eventually_ready(region: &Region) {
     eventually("it is ready", || region.ask("GET", "/readyz", None).status == 200);
 }
 
-/// Calls that wait for a dead member end sooner.
+/// Shortens the wait for a dead member.
 fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(2);
 }
 
-/// Waits until the load has gone on for a while.
+/// Waits for 50 more writes in `region`.
 fn goes_on(region: &Region) {
     advance(region, 50);
 }
@@ -94,7 +94,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     let load = Load::begin(&cluster, 1);
     goes_on(a);
 
-    // It may be there before it is added: it answers nothing and keeps trying.
+    // A region may start before it is added. It refuses requests and keeps connecting.
     let mut d = newcomer(&cluster, "d");
     d.start();
     let waiting = d.ask("GET", &item("hits", "everyone"), None);
@@ -114,7 +114,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
             counted.map(|series| region.metric(series).to_string()) == ["4", "1"]
         });
     }
-    // The same again is the same.
+    // Adding is idempotent.
     add(a, &d).expect(200);
     eventually_ready(&d);
     goes_on(c);
@@ -127,7 +127,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     assert!(tally.registers() > 100, "{}", tally.registers());
     assert_eq!(names(&d), ["a", "b", "c", "d"]);
 
-    // It counts: for a write concern, for definitions, for digests.
+    // The new member counts for write concerns, definitions and digests.
     let held = a.ask("PUT", "/v1/tables/marks/items/all?w=4", Some(&json!(1)));
     assert_eq!(held.status, 201, "{held:?}");
     let too_many = a.ask("PUT", "/v1/tables/marks/items/all?w=5", Some(&json!(1)));
@@ -152,7 +152,7 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     }
 }
 
-/// The change counters that a region shows of the replicas of `name`.
+/// Counts the changes of region `name` that `region` has applied.
 fn applied_of(region: &Region, name: &str) -> u64 {
     let level = Level::of(region);
     level.replicas(name).iter().map(|replica| level.vector[*replica]).sum()
@@ -165,7 +165,7 @@ fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut()
     let [a, b, c] = cluster.all();
     Load::prepare(&cluster);
     cluster.level();
-    // What c writes from now on reaches b, and a only from there.
+    // From now on, c's writes reach a only through b.
     cluster.wan().cut("a", "c").unwrap();
     let load = Load::begin_in(&[a, b], 2);
     for nth in 0..50 {
@@ -194,7 +194,7 @@ fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut()
             links["links"].as_array().unwrap().len() == 1
         });
     }
-    // Nothing waits for it any more.
+    // No request waits for c any more.
     a.define("late", "register");
     assert_eq!(a.ask("PUT", &item("late", "k"), Some(&json!(1))).status, 201);
     let held = a.ask("PUT", "/v1/tables/late/items/k?w=2", Some(&json!(2)));
@@ -202,7 +202,7 @@ fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut()
     let too_many = a.ask("PUT", "/v1/tables/late/items/k?w=3", Some(&json!(1)));
     assert_eq!(too_many.body["code"], "write_concern_too_large");
 
-    // c learns of it, keeps what it has for whoever reads, and takes nothing.
+    // c learns of its removal, still serves reads, and refuses writes.
     eventually("c knows", || c.about()["is_member"] == false);
     let refused = c.ask("PUT", &item("marks", "k"), Some(&json!(1)));
     assert_eq!((refused.status, &refused.body["code"]), (409, &json!("not_a_member")));
@@ -227,7 +227,7 @@ fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_r
     for woken in 0..2 {
         cluster.at_mut("c").start();
         if woken == 0 {
-            // It has paused the links, and knows of nothing before they are resumed.
+            // c paused its links, so it learns of its removal only after resuming them.
             for peer in ["a", "b"] {
                 cluster.at("c").steer(peer, "resume");
             }
@@ -238,13 +238,13 @@ fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_r
         assert_eq!((refused.status, &refused.body["code"]), (409, &json!("not_a_member")));
         assert_eq!(refused.body["outcome"], "not_applied");
         assert_eq!(c.value("notes", "stranded"), 1);
-        // Its name is the one that it had.
+        // c keeps its incarnation.
         assert_eq!(applied_of(c, "c"), stranded);
         assert_eq!(Level::of(c).replicas("c").len(), 1);
         cluster.at_mut("c").kill();
     }
 
-    // Added again, with the old directory: nothing of it comes in, and it takes no part.
+    // If c is added again with its old directory, its peers refuse it and its data.
     let address = cluster.at("c").replication.to_string();
     let body = json!({"region": "c", "replication": address});
     cluster.at("b").tell_admin("POST", "/v1/members", Some(&body)).expect(201);
@@ -260,7 +260,7 @@ fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_r
     }
     assert_eq!(c.about()["is_member"], false);
 
-    // With an empty one it is a member like any other.
+    // With an empty directory it joins normally.
     cluster.at_mut("c").kill();
     std::fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
     cluster.at_mut("c").start();
@@ -304,7 +304,7 @@ fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is
     let mut d = newcomer(&cluster, "d");
     d.start();
     cluster.at_mut("b").kill();
-    // b has not confirmed it, and is named; the same is asked for again once it is back.
+    // The error names b, which has not confirmed. The request is repeated once b is back.
     let pending = add(cluster.at("a"), &d);
     assert_eq!((pending.status, &pending.body["code"]), (503, &json!("membership_pending")));
     assert_eq!(pending.body["outcome"], "applied_locally");
@@ -314,7 +314,7 @@ fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is
     cluster.at_mut("a").start();
     assert_eq!(names(cluster.at("a")), ["a", "b", "c", "d"]);
     eventually_ready(&d);
-    // a orders nothing more before it has heard of all members what it had ordered.
+    // a orders nothing new until all members have reported its earlier decisions.
     eventually("a has met d", || cluster.at("a").link("d")["state"] == "up");
     d.kill();
     cluster.at_mut("b").start();
@@ -339,7 +339,8 @@ fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is
     }
 }
 
-/// What it has forgotten it may have told the new member alone, of which its directory does not know.
+/// The region may have lost changes that it shipped only to the new member, which its directory does not
+/// list.
 #[test]
 fn who_was_away_while_a_member_came_begins_a_new_incarnation() {
     let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
@@ -389,7 +390,7 @@ fn the_region_that_orders_is_removed_and_the_next_orders_from_then_on() {
     assert_eq!(remove(b, "b").body["code"], "asked_to_leave");
     assert_eq!(names(b), ["b"]);
     b.define("alone", "register");
-    // Also after a restart.
+    // The membership survives a restart.
     cluster.at_mut("b").kill();
     cluster.at_mut("b").start();
     assert_eq!(names(cluster.at("b")), ["b"]);
@@ -413,7 +414,7 @@ fn what_cannot_be_a_change_of_members_is_refused() {
     assert_eq!(post(unknown), refused(422, "unknown_member"));
     assert_eq!(remove(a, "d").body["code"], "no_such_member");
     assert_eq!(remove(a, "D%20").body["code"], "no_such_member");
-    // What is so from the beginning is no change.
+    // Adding a founding member changes nothing.
     add(a, cluster.at("c")).expect(200);
     assert_eq!(members(a)["epoch"], 0);
     // Without a majority nothing can be decided.

@@ -1,9 +1,7 @@
-//! Mixed load: many clients in all regions at once, reading and writing items of every kind, a few
-//! of them most of the time. Afterwards every answer, and what every region then shows, is held
-//! against what was acknowledged.
+//! Many clients in all regions read and write items of every type, mostly on a few hot keys. Every response
+//! and each region's final state are then checked against the acknowledged writes.
 //!
-//! `TOMBOLO_MIXED_OPERATIONS` says how many operations; the default is what a run of all tests has
-//! the time for.
+//! `TOMBOLO_MIXED_OPERATIONS` sets the number of operations. The default suits a full test run.
 
 mod client;
 mod zipf;
@@ -28,11 +26,11 @@ const OPERATIONS: u64 = 40_000;
 /// Clients of each region.
 const CLIENTS: usize = 4;
 
-/// The measured round trips of the fifteen places: the items that there are at the beginning.
+/// The initial items: the measured round trips between the fifteen places.
 const ROUND_TRIPS: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../regions/topology/data/round_trips.ndjson");
 
-/// Each with what defines it.
+/// The name, type and resolver of each table.
 const TABLES: [(&str, &str, &str); 6] = [
     ("round_trips", "register", "last_write_wins"),
     ("drafts", "register", "last_write_wins"),
@@ -42,7 +40,7 @@ const TABLES: [(&str, &str, &str); 6] = [
     ("lit", "flag", "enable_wins"),
 ];
 
-/// Defines the tables and writes the round trips; answers their keys.
+/// Defines the tables, writes the round trips and returns their keys.
 fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
     for (table, data_type, resolver) in TABLES {
         let definition = json!({"type": data_type, "resolver": resolver});
@@ -62,7 +60,7 @@ fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
     keys
 }
 
-/// Has all clients work until so many operations are done.
+/// Runs the clients, which share `operations` equally.
 fn work(cluster: &Cluster, recorder: &Arc<Recorder>, keys: &[String], seed: u64, operations: u64) {
     let mut seeds = Random::new(seed);
     let places = NAMES.iter().flat_map(|name| (0..CLIENTS).map(move |_| *name));
@@ -81,7 +79,7 @@ fn work(cluster: &Cluster, recorder: &Arc<Recorder>, keys: &[String], seed: u64,
     }
 }
 
-/// How many operations were refused, by the code.
+/// Counts the refused operations by code.
 fn refused(history: &History) -> BTreeMap<&str, usize> {
     let mut refused = BTreeMap::new();
     for operation in history.operations() {
@@ -92,7 +90,7 @@ fn refused(history: &History) -> BTreeMap<&str, usize> {
     refused
 }
 
-/// How many open conflicts a region lists.
+/// Counts the open conflicts that the first region lists.
 fn lost(history: &History) -> usize {
     let lists = history.operations().filter(|o| o.asked == Asked::ReadLost);
     let of_one = lists.filter(|o| o.served_by.as_str() == NAMES[0]);

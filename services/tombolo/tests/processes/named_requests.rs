@@ -1,5 +1,5 @@
-//! Requests with an Idempotency-Key, repeated because their answers were lost: done once, and
-//! answered as the first time, also after the region was killed and by another region.
+//! A retried idempotent request applies once and gets its first response, even after a kill or in another
+//! region.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -18,7 +18,7 @@ fn increment(client: &mut Client, nth: usize) -> Option<Reply> {
     client.send("PATCH", &item("hits", "k"), &[("Idempotency-Key", &key)], BODY).ok()
 }
 
-/// Asks until there is an answer, on new connections where the old one has broken.
+/// Retries on new connections until the request succeeds.
 fn insist(cluster: &Cluster, region: &str, nth: usize) -> Value {
     let mut answer = Value::Null;
     eventually("the request is answered", || {
@@ -39,7 +39,7 @@ fn a_repetition_after_sigkill_is_answered_as_the_first_and_done_once() {
     cluster.at("a").define("hits", "counter");
     let mut answers: Vec<Value> = Vec::new();
     for _ in 0..ROUNDS {
-        // Requests follow each other until the region is killed under one of them.
+        // Send requests until the kill interrupts one.
         let enough = answers.len() + usize::try_from(20 + random.below(200)).unwrap();
         let mut client = cluster.at("a").client();
         let done = AtomicUsize::new(answers.len());
@@ -65,12 +65,12 @@ fn a_repetition_after_sigkill_is_answered_as_the_first_and_done_once() {
     assert_eq!(values, once);
     assert_eq!(cluster.at("a").value("hits", "k"), answers.len());
 
-    // The records have travelled with their changes.
+    // The idempotency records replicate with their changes.
     cluster.level();
     for nth in [0, answers.len() - 1] {
         assert_eq!(insist(&cluster, "b", nth), answers[nth], "request {nth}");
     }
-    // There, too, a repetition waits for as many regions as it asks for.
+    // A retry in another region also waits for its write concern.
     let path = format!("{}?w=3", item("hits", "k"));
     let named = [("Idempotency-Key", "request-0")];
     let repeated = cluster.at("b").client().send("PATCH", &path, &named, BODY).unwrap();

@@ -1,5 +1,5 @@
-//! Calls on tables with an Idempotency-Key or a condition, asked of regions that do not decide them:
-//! decided once for the whole cluster, and answered as the first time by every region.
+//! Idempotent and conditional table requests are decided once for the whole cluster. Every region answers a
+//! retry with the first response.
 
 use std::thread;
 
@@ -16,12 +16,12 @@ fn call(region: &Region, method: &str, query: &str, headers: &[(&str, &str)], bo
     region.client().send(method, &path, headers, body.as_bytes()).unwrap()
 }
 
-/// The call `method` of the client that names it `once`.
+/// Sends a request with the idempotency key `once`.
 fn named(region: &Region, method: &str, body: &str) -> Reply {
     call(region, method, "", &[("Idempotency-Key", "once")], body)
 }
 
-/// All of an answer that a repetition must have as well.
+/// Returns the parts of a response that a retry must reproduce.
 fn answer(reply: &Reply) -> (u16, Vec<u8>, Option<String>) {
     (reply.status, reply.bytes.clone(), reply.header("etag").map(str::to_owned))
 }
@@ -29,7 +29,7 @@ fn answer(reply: &Reply) -> (u16, Vec<u8>, Option<String>) {
 #[test]
 fn every_region_answers_a_repetition_as_the_first_also_while_and_after_the_orderer_was_killed() {
     let mut cluster = Cluster::start();
-    // `a` orders definitions, and is asked by `b`.
+    // `b` forwards to `a`, which orders definitions.
     let defined = named(cluster.at("b"), "PUT", REGISTER);
     assert_eq!(defined.status, 201);
     let altered = named(cluster.at("b"), "PATCH", SESSION);
@@ -52,7 +52,7 @@ fn every_region_answers_a_repetition_as_the_first_also_while_and_after_the_order
     }
     cluster.at_mut("a").start();
     cluster.all().into_iter().for_each(check);
-    // Out of the state that a clean stop leaves, too.
+    // The records also survive a clean stop.
     cluster.at_mut("a").stop();
     cluster.at_mut("a").start();
     check(cluster.at("a"));

@@ -1,4 +1,4 @@
-//! Who orders tables the settings of each region say, and two people may have written those.
+//! Tests regions whose settings disagree on the sequencer.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ fn define(region: &Region) -> Reply {
     region.ask("PUT", "/v1/tables/notes", Some(&json!({"type": "register"})))
 }
 
-/// Three regions of which b would order tables as well as a; each has heard of it.
+/// Starts a cluster in which both a and b are configured as sequencer, and waits until all regions notice.
 fn of_two_minds() -> Cluster {
     let cluster = Cluster::start_unsettled(Distance::None, &|settings: &mut Settings| {
         if settings.region.name.as_str() == "b" {
@@ -33,7 +33,7 @@ fn while_two_regions_would_order_by_their_settings_none_does_and_each_says_why()
         assert!(refused.body["detail"].as_str().unwrap().contains("`cluster.regions`"));
     }
 
-    // Only who had it wrong is started again.
+    // Only the misconfigured region restarts.
     let b = cluster.at_mut("b");
     b.stop();
     let mut settings = Settings::load(&b.settings_file, []).unwrap();

@@ -1,5 +1,5 @@
-//! One link of three paused, slow or cut: everything arrives around it, nothing before what its
-//! author had seen, and the link says what it is.
+//! If one link is paused, slow or cut, changes are relayed around it in causal order, and the link reports
+//! its state.
 
 use std::thread;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tombolo_wan::LinkShape;
 
 use crate::support::{Cluster, Distance, PATIENCE, Region, eventually, until};
 
-/// How soon a pause must be felt and seen at both ends.
+/// The deadline for both ends to report a pause.
 const PAUSED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Waits until both ends of the link between `a` and `c` show it paused.
@@ -109,7 +109,7 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     }
     both_show_the_pause(&cluster);
 
-    // Restarted, in good order or not, each side still knows.
+    // The pause survives a restart or a crash of either side.
     for restarted in ["a", "c"] {
         cluster.at_mut(restarted).stop();
         cluster.at_mut(restarted).start();
@@ -129,7 +129,7 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     // The side that has not paused it cannot end the pause.
     cluster.at("c").steer("a", "resume");
     both_show_the_pause(&cluster);
-    // Paused on both sides it ends with the second resume, whichever that is.
+    // If both sides pause the link, both must resume it.
     assert_eq!(cluster.at("c").steer("a", "pause")["reason"], "paused here");
     cluster.at("a").steer("c", "resume");
     both_show_the_pause(&cluster);
@@ -144,11 +144,11 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     cluster.level();
 }
 
-/// Asks in `a`, answers in `b` what it sees there, and looks in `c` all the while.
+/// Writes questions in `a` and answers in `b`, and checks that `c` never exposes an answer first.
 fn no_answer_before_its_question(cluster: &Cluster, questions: u64) {
     let [a, b, c] = cluster.all();
     let mut client = c.client();
-    // Ends with the last answer, or with the region.
+    // The observer ends after the last answer, or when the region stops.
     let observer = thread::spawn(move || {
         let mut sees = |what: &str, nth| {
             let path = format!("/v1/tables/talk/items/{what}{nth}");

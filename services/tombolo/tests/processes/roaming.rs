@@ -1,5 +1,5 @@
-//! Sessions that roam: clients that go from region to region with their tokens, at the default
-//! settings, while links between the regions are paused and resumed.
+//! Clients move between regions with their session tokens while links are paused and resumed. The settings
+//! are the defaults.
 
 mod traveller;
 
@@ -16,7 +16,7 @@ use tombolo_wan::LinkShape;
 use self::traveller::Traveller;
 use crate::support::{Cluster, Distance, NAMES, Recorder, Seed, Tokens, assert_kept, eventually};
 
-/// From one region to the next, one way.
+/// The one-way delay between regions.
 const DELAY: Duration = Duration::from_millis(15);
 const TRAVELLERS: usize = 6;
 const OPERATIONS: usize = 1_500;
@@ -37,8 +37,8 @@ fn paused(links: [bool; 3]) -> usize {
     links.into_iter().filter(|is_paused| *is_paused).count()
 }
 
-/// Pauses and resumes links until so many operations have ended, at moments counted in operations;
-/// answers how often it has paused one.
+/// Pauses and resumes links at intervals counted in operations, until enough have ended. Returns the number
+/// of pauses.
 fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize {
     let (mut is_paused, mut count) = ([false; 3], 0);
     // Timing decides how many pauses and refusals fit in, so the run goes on until there are enough.
@@ -51,14 +51,14 @@ fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize 
         let nth = usize::try_from(random.below(3)).unwrap();
         let (one, other) = LINKS[nth];
         let action = if is_paused[nth] { "resume" } else { "pause" };
-        // One region may be alone, never all of them.
+        // At most one region is isolated.
         if is_paused[nth] || paused(is_paused) < 2 {
             cluster.at(one).steer(other, action);
             is_paused[nth] = !is_paused[nth];
             count += usize::from(is_paused[nth]);
         }
-        // While one is alone whoever leaves it waits in vain, some seconds where others are asked
-        // as well.
+        // Keep isolation short: a client that leaves the isolated region times out, which takes seconds with
+        // forwarding.
         let is_one_alone = paused(is_paused) == 2;
         let some = if is_one_alone { 5 + random.below(20) } else { 20 + random.below(60) };
         let some = usize::try_from(some).unwrap();
@@ -70,8 +70,7 @@ fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize 
     count
 }
 
-/// How many operations ended so; for how many of those that were done something had to arrive first;
-/// and how many another region had to answer.
+/// Counts operations by outcome, and those that waited for replication or were forwarded.
 fn tally<'a>(history: impl Iterator<Item = &'a Operation>) -> BTreeMap<String, usize> {
     let mut tally = BTreeMap::new();
     for operation in history {
@@ -118,7 +117,7 @@ fn no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes() {
     let mut travellers: Vec<_> = travellers.into_iter().map(|t| t.join().unwrap()).collect();
     cluster.level();
     recorder.level();
-    // At rest every region shows everybody everything.
+    // After convergence, every region serves every session.
     let before = recorder.len();
     for traveller in &mut travellers {
         for region in NAMES {
@@ -140,7 +139,7 @@ fn no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes() {
     assert!(pauses > 10, "{pauses} pauses");
 }
 
-/// What the checker finds of two clients that send no tokens, while `c` is alone.
+/// Returns the guarantees that break for two clients without tokens while `c` is isolated.
 fn found_without_tokens(travel: impl Fn(&mut Traveller, &mut Traveller)) -> Vec<Promise> {
     let cluster = apart();
     let recorder = Arc::new(Recorder::of(&[("notes", "last_write_wins")]));

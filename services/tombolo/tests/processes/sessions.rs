@@ -1,4 +1,4 @@
-//! Sessions that go from region to region, and writes that wait for several of them.
+//! Tests sessions across regions, forwarding and write concerns.
 
 use std::fs;
 use std::thread;
@@ -11,7 +11,7 @@ use crate::support::{Cluster, Distance, PATIENCE, Region, Reply, eventually, ite
 
 const FAR: LinkShape = LinkShape::with_delay(Duration::from_millis(100));
 
-/// Writes an item; answers the token of who has done so.
+/// Writes an item and returns the session token.
 fn put(region: &Region, key: &str, value: impl Into<Value>) -> String {
     let reply = region.ask("PUT", &item("notes", key), Some(&value.into()));
     assert!(matches!(reply.status, 200 | 201), "{reply:?}");
@@ -78,7 +78,7 @@ fn what_a_session_has_read_is_not_unread_elsewhere() {
     assert_eq!(get(c, "k", &token(&read), "").status, 200);
     let deleted = a.ask("DELETE", &item("notes", "k"), None);
     assert_eq!(deleted.status, 204);
-    // Gone is gone, too: the token of who has met the deletion waits for it.
+    // A token also waits for a deletion.
     assert_eq!(get(c, "k", &token(&deleted), "").status, 404);
 }
 
@@ -137,7 +137,7 @@ fn what_went_with_a_lost_directory_is_told_once_and_waited_for_nowhere() {
     cluster.at_mut("b").start_anew();
     all_up(&cluster);
     for region in cluster.all() {
-        // Until it is certain that it is nowhere on its way it is waited for.
+        // The read waits until the write is known to be lost.
         eventually("it is known to be lost", || {
             let status = get(region, "k", &seen_by_none, "").status;
             assert!(matches!(status, 200 | 503), "{status}");
@@ -206,7 +206,7 @@ fn who_does_not_wait_is_answered_by_a_region_that_has_it() {
 #[test]
 fn a_pause_breaks_off_what_is_being_forwarded_and_nobody_claims_to_know_its_fate() {
     let cluster = Cluster::start_with(Distance::Relay(FAR), &|settings| {
-        // Nothing but what is forwarded is to be sent, and nothing is to be given up by itself.
+        // Keep other traffic off the link, and prevent timeouts.
         settings.replication.heartbeat = Duration::from_secs(3);
         settings.replication.silence_max = Duration::from_mins(1);
         settings.replication.definition_timeout = Duration::from_secs(20);
@@ -252,12 +252,12 @@ fn a_write_waits_for_as_many_regions_as_it_asks_for() {
     assert_eq!(all.header("tombolo-acks"), Some("a,b,c"));
     assert_eq!([b, c].map(|region| region.value("notes", "k")), [json!(3), json!(3)]);
 
-    // What was done before is told of with all who hold it by now.
+    // A retry reports all regions that hold the write by now.
     let named = [("Idempotency-Key", "once")];
     let once = || a.client().send("PUT", &item("notes", "once"), &named, b"1").unwrap();
     eventually("all hold it", || once().header("tombolo-acks") == Some("a,b,c"));
 
-    // One that is reached by relay counts, though only others hear of it.
+    // A region counts even if its acknowledgement is relayed.
     a.steer("c", "pause");
     eventually("c knows", || c.link("a")["state"] == "paused");
     let relayed = put_w(a, 3, 9_000);
@@ -288,7 +288,7 @@ fn an_acknowledgement_does_not_wait_for_a_heartbeat() {
     });
     let a = cluster.at("a");
     a.define("notes", "register");
-    // Between two heartbeats there is room for all of them but one.
+    // All ten writes must finish within one heartbeat interval.
     let began = Instant::now();
     for _ in 0..10 {
         assert!(put_w(a, 3, 9_000).status < 300);

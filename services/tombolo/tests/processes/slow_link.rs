@@ -1,4 +1,4 @@
-//! A link that carries little: what is large takes its time and arrives, and the link stays up.
+//! A large value crosses a link with little bandwidth, and the link stays up.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::support::{Cluster, Distance, eventually, noise};
 
 /// A megabyte takes several times as long as a peer may be silent.
 const BYTES_PER_S: NonZeroU64 = NonZeroU64::new(256 << 10).unwrap();
-/// Characters of a value that is nearly as long as a value may be.
+/// The length of a value just below the limit.
 const CHARACTERS: usize = (1 << 20) - 16;
 
 #[test]
@@ -27,7 +27,7 @@ fn the_longest_value_crosses_a_slow_link_and_leaves_it_up() {
     let value = noise(&mut Random::new(5), CHARACTERS);
     a.put("notes", "long", value.as_str());
     a.put("notes", "short", 1);
-    // What others write does not wait for it.
+    // Other regions' writes do not wait for the large value.
     b.put("notes", "other", 2);
     eventually("what another region has written arrives", || c.value("notes", "other") == 2);
     assert!(c.value("notes", "long").is_null());

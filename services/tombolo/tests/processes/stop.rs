@@ -1,4 +1,4 @@
-//! A region that stands still: the others do not notice but for the lag, which tells the truth.
+//! A suspended region affects its peers only by the lag, which they report accurately.
 
 use std::time::Duration;
 
@@ -6,11 +6,11 @@ use rustix::process::Signal;
 
 use crate::support::{Cluster, eventually, until};
 
-/// How soon the lag must show that nothing arrives.
+/// The deadline for the lag to reveal the silence.
 const NOTICED_WITHIN: Duration = Duration::from_secs(1);
-/// A lag that no region has that hears of its peers.
+/// A lag that a healthy link never reaches.
 const LAG_MS: u64 = 500;
-/// For how long the region stands still, as the others see it.
+/// The duration of the suspension, as the peers measure it.
 const STOPPED_MS: u64 = 4_000;
 
 #[test]

@@ -1,9 +1,8 @@
-//! A storm: three regions over links with distances, clients in all of them, and everything that can
-//! happen to real processes happening to them, one thing after the other and several at once. When it
-//! is over all regions are level in time, no promise was broken to anybody, and nothing has grown.
+//! The storm test injects overlapping faults into three regions under load, over delayed links. Afterwards
+//! the regions must converge in time, with no broken guarantee and no leaked resources.
 //!
-//! `TOMBOLO_STORM_SECONDS` says how long it lasts; the default is what a run of all tests has the time
-//! for. A disk is filled only where the test may mount one.
+//! `TOMBOLO_STORM_SECONDS` sets the duration. The default suits a full test run. A disk is filled only if the
+//! test may mount one.
 
 mod accident;
 mod directory;
@@ -30,31 +29,31 @@ use crate::support::{
 };
 
 const SECONDS: u64 = 25;
-/// In a storm that lasts longer, regions may come to forget removals.
+/// In a run this long, regions may collect tombstones.
 const FORGETTING_SECONDS: u64 = 300;
 const GUESTS: usize = 6;
-/// What has happened when the first copy of a directory is made.
+/// The number of operations before the first directory copy.
 const OPERATIONS_BEFORE: usize = 100;
-/// How much is wrong at a time.
+/// The most simultaneous faults.
 const TROUBLES_MAX: usize = 4;
-/// What no region needs for so little.
+/// A generous memory bound for this small load.
 const RESIDENT_BYTES_MAX: u64 = 256 << 20;
 const DESCRIPTORS_MAX: usize = 150;
 
-/// What a region had written and nobody else had when its directory was put back.
+/// The unshipped writes that a region lost in a rollback.
 #[derive(Debug)]
 struct Loss {
-    /// When, in the order of the history's moments.
+    /// The rollback's position in the history.
     at: u64,
     region: RegionId,
-    /// What is left of each of its replicas.
+    /// The highest surviving sequence of each replica.
     left: BTreeMap<String, u64>,
 }
 
-/// See the module.
+/// A cluster with its history and active faults.
 #[derive(Debug)]
 struct Storm {
-    /// Ends before the cluster's folder.
+    /// Declared first, so that it is unmounted before the cluster's folder is removed.
     small_disk: Option<SmallDisk>,
     cluster: Cluster,
     recorder: Arc<Recorder>,
@@ -125,8 +124,8 @@ impl Storm {
         guests.collect()
     }
 
-    /// Has things happen and puts them right, at moments counted in operations, for so long, and until
-    /// everything has happened that can; answers how often each has.
+    /// Injects and heals faults at intervals counted in operations. Runs for at least `within`, and until
+    /// every possible fault has occurred. Returns the count of each.
     fn rage(&mut self, within: Duration) -> BTreeMap<Accident, usize> {
         let began = Instant::now();
         let mut struck: BTreeMap<_, _> = Accident::ALL.map(|accident| (accident, 0)).into();
@@ -145,7 +144,7 @@ impl Storm {
                 self.mend(nth);
                 continue;
             }
-            // What has happened least comes first, mostly.
+            // Prefer the faults that have occurred least.
             let mut all: Vec<_> =
                 struck.iter().map(|(accident, count)| (*count, *accident)).collect();
             all.sort_unstable();
@@ -158,8 +157,7 @@ impl Storm {
         struck
     }
 
-    /// A region that was killed is about to start on an older directory: what it had written and not
-    /// shipped is gone.
+    /// Records that a killed region will restart on an older directory and lose its unshipped writes.
     fn forgets(&mut self, name: &str) {
         let region = RegionId::new(name).unwrap();
         let mut left = BTreeMap::new();
@@ -182,7 +180,7 @@ impl Storm {
     }
 }
 
-/// That a region is no larger than it was meant to be.
+/// Asserts that a region's memory and descriptors are within bounds.
 fn assert_small(region: &Region) {
     let (bytes, descriptors) = (region.process().resident_bytes(), region.process().descriptors());
     assert!(bytes < RESIDENT_BYTES_MAX, "{}: {bytes} bytes", region.name);

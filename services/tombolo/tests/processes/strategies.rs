@@ -1,4 +1,4 @@
-//! Tables with a home, tables with quorums, and global claims, as their users meet them.
+//! Tests leader-follower tables, quorum tables and global claims through the API.
 
 mod claims;
 mod failover;

@@ -1,4 +1,4 @@
-//! Clusters of processes, and what is asked of them from outside.
+//! Provides clusters of processes and clients for them.
 
 mod asked;
 mod caller;

@@ -1,4 +1,4 @@
-//! One write, followed through three processes by the spans that a collector receives.
+//! Follows one write through three processes by the spans that a collector receives.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -80,7 +80,7 @@ impl Collector {
     }
 }
 
-/// Reads and answers one message. Returns nothing if its region is killed meanwhile.
+/// Reads and answers one message. Returns `None` if its region is killed meanwhile.
 fn take(mut stream: &TcpStream) -> Option<Vec<Received>> {
     let (mut reader, mut head) = (BufReader::new(stream), String::new());
     while reader.read_line(&mut head).ok()? > "\r\n".len() {}

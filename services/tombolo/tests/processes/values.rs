@@ -1,5 +1,5 @@
-//! Unusual values and keys come back as they were sent, from every region; one step beyond what is
-//! allowed they are refused by the code that says so, and nothing is written.
+//! Every region returns unusual values and keys unchanged. Input just beyond a limit is refused with the
+//! right code, and writes nothing.
 
 mod edges;
 mod keys;
@@ -8,12 +8,12 @@ mod unicode;
 
 use crate::support::{Cluster, Region, Reply, escaped};
 
-/// Where an item is asked for by its path.
+/// Returns an item's address with the key in the path.
 fn in_path(table: &str, key: &str) -> String {
     format!("/v1/tables/{table}/items/{}", escaped(key))
 }
 
-/// Where an item is asked for by a parameter.
+/// Returns an item's address with the key in the query.
 fn in_query(table: &str, key: &str) -> String {
     format!("/v1/tables/{table}/item?key={}", escaped(key))
 }

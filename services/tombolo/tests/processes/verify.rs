@@ -1,4 +1,4 @@
-//! Comparing regions: what is damaged is found and repaired, what is on its way is not.
+//! Verification finds and repairs damaged items, and ignores changes in flight.
 
 mod damage;
 
@@ -16,14 +16,14 @@ use crate::support::{
     Asked, Cluster, Distance, Level, Load, NAMES, Region, Tally, dot, eventually,
 };
 
-/// What `region` says of comparing itself with the others.
+/// Runs a verification in `region` and returns its result for each peer.
 #[track_caller]
 fn verify(region: &Region) -> Vec<Value> {
     let answer = region.ask_admin("POST", "/v1/verify").expect(200);
     answer["regions"].as_array().unwrap().clone()
 }
 
-/// Of each region, whether it held the same, and how many items were repaired.
+/// Returns each peer's name, whether it was identical, and the number of repaired items.
 #[track_caller]
 fn told(regions: &[Value]) -> Vec<(&str, bool, u64)> {
     let told = regions.iter().map(|region| {
@@ -35,7 +35,7 @@ fn told(regions: &[Value]) -> Vec<(&str, bool, u64)> {
     told.collect()
 }
 
-/// How many items `region` says it has repaired here.
+/// Returns the number of items that `region` has repaired locally.
 #[track_caller]
 fn repaired(region: &Region) -> u64 {
     let page = region.ask_admin("GET", "/metrics").text();
@@ -44,7 +44,7 @@ fn repaired(region: &Region) -> u64 {
     line.unwrap().parse().unwrap()
 }
 
-/// A cluster with items of every type; of `note` two regions have written.
+/// Starts a cluster with registers and a counter. Two regions have written `note`.
 fn cluster_with_items() -> Cluster {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
@@ -95,7 +95,7 @@ fn commands_report_verifications_counts_and_settings() {
     eventually("the items are counted", || has_row("counts", &["notes", "4", "0"]));
 }
 
-/// Does something to what `b` holds while it is stopped.
+/// Stops `b`, alters its directory and restarts it.
 fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
     cluster.at_mut("b").stop();
     alter(&cluster.at("b").data_dir);
@@ -105,7 +105,7 @@ fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
     }
 }
 
-/// Damages items of `b`, which then shows the same vector and another digest.
+/// Damages items of `b`, which then has the same vector but another digest.
 fn damage_b(cluster: &mut Cluster, items: &[(&str, Damage)]) {
     alter_b(cluster, |directory| damage(directory, "notes", items));
     let [of_a, of_b] = ["a", "b"].map(|name| Level::of(cluster.at(name)));
@@ -132,8 +132,7 @@ fn an_item_that_was_lost_or_half_forgotten_is_found_and_repaired_whoever_asks() 
     }
 }
 
-/// Two regions that agree are believed against a third, also against the author; of two regions the
-/// author is.
+/// Two agreeing regions outvote a third, even the author. Between only two regions, the author wins.
 #[test]
 fn a_value_that_nobody_has_written_gives_way_to_what_its_author_says() {
     let mut cluster = cluster_with_items();
@@ -146,13 +145,13 @@ fn a_value_that_nobody_has_written_gives_way_to_what_its_author_says() {
         assert_eq!(cluster.level(), before, "{key}");
     }
     damage_b(&mut cluster, &[("of_b", with_another_value)]);
-    // Alone against two, it does not spread what it holds, nor gives it up before they have agreed.
+    // The outvoted region neither spreads its value nor drops it before the other two have agreed.
     let regions = verify(cluster.at("b"));
     assert!(regions.iter().all(|region| region["unrepaired_items"] == 1), "{regions:?}");
     assert_eq!(told(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
     assert_eq!(cluster.level(), before);
 
-    // Where the author cannot be asked, it is said and left as it is.
+    // If the author is unreachable, the difference is reported but not repaired.
     damage_b(&mut cluster, &[("of_c", with_another_value)]);
     cluster.at_mut("c").stop();
     for _ in 0..2 {
@@ -165,7 +164,7 @@ fn a_value_that_nobody_has_written_gives_way_to_what_its_author_says() {
     cluster.level();
 }
 
-/// What `region` tells of the conflicts of the notes.
+/// Returns the conflicts of `notes` in `region`.
 #[track_caller]
 fn conflicts(region: &Region) -> Value {
     let answer = region.ask("GET", "/v1/conflicts?table=notes", None).expect(200);
@@ -202,7 +201,7 @@ fn what_was_decided_about_a_conflict_is_repaired_as_what_was_written_is() {
         assert_eq!(cluster.level(), before);
         assert_eq!(conflicts(cluster.at("b")), settled);
     }
-    // What has been repaired can be taken back, and has its value.
+    // A repaired settlement can be undone, and keeps its value.
     settle(&cluster, "b", "undo");
     cluster.level();
     for name in NAMES {
@@ -210,7 +209,7 @@ fn what_was_decided_about_a_conflict_is_repaired_as_what_was_written_is() {
     }
 }
 
-/// `b` has set aside what `a` wrote last, and lacks the item that this made.
+/// `b` has quarantined the last write of `a`, and lacks the item that it created.
 #[test]
 fn what_one_has_set_aside_is_a_difference_that_no_repair_brings_back() {
     let mut cluster = cluster_with_items();
@@ -232,7 +231,7 @@ fn what_one_has_set_aside_is_a_difference_that_no_repair_brings_back() {
         assert_eq!(cluster.at("a").value("notes", "aside"), 1);
     }
     assert_eq!(repaired(cluster.at("b")), 0);
-    // What came before it is repaired as ever.
+    // Earlier writes are still repaired.
     alter_b(&mut cluster, |directory| damage(directory, "notes", &[("of_c", forgotten)]));
     verify(cluster.at("a"));
     assert_eq!(cluster.at("b").value("notes", "of_c"), 2);

@@ -1,18 +1,17 @@
-//! Waits for a region that is overloaded or has no room for more requests.
+//! Retries writes while a region is overloaded.
 
 use std::time::Duration;
 
 use crate::client::Problem;
 use crate::failure::Failure;
 
-/// How long a load waits with one item.
+/// The longest total wait for one item.
 const WAIT_MAX: Duration = Duration::from_mins(1);
-/// How long it waits if the answer does not say.
+/// The default and minimum delay between attempts.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Writes until the region has answered with something other than 429 or 503. `wait` waits between
-/// two attempts, and returns whether the load goes on. The last refusal is the result if it does not,
-/// or if the region asks for more than [`WAIT_MAX`] in all.
+/// Retries `write` while the region answers 429 or 503. `wait` sleeps between attempts and returns false if
+/// the load has stopped. Returns the last refusal in that case, or if the delays would exceed [`WAIT_MAX`].
 pub(super) fn patiently<T>(
     mut write: impl FnMut() -> Result<T, Failure>,
     mut wait: impl FnMut(Duration) -> bool,
@@ -35,7 +34,8 @@ pub(super) fn patiently<T>(
 mod tests {
     use super::*;
 
-    /// How often a region was asked that refuses `times` times, the pauses in seconds, and the end.
+    /// Simulates `times` refusals. Returns the attempts, the delays in seconds, and whether the write
+    /// succeeded.
     fn asked(status: u16, retry_after_s: Option<u64>, times: usize) -> (usize, Vec<u64>, bool) {
         let (mut attempts, mut pauses) = (0, Vec::new());
         let retry_after = retry_after_s.map(Duration::from_secs);

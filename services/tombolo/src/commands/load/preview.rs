@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::files::Source;
 use crate::output::{Grid, brief, plain};
 
-/// How many items are shown.
+/// The number of items in the preview.
 const SHOWN: usize = 10;
 
 pub(super) fn show(desk: &mut Desk<'_>, source: &mut Source) -> Result<(), Failure> {

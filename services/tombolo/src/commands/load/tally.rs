@@ -1,4 +1,4 @@
-//! Counts what a load has written, and reports it.
+//! Counts and reports the outcomes of a load.
 
 use std::io::{self, Write as _};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -15,10 +15,10 @@ use crate::failure::Failure;
 use crate::files::{Item, Position};
 use crate::output::plain;
 
-/// How many failures are reported in full, and how many keys that were left alone are named.
+/// The most failures, and the most skipped keys, that are reported individually.
 const TOLD_MAX: u64 = 10;
 
-/// See the module. Shared by the threads that write.
+/// The counters that the writer threads share.
 #[derive(Debug)]
 pub(super) struct Tally {
     bar: ProgressBar,
@@ -54,7 +54,7 @@ impl Tally {
         }
     }
 
-    /// Whether the load has stopped: the region is gone, full or overloaded, or did not answer.
+    /// Returns true if the load has stopped: the region is gone, full or overloaded, or did not answer.
     pub(super) fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed)
     }
@@ -78,7 +78,7 @@ impl Tally {
         self.stop.notify_all();
     }
 
-    /// Waits for `pause`, or until the load stops. Returns whether it goes on.
+    /// Waits for `pause`, or until the load stops. Returns true if the load continues.
     pub(super) fn goes_on_after(&self, pause: Duration) -> bool {
         let first = self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
         let waited = self.stop.wait_timeout_while(first, pause, |first| first.is_none());
@@ -111,7 +111,7 @@ impl Tally {
         self.count_failed(failure.code(), &format!("{}: {failure}", at.of_item()));
     }
 
-    /// Counts a line of a stream that is no item, and reports why.
+    /// Counts and reports an invalid line of a stream.
     pub(super) fn refused(&self, failure: &Failure) {
         self.count_failed(failure.code(), &failure.to_string());
     }
@@ -121,13 +121,13 @@ impl Tally {
         self.code.fetch_max(code, Ordering::Relaxed);
         if told < TOLD_MAX {
             self.bar.suspend(|| {
-                // With standard error gone there is nobody left to tell.
+                // A failed write to standard error cannot be reported.
                 writeln!(io::stderr(), "tombolo: {reason}").ok();
             });
         }
     }
 
-    /// The line that ends a load.
+    /// Returns the summary line.
     pub(super) fn summary(&self, format: Format) -> String {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));
@@ -154,7 +154,7 @@ impl Tally {
         format!("{summary}; {left} there already and left: {}{more}", keys.join(", "))
     }
 
-    /// A failure if any item was not written.
+    /// Fails if any item was not written.
     pub(super) fn outcome(&self) -> Result<(), Failure> {
         let (failed, seen) = (&self.failed, &self.seen);
         let stopped_at = *self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
@@ -197,7 +197,7 @@ mod tests {
         tally.failed(Position::line(9), &Failure::Some { code: 5 });
         assert!(tally.is_over());
         assert!(!tally.goes_on_after(Duration::MAX));
-        // Another thread had this one waiting.
+        // Another thread had this item queued.
         tally.gave_up_one(Position::line(7));
         tally.gave_up_one(Position::line(8));
         let outcome = tally.outcome().unwrap_err();

@@ -1,9 +1,8 @@
 //! Writes single items so that an interrupted load can be repeated.
 //!
-//! Most tables replace the value, so writing it again changes nothing. A counter would count twice,
-//! and a `first_write_wins` table refuses a second write. In both, an item is written only if there
-//! is none yet, and left alone otherwise. A `max` or `min` table would keep every value that does not
-//! reach what stands as an open conflict, so the item is read first.
+//! Most tables replace the value, so a repeated write changes nothing. A counter would count twice, and a
+//! `first_write_wins` table refuses a second write, so both skip existing items. A `max` or `min` table would
+//! keep every losing value as an open conflict, so the item is read first.
 
 use core::cmp::Ordering;
 
@@ -19,7 +18,7 @@ use crate::files::{Content, Fault, FileError, Item};
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
 
-/// How a table's type and resolver want its items written.
+/// The way to write items, given the table's type and resolver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteMode {
     /// Replace the value.
@@ -28,9 +27,9 @@ pub(super) enum WriteMode {
     ReplaceSiblings,
     /// Write only if there is no item.
     CreateOnly,
-    /// The same, as the first increment of a counter.
+    /// Increment a counter only if it does not exist.
     CreateCounter,
-    /// Write only what is larger than the item, or smaller: what has this order to it.
+    /// Write only a value that compares to the current one in this order.
     Exceed(Ordering),
 }
 
@@ -39,7 +38,7 @@ pub(super) enum WriteMode {
 pub(super) enum Done {
     Created,
     Replaced,
-    /// It was there already and is left as it is.
+    /// The existing item was left unchanged.
     Left,
 }
 
@@ -52,20 +51,20 @@ pub(super) struct Writer<'a> {
     pub(super) mode: WriteMode,
 }
 
-/// The members of a table's definition that decide.
+/// The fields of a table's definition that decide the write mode.
 #[derive(Deserialize)]
 struct Definition {
     r#type: String,
     resolver: String,
 }
 
-/// The member of an answer to a write that the next one goes on with.
+/// The version from a write's response, which a following write may need.
 #[derive(Deserialize)]
 struct Written {
     version: String,
 }
 
-/// The value of an item as it is read.
+/// The current value of an item.
 #[derive(Deserialize)]
 struct Standing<'a> {
     #[serde(borrow)]
@@ -88,7 +87,7 @@ fn call<'a>(method: &'static str, url: &'a Address, arguments: &Put, key: &str) 
 }
 
 impl WriteMode {
-    /// The mode for a table that is there.
+    /// Fetches the table's definition and chooses the mode.
     pub(super) fn of_table(client: &Client, url: &Address, table: &str) -> Result<Self, Failure> {
         let resource = Resource::at("/v1/tables").below(table);
         let reply = client.ask(Call::new("GET", url, resource))?;
@@ -103,12 +102,12 @@ impl WriteMode {
         })
     }
 
-    /// Whether only the first entry of a key would be written.
+    /// Returns true if only the first entry of a key would be written.
     pub(super) fn keeps_the_first(self) -> bool {
         matches!(self, Self::CreateOnly | Self::CreateCounter)
     }
 
-    /// Refuses an item that no table, or not this one, can hold.
+    /// Refuses an item that this table cannot hold.
     pub(super) fn check(self, item: &Item) -> Result<(), FileError> {
         if matches!(item.content, Content::Siblings(_)) && self != Self::ReplaceSiblings {
             return Err(Fault::SideBySide.at(item.at));
@@ -122,7 +121,7 @@ impl WriteMode {
 }
 
 impl Writer<'_> {
-    /// Writes `item`, or finds that it is there.
+    /// Writes or skips `item`, according to the mode.
     pub(super) fn write(&self, item: &Item) -> Result<Done, Failure> {
         match &item.content {
             Content::Value(value) if self.mode.keeps_the_first() => self.create(&item.key, value),
@@ -132,7 +131,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Whether the item already has a value that this one would lose to, or the same.
+    /// Returns true if the item's current value equals or beats `value`.
     fn is_reached(&self, key: &str, value: &JsonText) -> Result<bool, Failure> {
         let WriteMode::Exceed(order) = self.mode else { return Ok(false) };
         let resource = Resource::item(&self.arguments.table, key);
@@ -160,7 +159,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Puts a value in place of the item, or of one version of it; answers the new version.
+    /// Replaces the item, or one version of it. Returns the outcome and the new version.
     fn replace(
         &self,
         key: &str,
@@ -179,8 +178,7 @@ impl Writer<'_> {
         Ok((done, version))
     }
 
-    /// Puts several values side by side in place of the item. All of them replace one version, so
-    /// that none replaces another.
+    /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
     fn replace_siblings(&self, key: &str, values: &[JsonText]) -> Result<Done, Failure> {
         let (done, before) = self.replace(key, &values[0], None)?;
         for value in values {

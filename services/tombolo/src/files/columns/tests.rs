@@ -1,4 +1,4 @@
-//! Tables that are loaded back as what was exported.
+//! Tests that exported tables load unchanged.
 
 use std::io::BufReader;
 

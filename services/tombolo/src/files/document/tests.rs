@@ -1,8 +1,8 @@
-//! JSON files as people and this store write them.
+//! Tests handwritten and exported JSON files.
 
 use super::*;
 
-/// Every item of a file with that text, as it would be written back.
+/// Parses `text` and returns each item as JSON.
 fn read(text: &str, key: Option<&str>) -> Result<Vec<String>, String> {
     let mut document = Document::new(BufReader::new(text.as_bytes()), key.map(str::to_owned));
     let mut items = Vec::new();
@@ -69,7 +69,7 @@ fn a_page_may_begin_with_its_cursor_and_stand_in_an_array() {
         assert_eq!(is_cut(&format!("[{one},{two}]")), ("ab".to_owned(), false));
         assert_eq!(is_cut(&format!("[{two},{one}]")), ("ba".to_owned(), true));
     }
-    // `next` is no cursor here.
+    // `next` is not a cursor here.
     assert_eq!(is_cut("{\"next\":1,\"items\":[]}"), ("nextitems".to_owned(), false));
 }
 

@@ -1,4 +1,4 @@
-//! Values out of a text, and faults as people make them.
+//! Tests value boundaries and the messages for common typos.
 
 use proptest::prelude::*;
 
@@ -79,7 +79,7 @@ proptest! {
             let ours = ours.iter().map(|value| serde_json::from_str(value));
             prop_assert_eq!(&ours.collect::<Result<Vec<serde_json::Value>, _>>().unwrap(), oracle);
         }
-        // Ours alone takes a name once only. Several values may touch each other to either.
+        // Only this reader refuses duplicate names. The parsers may also disagree on adjacent values.
         let is_stricter = ours.as_ref().is_err_and(|refused| refused.contains("stands twice"));
         let is_one = oracle.is_ok_and(|values| values.len() < 2);
         prop_assert!(ours.is_ok() || !is_one || is_stricter, "{:?}", ours);

@@ -1,4 +1,4 @@
-//! Files as they lie on a disk: how each is recognized, and that none is too strange.
+//! Tests format detection and arbitrary file contents.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,7 @@ use super::*;
 
 const OPTIONS: ReadOptions = ReadOptions { key: None, encoding: None, cells: Cells::ByLook };
 
-/// Every item of a file of that name, and what was refused.
+/// Loads a file with this name. Returns its items and any error.
 fn read(name: &str, bytes: &[u8], options: ReadOptions) -> (Vec<String>, Option<String>) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join(name);
@@ -70,7 +70,7 @@ fn a_file_is_read_from_its_beginning_each_time() {
 }
 
 proptest! {
-    /// Whatever is in a file, it is read to its end or refused with a place.
+    /// Every file is either read to its end or refused with a position.
     #[test]
     fn any_file_has_items_or_a_fault_with_its_place(
         parts in prop::collection::vec(prop_oneof![

@@ -1,4 +1,4 @@
-//! Tables as people and spreadsheets save them.
+//! Tests handwritten tables and spreadsheet exports.
 
 use std::io;
 

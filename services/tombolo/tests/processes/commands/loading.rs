@@ -1,4 +1,4 @@
-//! `put --from`: whole files, and what becomes of entries that no region takes.
+//! Tests `put --from` with whole files and with refused entries.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -14,7 +14,7 @@ use crate::support::{Asked, Cluster, eventually, free_ports, tombolo};
 const ROUND_TRIPS: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../regions/topology/data/round_trips.ndjson");
 
-/// Key and value of each line.
+/// Returns each line's key and value, sorted by key.
 fn items(lines: &str) -> Vec<(String, Value)> {
     let item = |line| {
         let item: Value = serde_json::from_str(line).unwrap();
@@ -38,7 +38,7 @@ fn the_210_round_trips_come_back_from_another_region_as_they_were_loaded() {
     let scanned = Asked::of(b, &["scan", "round_trips", "-o", "json"]).expect(0);
     let loaded = items(&fs::read_to_string(ROUND_TRIPS).unwrap());
     assert_eq!(loaded.len(), 210);
-    // In the order of their keys, as the sorted ones are.
+    // A scan returns items in key order.
     let keys = scanned.lines().into_iter().map(|line| items(line).remove(0).0);
     assert!(keys.eq(loaded.iter().map(|item| item.0.clone())));
     assert_eq!(items(&scanned.out), loaded);
@@ -50,7 +50,7 @@ fn the_210_round_trips_come_back_from_another_region_as_they_were_loaded() {
     let bounds = ["scan", "round_trips", "--from", "us-west/", "--to", "us-west0", "-o", "json"];
     assert_eq!(Asked::of(b, &bounds).expect(0).lines().len(), 14);
 
-    // What a scan answers is what a load takes.
+    // A load accepts a scan's output.
     let again = ["put", "round_trips", "--from", "-", "-o", "json"];
     let again = Asked::with_input(b, &again, &scanned.out).expect(0).json();
     assert_eq!(again, json!({"written": 210, "created": 0, "replaced": 210, "not_written": 0}));
@@ -114,7 +114,8 @@ fn nothing_is_written_of_a_file_that_cannot_be_taken() {
     Asked::with_input(a, &["put", "absent", "--from", "-"], "").expect(3);
 }
 
-/// Every kind of table, as lines and as CSV, loaded twice: a load that was interrupted is repeated.
+/// Covers every kind of table, as JSON lines and as CSV. Loading twice simulates repeating an interrupted
+/// load.
 #[test]
 fn what_is_exported_is_loaded_as_it_was_and_once() {
     let cluster = Cluster::start();

@@ -1,4 +1,4 @@
-//! `--session`: what is sent and what is kept, against a listener that answers as it is told.
+//! Tests that `--session` sends and saves tokens, against a mock server.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
@@ -6,7 +6,7 @@ use std::thread;
 
 use crate::support::Asked;
 
-/// Answers one request with this token; answers the head of the request.
+/// Answers one request with `token`. Returns the address, and a thread that yields the request.
 fn answer_once(token: &'static str) -> (String, thread::JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = listener.local_addr().unwrap().to_string();

@@ -1,4 +1,4 @@
-//! `tombolo simulate`: the same seed is the same world, and seeds that do not exist are refused.
+//! `tombolo simulate` is deterministic, and refuses seeds that are out of range.
 
 use crate::support::Asked;
 

@@ -1,19 +1,17 @@
-//! One place that several regions write at the same time, and what stands there.
+//! A cell models one concurrently written value and picks the winning write.
 //!
-//! A model of the promises by itself, without any part of what is tested: the whole list of writes,
-//! who had seen which, and the rules in a line or two each. A register is one cell, a flag another;
-//! a set has one for each element and one for whether it exists.
+//! The model shares no code with the product. It keeps every write and the writes that it saw. A register or
+//! a flag is one cell; a set has one per element and one for its existence.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeSet;
 
-/// A change by its place in time: no two are made at once.
+/// A change's index in time. No two changes are simultaneous.
 pub(super) type Change = usize;
-/// What a region has applied.
+/// The changes that a region has applied.
 pub(super) type Seen = BTreeSet<Change>;
 
-/// The values that are written where the largest or the smallest stands, in the order of JSON. 1 and
-/// 1.0 are one value, of which neither is lost to the other.
+/// The values for `max` and `min` tables, in JSON order. 1 and 1.0 are equal, so neither loses to the other.
 pub(super) const ASCENDING: [&str; 16] = [
     "null",
     "false",
@@ -33,51 +31,51 @@ pub(super) const ASCENDING: [&str; 16] = [
     "{\"x\":1}",
 ];
 
-/// Which of the writes stands.
+/// The rule that picks the winning write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
-    /// The latest of those that nobody has replaced.
+    /// The latest unreplaced write.
     Last,
     /// The earliest ever.
     First,
-    /// All that nobody has replaced.
+    /// All unreplaced writes.
     All,
     /// The largest of the present generation, ever.
     Largest,
     /// The smallest of the present generation, ever.
     Smallest,
-    /// This side, where one of its writes is replaced by nobody; else the other.
+    /// This side if it has an unreplaced write; otherwise the other side.
     Side(bool),
 }
 
-/// What was last decided about a write.
+/// The latest settlement of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
     Open,
     Restored,
     Dismissed,
-    /// Out of sight below what was restored in its place.
+    /// Hidden by a restored write.
     Covered,
 }
 
-/// What one change did here.
+/// One change's effect on a cell.
 #[derive(Debug, Clone)]
 pub(super) struct Write {
     pub(super) change: Change,
     pub(super) region: &'static str,
-    /// What it wrote; nothing where it removed.
+    /// The written value; `None` for a removal.
     pub(super) value: Option<String>,
-    /// What its author was shown, and it therefore replaces.
+    /// The writes that were visible to its author, and that it replaces.
     pub(super) replaces: Seen,
-    /// It writes nothing, and only replaces or settles.
+    /// True if it only replaces or settles other writes.
     pub(super) only_replaces: bool,
-    /// What it decides about others.
+    /// Its settlements of other writes.
     pub(super) settles: Vec<(Change, State)>,
-    /// The deletion on top of which it was written, where that counts.
+    /// The deletion that it follows, under `max` and `min`.
     pub(super) generation: Option<Change>,
 }
 
-/// See the module.
+/// All writes to one value, and the rule that resolves them.
 #[derive(Debug, Clone)]
 pub(super) struct Cell {
     pub(super) rule: Rule,
@@ -85,7 +83,7 @@ pub(super) struct Cell {
 }
 
 impl Write {
-    /// Whether it enables, or adds.
+    /// Returns true if the write enables or adds.
     fn side(&self) -> bool {
         self.value.as_ref().is_some_and(|value| value != "false")
     }
@@ -110,21 +108,21 @@ impl Cell {
         self.writes.iter().filter(|write| seen.contains(&write.change))
     }
 
-    /// The writes that nobody has replaced, as far as `seen` tells.
+    /// Returns the writes in `seen` that no write in `seen` replaces.
     pub(super) fn unreplaced(&self, seen: &Seen) -> Vec<&Write> {
         let replaced = |write: &&Write| self.all(seen).any(|w| w.replaces.contains(&write.change));
         let writes = self.all(seen).filter(|write| !write.only_replaces);
         writes.filter(|write| !replaced(write)).collect()
     }
 
-    /// Those of them that nobody has put out of effect.
+    /// Returns the unreplaced writes that are still in effect.
     pub(super) fn live(&self, seen: &Seen) -> Vec<&Write> {
         let mut live = self.unreplaced(seen);
         live.retain(|write| self.settled(write.change, seen).1 == State::Open);
         live
     }
 
-    /// The last that was decided about a write, and by which change.
+    /// Returns the change that last settled a write, and the resulting state.
     pub(super) fn settled(&self, change: Change, seen: &Seen) -> (Option<Change>, State) {
         let decided = self.all(seen).filter_map(|by| {
             let settled = by.settles.iter().find(|(about, _)| *about == change);
@@ -133,15 +131,14 @@ impl Cell {
         decided.max_by_key(|(by, _)| *by).unwrap_or((None, State::Open))
     }
 
-    /// The writes that what the change `by` has restored here covers.
+    /// Returns the writes that the restore `by` covers.
     pub(super) fn covered(&self, by: Change, seen: &Seen) -> Vec<Change> {
         let all = self.unreplaced(seen).into_iter().map(|write| write.change);
         all.filter(|write| self.settled(*write, seen) == (Some(by), State::Covered)).collect()
     }
 
-    /// The lost write that the change `by` has restored, if it is still there. A later decision by somebody
-    /// who did not know of that changes nothing about it. Among writes of one value the one that was settled
-    /// first counts.
+    /// Returns the lost write that `by` restored, if it still exists. A later concurrent settlement does not
+    /// change that. Among writes of equal value, the first settled counts.
     pub(super) fn restored(&self, by: Change, seen: &Seen) -> Option<Change> {
         let left = self.unreplaced(seen);
         let settled = |write: &Write| self.settled(write.change, seen);
@@ -158,13 +155,13 @@ impl Cell {
         (!self.covered(by.change, seen).is_empty()).then_some(lost.change)
     }
 
-    /// The write that stands; of several the latest.
+    /// Returns the winning write, or the latest of several.
     pub(super) fn stands(&self, seen: &Seen) -> Option<&Write> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         let by = |order: fn(Ordering) -> Ordering| {
             move |one: &&Write, other: &&Write| {
                 let generations = one.generation().cmp(&other.generation());
-                // A deletion is below all that is written on top of it.
+                // A deletion ranks below every write of its generation.
                 let values = match (one.rank(), other.rank()) {
                     (Some(one), Some(other)) => order(one.cmp(&other)),
                     (one, other) => one.is_some().cmp(&other.is_some()),
@@ -185,14 +182,14 @@ impl Cell {
         }
     }
 
-    /// What a write on top of `seen` replaces: what is shown, and nothing that has lost.
+    /// Returns the writes that a write after `seen` replaces: the visible ones, but no losers.
     pub(super) fn replaced_by_next(&self, seen: &Seen) -> Seen {
         let Some(stands) = self.stands(seen) else { return Seen::new() };
         let live = self.live(seen).into_iter().filter(|write| self.shares(write, stands));
         live.map(|write| write.change).chain([stands.change]).collect()
     }
 
-    /// The same with what that covers.
+    /// Returns the replaced writes together with all writes that they cover.
     pub(super) fn replaced_for_good(&self, seen: &Seen) -> Seen {
         let mut replaced = self.replaced_by_next(seen);
         loop {
@@ -205,13 +202,13 @@ impl Cell {
         }
     }
 
-    /// What has lost: what nobody has replaced, and does not stand.
+    /// Returns the live writes that do not win.
     pub(super) fn lost(&self, seen: &Seen) -> Vec<&Write> {
         let Some(stands) = self.stands(seen) else { return Vec::new() };
         self.live(seen).into_iter().filter(|write| !self.shares(write, stands)).collect()
     }
 
-    /// What has lost, and what was decided about it.
+    /// Returns the losing writes with their settlement states.
     pub(super) fn records(&self, seen: &Seen) -> Vec<(&Write, State)> {
         let live = self.live(seen).into_iter();
         let restored: Seen = live.filter_map(|by| self.restored(by.change, seen)).collect();
@@ -227,16 +224,16 @@ impl Cell {
         lost.chain(settled.filter(|_| self.stands(seen).is_some())).collect()
     }
 
-    /// Whether a live write stands together with the one that does.
+    /// Returns true if a live write wins together with the winner.
     fn shares(&self, write: &Write, stands: &Write) -> bool {
         match self.rule {
-            // Who removed the same has lost nothing.
+            // Concurrent removals do not conflict.
             Rule::Last => {
                 write.change == stands.change || (write.value.is_none() && stands.value.is_none())
             }
             Rule::First => write.change == stands.change,
             Rule::All => true,
-            // Who wrote the same has lost nothing.
+            // Equal values do not conflict.
             Rule::Largest | Rule::Smallest => {
                 let is_one = |value: &Option<String>| matches!(value.as_deref(), Some("1" | "1.0"));
                 write.value == stands.value || is_one(&write.value) && is_one(&stands.value)

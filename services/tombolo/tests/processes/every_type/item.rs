@@ -1,5 +1,4 @@
-//! An item of any type, as the promises tell of it: what operations write, what is shown, and what
-//! has lost.
+//! Models an item of any type: its operations, its visible value and its conflicts.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +14,7 @@ pub(super) const ELEMENTS: [(&str, &str); 5] = [
     ("\"y/~z\"", "/\"y~1~0z\""),
 ];
 
-/// Those of them that are one number, and so one element to whoever asks.
+/// The indexes of the elements that are numerically equal, and so count as one.
 pub(super) const NUMBER: [usize; 2] = [1, 2];
 
 /// A data type.
@@ -27,7 +26,7 @@ pub(super) enum Type {
     Flag,
 }
 
-/// What is asked of an item.
+/// An operation on an item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Operation {
     /// A register's or a flag's whole value.
@@ -43,14 +42,14 @@ pub(super) enum Operation {
     Settle(Settlement),
 }
 
-/// What is answered: the status alone, or with a code.
+/// The expected status, with a code for a refusal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     Done(u16),
     Refused(u16, &'static str),
 }
 
-/// A conflict: where, what has lost, what was decided about that, and what stands.
+/// A conflict's path, losing write, settlement state and winning write.
 #[derive(Debug)]
 pub(super) struct Conflict<'a> {
     pub(super) path: &'a str,
@@ -59,20 +58,20 @@ pub(super) struct Conflict<'a> {
     pub(super) kept: &'a Write,
 }
 
-/// See the module.
+/// The model of one item.
 #[derive(Debug, Clone)]
 pub(super) struct Item {
     pub(super) data_type: Type,
     /// By path: one for a register or a flag, one for each element of a set.
     pub(super) cells: BTreeMap<&'static str, Cell>,
-    /// By what a counter or a set exists.
+    /// The writes that make a counter or a set exist.
     pub(super) exists: Cell,
     increments: Vec<(Change, i64)>,
     /// The deletions of a counter, and what each had seen.
     resets: Vec<(Change, Seen)>,
 }
 
-/// Who writes: its number, its region, and what it has seen.
+/// A write's change number, region and applied changes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Author<'a> {
     pub(super) change: Change,
@@ -121,7 +120,7 @@ impl Item {
         Self { data_type, cells, exists, increments: Vec::new(), resets: Vec::new() }
     }
 
-    /// The item's value as JSON, where one is shown; of siblings all, earliest first.
+    /// Returns the visible value as JSON, if any, or all siblings, earliest first.
     pub(super) fn shown(&self, seen: &Seen) -> Vec<String> {
         let exists = !self.exists.live(seen).is_empty();
         match self.data_type {
@@ -150,7 +149,7 @@ impl Item {
             && !self.exists.live(seen).is_empty()
     }
 
-    /// The ways to write a number in which it was added by somebody whom nobody has replaced.
+    /// Returns the spellings of a number that have a live addition.
     fn digits(&self, nth: usize, seen: &Seen) -> Vec<usize> {
         let exists = !self.exists.live(seen).is_empty();
         let ways = NUMBER.into_iter().filter(|other| exists && is_same(nth, *other));
@@ -169,7 +168,7 @@ impl Item {
         self.increments.iter().filter(counts).map(|(_, by)| by).sum()
     }
 
-    /// Everything that has lost, whatever was decided about it, earliest first.
+    /// Returns all conflicts, settled or not, earliest first.
     pub(super) fn conflicts<'a>(&'a self, seen: &Seen) -> Vec<Conflict<'a>> {
         let cells = self.cells.iter().flat_map(|(path, cell)| {
             let kept = cell.stands(seen);
@@ -181,7 +180,7 @@ impl Item {
         conflicts
     }
 
-    /// Does what is asked, where it is not refused.
+    /// Applies or refuses an operation.
     pub(super) fn apply(&mut self, author: Author<'_>, operation: &Operation) -> Answer {
         let is_shown = !self.shown(author.seen).is_empty();
         let rule = self.cells.get("").map(|cell| cell.rule);
@@ -247,7 +246,7 @@ impl Item {
     fn delete(&mut self, author: Author<'_>) {
         match self.data_type {
             Type::Register => self.write(author, "", None),
-            // Nothing is left of it, what has lost or was settled included.
+            // Deleting a flag also removes its lost and settled writes.
             Type::Flag => {
                 let live = self.cells[""].unreplaced(author.seen);
                 let live = live.into_iter().map(|write| write.change).collect();
@@ -271,7 +270,7 @@ pub(super) fn is_same(one: usize, other: usize) -> bool {
     one == other || NUMBER.contains(&one) && NUMBER.contains(&other)
 }
 
-/// Of the ways to write a number the first.
+/// Keeps only the first spelling of each number.
 fn each_once(mut elements: Vec<usize>) -> Vec<usize> {
     elements.sort_unstable();
     elements.dedup_by(|later, earlier| is_same(*later, *earlier));

@@ -1,9 +1,9 @@
-//! Settling a conflict, as the promises tell of it.
+//! Models the settlement of conflicts.
 
 use super::cell::{Cell, Change, Rule, Seen, State};
 use super::item::{Answer, Author, Item, Type};
 
-/// What is to become of a conflict.
+/// A conflict and the action to take on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Settlement {
     pub(super) path: String,
@@ -11,7 +11,7 @@ pub(super) struct Settlement {
     pub(super) action: Action,
 }
 
-/// See [`Settlement`].
+/// A way to settle a conflict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Restore,
@@ -28,7 +28,7 @@ impl Action {
         }
     }
 
-    /// What is then told of the conflict.
+    /// Returns the conflict's state after this action.
     pub(super) fn state(self) -> &'static str {
         match self {
             Self::Restore => State::Restored,
@@ -51,7 +51,7 @@ impl State {
 }
 
 impl Item {
-    /// Settles a conflict, where that is not refused.
+    /// Applies or refuses a settlement.
     pub(super) fn settle(&mut self, author: Author<'_>, settlement: &Settlement) -> Answer {
         let Settlement { path, lost, action } = settlement;
         let records = self.cells[&**path].records(author.seen);
@@ -101,7 +101,7 @@ impl Item {
             return Answer::Refused(409, "already_written");
         }
         let mut write = author.write(cell, value);
-        // What is in effect is covered, and comes forth when this is undone.
+        // A restore covers the winning live writes, and an undo uncovers them.
         let live: Seen = cell.live(author.seen).iter().map(|write| write.change).collect();
         let replaced = cell.replaced_by_next(author.seen);
         write.replaces = &replaced - &live;

@@ -1,18 +1,18 @@
-//! A table for every data type and resolver, and what is asked of its items at random.
+//! Defines a table and random operations for every data type and resolver.
 
 use tombolo_simulation::Random;
 
 use super::cell::{ASCENDING, Change, Rule};
 use super::item::{ELEMENTS, Operation, Type, is_same};
 
-/// See the module.
+/// A table's definition, model rule and operation generator.
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) name: &'static str,
     pub(super) definition: &'static str,
     pub(super) data_type: Type,
     pub(super) rule: Rule,
-    /// A random operation that is the change of that number.
+    /// Generates a random operation for this change number.
     pub(super) operation: fn(&mut Random, Change) -> Operation,
 }
 
@@ -112,7 +112,7 @@ fn gathered(random: &mut Random, _: Change) -> Operation {
             _ => {}
         }
     }
-    // What is added and removed at once is refused.
+    // A patch must not add and remove the same element.
     removed.retain(|nth| !added.iter().any(|other| is_same(*nth, *other)));
     match random.below(8) {
         0 => Operation::Delete,

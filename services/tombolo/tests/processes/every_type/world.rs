@@ -1,4 +1,4 @@
-//! The model and the cluster side by side: everything is asked of both, and compared.
+//! Applies every operation to both the model and the cluster, and compares the results.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,22 +15,22 @@ use crate::support::{Cluster, NAMES, Region, eventually, item};
 /// The items of each table.
 const KEYS: [&str; 3] = ["k0", "k1", "k2"];
 
-/// See the module.
+/// A cluster and its model.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) cluster: Cluster,
     pub(super) random: Random,
     items: BTreeMap<(&'static str, &'static str), Item>,
-    /// What each region has applied.
+    /// The changes that each region has applied.
     seen: [Seen; 3],
     changes: Change,
-    /// The name of each conflict, by what has lost: it never changes.
+    /// The id of each conflict, by its losing write. It must never change.
     names: BTreeMap<(String, String, String, Change), String>,
-    /// How often the tables have had conflicts, and what became of those that were settled.
+    /// The number of conflicts per table, and of settlements per outcome.
     pub(super) tally: BTreeMap<String, usize>,
 }
 
-/// A conflict of the model, and what is to be listed of it.
+/// A conflict of the model, and its expected record.
 struct Expected {
     item: (&'static str, &'static str),
     path: String,
@@ -76,16 +76,14 @@ impl World {
         }
     }
 
-    /// As many operations as there are items, times `each`, on random items in random regions that
-    /// hear nothing of each other.
+    /// Runs `each` operations per item on average, in random partitioned regions.
     pub(super) fn write_apart(&mut self, each: usize) {
         for _ in 0..each * self.items.len() {
             self.write();
         }
     }
 
-    /// The same once for as many operations as there are items, each heard of everywhere before
-    /// the next.
+    /// Runs one operation per item on average, and converges after each.
     pub(super) fn write_in_turn(&mut self) {
         for _ in 0..self.items.len() {
             self.write();
@@ -101,7 +99,7 @@ impl World {
         self.ask(nth, (table.name, key), &operation);
     }
 
-    /// Settles so many random conflicts, or takes that back, each in a random region that has it.
+    /// Settles or reopens up to `count` random conflicts, each in a random region that lists it.
     pub(super) fn settle(&mut self, count: usize) {
         for _ in 0..count {
             let nth = self.below(NAMES.len());
@@ -110,7 +108,7 @@ impl World {
                 continue;
             }
             let (conflict, id) = &listed[self.below(listed.len())];
-            // Of ten one is not what the conflict is ready for.
+            // One action in ten is invalid for the conflict's state.
             let is_ready = !self.random.one_in(10);
             let action = match (conflict.told["state"] == "open", is_ready) {
                 (true, true) | (false, false) if self.random.one_in(2) => Action::Restore,
@@ -134,7 +132,7 @@ impl World {
         }
     }
 
-    /// Waits until all regions have everything, and compares all that they show.
+    /// Waits for convergence, and compares all items and conflicts with the model.
     pub(super) fn compare(&mut self) {
         self.hear();
         for nth in 0..NAMES.len() {
@@ -150,7 +148,7 @@ impl World {
         }
     }
 
-    /// Waits until all regions have everything.
+    /// Waits for convergence, and updates the model.
     fn hear(&mut self) {
         self.cluster.level();
         let all: Seen = self.seen.iter().flatten().copied().collect();
@@ -177,7 +175,7 @@ impl World {
         });
     }
 
-    /// Asks both, and compares what they answer and what is shown afterwards.
+    /// Runs an operation on the model and the cluster, and compares the responses and the resulting item.
     fn asked(
         &mut self,
         nth: usize,
@@ -188,7 +186,7 @@ impl World {
         let author = Author { change: self.changes, region: NAMES[nth], seen: &self.seen[nth] };
         let expected = self.items.get_mut(&of).unwrap().apply(author, operation);
         let reply = send(self.cluster.all()[nth]);
-        // No two changes are of one millisecond, so that the order in time is that of asking.
+        // Give each change its own millisecond, so that stamps follow the order of requests.
         let answered_ms = now_ms();
         while now_ms() == answered_ms {
             std::hint::spin_loop();
@@ -227,7 +225,7 @@ impl World {
         }
     }
 
-    /// Compares the conflicts that a region lists with those of the model; answers both.
+    /// Compares a region's conflicts with the model's. Returns them with their ids.
     fn compare_conflicts(&mut self, nth: usize) -> Vec<(Expected, String)> {
         let region = self.cluster.all()[nth];
         let listed = region.ask("GET", "/v1/conflicts?limit=1000", None).expect(200);
@@ -236,7 +234,7 @@ impl World {
         let of = |told: &Value| {
             ["table", "key", "path", "lost", "kept", "state"].map(|member| told[member].to_string())
         };
-        // Both are in the order of what has lost, which a stable sort keeps among equals.
+        // Both lists are ordered by losing write, and the stable sort keeps that order among equals.
         expected.sort_by_key(|conflict| of(&conflict.told));
         for told in &mut listed {
             let told = told.as_object_mut().unwrap();

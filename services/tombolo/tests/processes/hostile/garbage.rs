@@ -1,4 +1,4 @@
-//! What nobody should send, by the port that it is for.
+//! Generates invalid input for each kind of listener.
 
 use tombolo_simulation::Random;
 
@@ -8,7 +8,7 @@ type Named = (String, Vec<u8>);
 /// A TLS client that took the wrong port: the head of its first record.
 const TLS: [u8; 11] = [0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3];
 
-/// Random bytes, of few and of many.
+/// Returns random inputs of several lengths.
 fn random() -> impl Iterator<Item = Named> {
     let mut random = Random::new(6);
     [1, 7, 8, 9, 100, 5_000, 100_000, 2_000_000]
@@ -16,7 +16,7 @@ fn random() -> impl Iterator<Item = Named> {
         .map(move |len| (format!("{len} random bytes"), random.bytes(len)))
 }
 
-/// For the listeners of applications and operators.
+/// Returns invalid inputs for the API and admin listeners.
 pub(super) fn for_http() -> Vec<Named> {
     let item = "PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n";
     let texts = [
@@ -45,7 +45,7 @@ pub(super) fn for_http() -> Vec<Named> {
     random().chain(texts).chain(foreign).collect()
 }
 
-/// For the listener of the other regions: nothing that says who it is.
+/// Returns inputs for the replication listener. None is a valid hello.
 pub(super) fn for_replication() -> Vec<Named> {
     let header = |len: u32| [&len.to_le_bytes()[..], &[1, 2, 3, 4]].concat();
     let hello = super::impostor::hello("tombolo", "b");

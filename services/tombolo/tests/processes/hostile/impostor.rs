@@ -1,4 +1,4 @@
-//! Strangers that speak the protocol of the regions: they get no further than their word is good.
+//! A region refuses invalid frames from a fake peer that speaks the replication protocol.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
@@ -72,7 +72,7 @@ fn whoever_is_no_peer_is_told_why_and_sent_away() {
     assert_well(&cluster, &before);
 }
 
-/// Connects to `region` as its peer `b`, which it cannot tell from the true one.
+/// Connects to `region` as its peer `b`. The region cannot distinguish the two.
 pub(super) fn connect_as_b(region: &Region, purpose: Purpose) -> TcpStream {
     let mut stream = TcpStream::connect(region.replication).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -119,13 +119,13 @@ fn a_peer_that_talks_nonsense_is_cut_off_and_the_true_one_comes_back() {
         batch(0, Vec::new()),
     ];
     let mut nonsense: Vec<_> = frames.iter().map(|frame| encode_frame(frame).unwrap()).collect();
-    // A question may be asked; no connection ends for one. What follows it is none.
+    // A table request does not end the connection, but the garbage after it does.
     let question = Frame::TableRequest { request: 0, what: drop };
     nonsense.push([encode_frame(&question).unwrap(), vec![0xff; 64]].concat());
     nonsense.push(vec![0xff; 64]);
     nonsense.push(random.bytes(100_000));
     nonsense.push(b"GET /livez HTTP/1.1\r\n\r\n".to_vec());
-    // Silence, after a word, after half a word and after a promise that is within bounds.
+    // Fall silent after the hello, within a header, and after a header with a valid length.
     nonsense.push(Vec::new());
     nonsense.push(vec![0]);
     nonsense.push(vec![0, 0, 0, 1, 1, 2, 3, 4]);
@@ -166,7 +166,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     };
     let flag = Held::State(Arc::new(ItemState::new(DataType::Flag)));
     for (purpose, frame) in [
-        // Of another type, and of a change of `a` that `a` has not stamped so.
+        // Offer a state of the wrong type, and a change of `a` with a forged stamp.
         (Purpose::Verify, offer("other", flag)),
         (Purpose::Verify, offer("other", written(own, 1, u64::MAX >> 20))),
         (Purpose::Verify, Frame::Pull(Pull { request, what: Wanted::Head })),
@@ -184,7 +184,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
         for bytes in [random.bytes(100_000), vec![0xff; 64], vec![0, 0, 0, 1, 1, 2, 3, 4]] {
             let mut stream = connect_as_b(a, purpose);
             stream.write_all(&bytes).ok();
-            // Whoever says nothing more is not waited for by anybody.
+            // Half-close, so that the region does not wait for more.
             stream.shutdown(Shutdown::Write).ok();
             read_to_the_end(&mut stream);
         }
@@ -192,7 +192,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     assert!(a.metric("tombolo_states_refused_total") >= 2.0);
     assert_eq!(cluster.level(), before);
 
-    // Of changes that `a` has not applied nothing is joined, and answered is what is here.
+    // `a` joins no state with changes that it has not applied, and replies with its own.
     let mut stream = connect_as_b(a, Purpose::Verify);
     let ahead = offer("other", written(replica("c"), 9, 1));
     stream.write_all(&encode_frame(&ahead).unwrap()).unwrap();
@@ -201,7 +201,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     assert!(matches!(answer, Frame::Offered(_)), "{answer:?}");
     assert_eq!(cluster.level(), before);
 
-    // A log that ends too late, as somebody says who is not `b`: the log goes on all the same.
+    // A forged `OutOfLog` frame does not stop replication from the real `b`.
     let mut stream = connect_as_b(a, Purpose::Replicate);
     let end = Frame::OutOfLog { origin: replica("b"), after: u64::MAX };
     stream.write_all(&encode_frame(&end).unwrap()).unwrap();

@@ -1,5 +1,5 @@
-//! A change that no region can apply: set aside, shown and counted by nobody, while its stream and
-//! all others go on.
+//! A change that cannot be applied is quarantined. It is neither visible nor counted, and all streams
+//! continue.
 
 use std::io::Write as _;
 use std::net::TcpStream;
@@ -24,12 +24,12 @@ fn table(region: &Region, name: &str) -> TableId {
     TableId(dot(shown["id"].as_str().unwrap()))
 }
 
-/// The `seq`th change of the impostor, which does this to one item.
+/// Builds the impostor's change number `seq`, which applies `body` to one item.
 fn change(seq: u64, table: TableId, key: &str, body: DeltaBody) -> Change {
     let delta = Delta::new(Vec::new(), body);
     Change {
         dot: Dot::new(replica("b"), seq),
-        // Long ago: what the true regions write stands.
+        // An old stamp lets the real regions' writes win.
         stamp: HybridTimestamp::new(seq, 0),
         deps: Arc::default(),
         cut: Arc::default(),
@@ -59,7 +59,7 @@ fn ship(stream: &mut TcpStream, before: &[Change], changes: &[Change]) {
     stream.write_all(&encode_frame(&Frame::Batch(batch)).unwrap()).unwrap();
 }
 
-/// What a region has set aside, with its digest of the same moment.
+/// Returns a region's digest and quarantined changes, from one snapshot.
 fn digest(region: &Region) -> Value {
     region.ask_admin("GET", "/v1/digests").expect(200)
 }
@@ -75,7 +75,7 @@ fn eventually_the_same(cluster: &Cluster) -> Value {
 #[test]
 fn a_change_that_cannot_be_applied_is_set_aside_in_all_regions_and_streams_go_on() {
     let mut cluster = cluster();
-    // The true one would take the connection from the impostor.
+    // The real `b` would displace the impostor's connection.
     cluster.at_mut("b").kill();
     let a = cluster.at("a");
     let notes = table(a, "notes");
@@ -83,7 +83,7 @@ fn a_change_that_cannot_be_applied_is_set_aside_in_all_regions_and_streams_go_on
     let next = change(2, notes, "l", register(7));
     ship(&mut connect_as_b(a, Purpose::Replicate), &[], &[forged.clone(), next]);
 
-    // The stream goes on behind it, and so does everything that builds upon both.
+    // The stream continues past the quarantined change, as do dependent changes.
     eventually("what came behind it is shown", || a.value("notes", "l") == 7);
     let expected = json!([{"dot": forged.dot.to_string(), "reason": "wrong_type"}]);
     assert_eq!(a.about()["exceptions"], expected);
@@ -106,12 +106,12 @@ fn a_change_that_cannot_be_applied_is_set_aside_in_all_regions_and_streams_go_on
     for region in cluster.all() {
         assert_eq!(region.metric("tombolo_set_aside_changes").to_string(), "1");
         assert!(region.log().contains("a change cannot be applied and is set aside"));
-        // What is written now is held by all, and the links carry it.
+        // New writes still replicate to all regions.
         let path = format!("{}?w=3", item("notes", &region.name));
         region.ask("PUT", &path, Some(&json!(1))).expect(201);
     }
 
-    // Found again by replay after a kill, and in the state after a stop.
+    // The quarantine survives both a kill (by replay) and a clean stop (in the state).
     cluster.at_mut("a").kill();
     cluster.at_mut("a").start();
     assert_eq!(cluster.at("a").about()["exceptions"], expected);
@@ -122,7 +122,7 @@ fn a_change_that_cannot_be_applied_is_set_aside_in_all_regions_and_streams_go_on
     assert_eq!(eventually_the_same(&cluster)["exceptions"], expected);
 }
 
-/// Nobody's log has the change any more: what is caught up with is without it, and so is told.
+/// No journal retains the change, so the donor must report that its state excludes it.
 #[test]
 fn a_region_that_catches_up_by_state_sets_aside_what_its_peer_has() {
     let mut cluster = cluster_without_c(Distance::None);
@@ -167,7 +167,7 @@ fn past_what_may_be_set_aside_the_connection_is_refused_and_nothing_is_lost() {
     assert_eq!(count(), 1_000);
     let vector = a.about()["version_vector"].clone();
     assert_eq!(vector[replica("b").to_string()], 1_000);
-    // The others are heard as ever; the stream is taken up to there again and again.
+    // Other streams continue, while each retry of this stream stops at the same change.
     ship(&mut connect_as_b(a, Purpose::Replicate), &forged[..1_000], &forged[1_000..]);
     cluster.at("c").put("notes", "from-c", 1);
     eventually("what c writes arrives", || a.value("notes", "from-c") == 1);
@@ -177,7 +177,7 @@ fn past_what_may_be_set_aside_the_connection_is_refused_and_nothing_is_lost() {
     assert!(links_lost(a) < 100, "it does not go round and round");
 }
 
-/// Of its own stream a region takes for granted that it has all that others can have seen.
+/// A region assumes that it holds every change of its own stream that peers can have seen.
 #[test]
 fn a_change_that_rests_on_what_its_reader_has_not_written_is_refused_and_writes_go_on() {
     let mut cluster = cluster();

@@ -1,4 +1,4 @@
-//! Concurrent clients contend for one key after the other, and record what they are told.
+//! Concurrent clients contend for one key after the other, and record the responses.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,7 +17,7 @@ const VALUES_PER_KEY: u64 = 24;
 const CLIENTS_PER_REGION: usize = 2;
 const THINK: Duration = Duration::from_millis(10);
 
-/// See the module. Dropping it ends the clients.
+/// The running clients. Dropping this value stops them.
 pub(super) struct Clients {
     record: Arc<Record>,
     threads: Vec<JoinHandle<()>>,

@@ -1,4 +1,4 @@
-//! Members that are gone for good, with and without a majority of the others.
+//! Removes permanently lost members, with and without a surviving majority.
 
 use serde_json::json;
 
@@ -13,7 +13,7 @@ fn impatient() -> Cluster {
     cluster
 }
 
-/// Has `asked` remove a region while it hears neither of the others.
+/// Asserts that a removal stays pending while `asked` reaches neither peer.
 #[track_caller]
 fn is_waited_for(asked: &Region, gone: &str) {
     let refused = remove(asked, gone);
@@ -48,7 +48,7 @@ fn all_others_are_removed_that_are_lost_at_the_same_time() {
     assert_eq!(members(a)["epoch"], 0);
     let told = |reply: &Reply| (reply.status, reply.body["regions"].clone());
     assert_eq!(told(&remove(a, "b?lost=true")), (503, json!(["c"])));
-    // Decided, and the other one cannot confirm it any more.
+    // The removal is decided, but b can no longer confirm it.
     assert_eq!(told(&remove(a, "c?lost=true")), (503, json!(["b"])));
     remove(a, "b").expect(204);
     assert_eq!(names(a), ["a"]);

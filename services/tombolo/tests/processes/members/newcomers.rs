@@ -1,4 +1,4 @@
-//! Whom a region meets that comes to a cluster, and what it does until it is let in.
+//! Tests how a joining region finds members and waits to be added.
 
 use serde_json::json;
 
@@ -38,7 +38,7 @@ fn a_newcomer_whose_first_acquaintance_is_away_takes_what_another_member_shows()
     std::fs::write(&d.settings_file, settings + &and_c).unwrap();
     d.start();
     eventually("it waits", || d.link("c")["reason"].is_string());
-    // b holds the addition, and is gone before d could take anything from it.
+    // b dies before d can receive any state from it.
     cluster.at_mut("b").kill();
     assert_eq!(add(cluster.at("a"), &d).status, 503);
     eventually_ready(&d);
@@ -56,7 +56,7 @@ fn who_comes_by_a_member_that_was_added_later_does_not_put_that_one_out() {
     d.start();
     add(cluster.at("a"), &d).expect(201);
     eventually_ready(&d);
-    // Its settings name d as one that was there from the beginning.
+    // The settings of e list d as if it were a founding member.
     let mut e = newcomer_by(&cluster, ("d", d.replication), "e");
     e.start();
     add(cluster.at("b"), &e).expect(201);

@@ -1,4 +1,4 @@
-//! One client: reads and writes at random in its region, without a session.
+//! A worker reads and writes at random in its region, without a session.
 
 use tombolo_simulation::Random;
 use tombolo_simulation::history::{Asked, Outcome};
@@ -9,7 +9,7 @@ use crate::support::{Caller, How};
 /// The elements that each client adds and removes.
 const ELEMENTS: u64 = 8;
 
-/// See the module.
+/// One client of the mixed load.
 #[derive(Debug)]
 pub(super) struct Worker {
     nth: usize,
@@ -31,7 +31,7 @@ impl Worker {
         Self { nth, region, caller, random, zipf, steps: 0 }
     }
 
-    /// One operation.
+    /// Runs one operation.
     pub(super) fn step(&mut self) {
         self.steps += 1;
         let key = self.zipf.draw(&mut self.random).to_owned();

@@ -1,4 +1,4 @@
-//! Keys of which a few are wanted most of the time.
+//! Draws keys from a Zipf distribution.
 
 use tombolo_simulation::Random;
 

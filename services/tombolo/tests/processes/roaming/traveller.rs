@@ -1,4 +1,4 @@
-//! A client that goes from region to region and has all that it does taken down.
+//! A roaming client moves between regions and records its operations.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::support::{Caller, Cluster, How, NAMES, Recorder, Tokens};
 /// The items that everybody reads and writes.
 const KEYS: [&str; 8] = ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"];
 
-/// See the module.
+/// A client and its current region.
 #[derive(Debug)]
 pub(crate) struct Traveller {
     nth: usize,
@@ -30,7 +30,7 @@ impl Traveller {
         Self { nth, region, written: 0, caller: Caller::new(cluster, nth, tokens, recorder) }
     }
 
-    /// Reads or writes something, here or elsewhere. Who is refused goes elsewhere.
+    /// Runs a random read or write, possibly in another region. Changes region after a failure.
     pub(crate) fn wander(&mut self, random: &mut Random) {
         let mut pick =
             |from: &[&'static str]| from[usize::try_from(random.below(from.len() as u64)).unwrap()];
@@ -56,12 +56,12 @@ impl Traveller {
         }
     }
 
-    /// Reads an item; answers whether that was answered.
+    /// Reads an item. Returns true on success.
     pub(crate) fn read(&mut self, region: &'static str, key: &str) -> bool {
         self.ask(region, key, Asked::Read)
     }
 
-    /// Writes an item; answers whether that was answered.
+    /// Writes an item. Returns true on success.
     pub(crate) fn write(&mut self, region: &'static str, key: &str) -> bool {
         self.written += 1;
         let value = format!("\"{}-{}\"", self.nth, self.written);

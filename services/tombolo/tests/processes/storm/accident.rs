@@ -1,4 +1,4 @@
-//! What goes wrong in the storm, and how it is put right again.
+//! Injects and heals the faults of the storm test.
 
 use std::fs;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use super::Storm;
 use super::directory::{copy_into, renew};
 use crate::support::{NAMES, Process, Region, SmallDisk, tombolo};
 
-/// From one region to the next, one way.
+/// The one-way delay of each link.
 pub(super) const DELAYS_MS: [(&str, &str, u64); 3] = [("a", "b", 4), ("a", "c", 12), ("b", "c", 9)];
 
-/// Something that can happen to a region or a link.
+/// A kind of fault in a region or a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Accident {
     /// SIGKILL.
@@ -24,23 +24,23 @@ pub(super) enum Accident {
     Cut,
     /// The relay carries nothing one way.
     CutOneWay,
-    /// A link is as slow as round the world.
+    /// A link gets intercontinental latency.
     Slowed,
-    /// Connections are reset, with all that was on the way.
+    /// Connections are reset, and data in flight is lost.
     Severed,
     /// An operator pauses a link.
     Paused,
     /// No byte is left on the disk.
     DiskFull,
-    /// A copy of the directory is put back that is older than what others have seen.
+    /// The directory is replaced by a copy that is older than the peers' knowledge of it.
     RolledBack,
     /// A second process runs on a copy of the directory.
     StartedTwice,
-    /// The clock is another after a restart.
+    /// The region restarts with a shifted clock.
     ClockShifted,
 }
 
-/// Something that is not as it should be.
+/// A fault that is not yet healed.
 #[derive(Debug)]
 pub(super) enum Trouble {
     Down(&'static str),
@@ -68,7 +68,7 @@ impl Accident {
     ];
 }
 
-/// The shape of a link when nothing is wrong with it.
+/// Returns the shape of a healthy link.
 pub(super) fn shape(one: &str, other: &str) -> LinkShape {
     let mut delays = DELAYS_MS.iter();
     let delay = delays.find(|(a, b, _)| [*a, *b] == [one, other] || [*b, *a] == [one, other]);
@@ -78,18 +78,18 @@ pub(super) fn shape(one: &str, other: &str) -> LinkShape {
 /// The region whose disk can be filled.
 pub(super) const ON_SMALL_DISK: &str = "c";
 
-/// Ports that nobody else has.
+/// Ports that no running region uses.
 const OTHER_PORTS: [(&str, &str); 3] = [
     ("TOMBOLO__LISTEN__API", "127.0.0.1:0"),
     ("TOMBOLO__LISTEN__ADMIN", "127.0.0.1:0"),
     ("TOMBOLO__LISTEN__REPLICATION", "127.0.0.1:0"),
 ];
 
-/// Less than what regions bear of each other.
+/// The largest clock shift, which stays below the maximum clock skew.
 const SHIFT_MS_MAX: i64 = 600_000;
 
 impl Storm {
-    /// Has `accident` happen somewhere; answers whether it could.
+    /// Injects a fault at a random place. Returns false if it does not apply there.
     pub(super) fn strike(&mut self, accident: Accident) -> bool {
         let region = NAMES[self.below(NAMES.len())];
         let (one, other, _) = DELAYS_MS[self.below(DELAYS_MS.len())];
@@ -97,7 +97,7 @@ impl Storm {
         let is_well = well.contains(&region);
         let link_is_well = self.link_is_well(one, other);
         match accident {
-            // Somebody always answers.
+            // Keep at least one region available.
             Accident::Killed if is_well && well.len() > 1 => {
                 self.cluster.at_mut(region).kill();
                 self.troubles.push(Trouble::Down(region));
@@ -141,7 +141,7 @@ impl Storm {
         true
     }
 
-    /// Regions that run, answer, and have room.
+    /// Returns the regions that run, respond and have disk space.
     fn well(&self) -> Vec<&'static str> {
         let is_ill = |name: &&str| {
             self.troubles.iter().any(|trouble| match trouble {
@@ -164,14 +164,14 @@ impl Storm {
         self.troubles.iter().any(|trouble| matches!(trouble, Trouble::Twin(..)))
     }
 
-    /// Starts a region that does not run. Where a second process of it has got in meanwhile, because
-    /// nobody could be asked, that has to end first: the first would be refused.
+    /// Starts a stopped region. Kills any duplicate process first: it may have connected meanwhile, and the
+    /// original would be refused.
     fn start(&mut self, region: &'static str) {
         self.troubles.retain(|trouble| !matches!(trouble, Trouble::Twin(of, _) if *of == region));
         self.cluster.at_mut(region).start();
     }
 
-    /// Puts right the `nth` of what is wrong.
+    /// Heals the `nth` active fault.
     pub(super) fn mend(&mut self, nth: usize) {
         match self.troubles.swap_remove(nth) {
             Trouble::Down(region) => self.start(region),
@@ -184,7 +184,7 @@ impl Storm {
                 wan.slow(one, other, shape(one, other)).unwrap();
             }
             Trouble::Paused(one, other) => {
-                // Only who runs can be told.
+                // The region must be running to resume its link.
                 let ill = |trouble: &Trouble| match trouble {
                     Trouble::Down(region) | Trouble::StandsStill(region) => *region == one,
                     _ => false,
@@ -199,7 +199,7 @@ impl Storm {
         }
     }
 
-    /// Has every region run and answer.
+    /// Heals all stopped or suspended regions and the full disk.
     fn heal_regions(&mut self) {
         let is_ill = |trouble: &Trouble| {
             matches!(trouble, Trouble::Down(_) | Trouble::StandsStill(_) | Trouble::DiskFull)
@@ -209,7 +209,7 @@ impl Storm {
         }
     }
 
-    /// Copies a region's directory in the eye of the storm, for it to be put back later.
+    /// Copies a random region's directory for a later rollback.
     pub(super) fn copy_one(&mut self) {
         let region = NAMES[self.below(NAMES.len())];
         let copy = self.cluster.folder().join(format!("{region}-copy"));
@@ -220,8 +220,8 @@ impl Storm {
         self.copy = Some((region, copy));
     }
 
-    /// Puts back the copy that was made last, and makes another. The others must be there to say what
-    /// of that region's they have, since that alone is left of what it wrote after the copy.
+    /// Rolls back to the latest copy, and makes another. The peers must be running to report their vectors:
+    /// only the writes that they hold survive.
     fn roll_back(&mut self) {
         self.heal_regions();
         if let Some((region, copy)) = self.copy.take() {
@@ -251,7 +251,7 @@ impl Storm {
     }
 }
 
-/// Has a region that does not run take the time to be off by so much.
+/// Sets the clock offset of a stopped region.
 fn set_clock(region: &Region, offset_ms: i64) {
     let settings = fs::read_to_string(&region.settings_file).unwrap();
     let line = settings.lines().find(|line| line.starts_with("offset_ms = ")).unwrap();

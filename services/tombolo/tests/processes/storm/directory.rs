@@ -1,11 +1,11 @@
-//! Directories of regions that do not run, copied and put back.
+//! Copies and restores the directories of stopped regions.
 
 use std::fs;
 use std::path::Path;
 
 use crate::identity::copy_directory;
 
-/// Copies all that is in `from` into `to`, which is there.
+/// Copies the contents of `from` into the existing directory `to`.
 pub(super) fn copy_into(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).unwrap() {
         let from = entry.unwrap().path();
@@ -18,7 +18,7 @@ pub(super) fn copy_into(from: &Path, to: &Path) {
     }
 }
 
-/// Puts what is in `copy` in place of all that is in `directory`, which may be a disk of its own.
+/// Replaces the contents of `directory`, which may be a mount point, with those of `copy`.
 pub(super) fn renew(directory: &Path, copy: &Path) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();

@@ -1,5 +1,5 @@
-//! A client in the storm: reads and writes items of every kind wherever it happens to be, and asks
-//! again where it was not answered and the request has a name.
+//! A storm client reads and writes items of every type in changing regions. It retries unanswered idempotent
+//! requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tombolo_simulation::history::{Asked, Condition, Outcome};
 
 use crate::support::{Caller, Cluster, How, NAMES, Recorder, Tokens, rarely};
 
-/// A table of each type under each resolver, by the name of that.
+/// One table per resolver, named after it.
 pub(super) const TABLES: [(&str, DataType); 10] = [
     ("last_write_wins", DataType::Register),
     ("first_write_wins", DataType::Register),
@@ -30,17 +30,17 @@ pub(super) const TABLES: [(&str, DataType); 10] = [
 const ELEMENTS: [&str; 4] = ["1", "\"x\"", "\"y\"", "null"];
 const KEYS: u64 = 4;
 
-/// How long it waits for an answer: a region that stands still gives none.
+/// The response timeout. A suspended region never responds.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Between two requests, and before one is repeated.
+/// The pause between two requests.
 const THINKS: Duration = Duration::from_millis(8);
 const REPEATS_AFTER: Duration = Duration::from_millis(100);
 const REPETITIONS_MAX: usize = 5;
-/// How often it is refused for what it has seen before it begins a new session: what was lost with a
-/// directory is never shown again.
+/// After more stale refusals than this, the client begins a new session: writes lost in a rollback never
+/// return.
 const STALE_MAX: usize = 3;
 
-/// See the module.
+/// A client and its current region.
 #[derive(Debug)]
 pub(super) struct Guest {
     nth: usize,
@@ -49,12 +49,12 @@ pub(super) struct Guest {
     random: Random,
     steps: u64,
     stale: usize,
-    /// The version in which it has last seen an item.
+    /// The last seen version of each item.
     seen: BTreeMap<(&'static str, String), VersionVector>,
 }
 
 impl Guest {
-    /// Every third sends no token.
+    /// Creates a client. Every third one sends no token.
     pub(super) fn new(
         cluster: &Cluster,
         nth: usize,
@@ -71,7 +71,7 @@ impl Guest {
         usize::try_from(self.random.below(bound as u64)).unwrap()
     }
 
-    /// One request, repeated where that is sure to do it once.
+    /// Sends one request, and retries it if it is idempotent and unanswered.
     pub(super) fn step(&mut self) {
         self.steps += 1;
         rarely(THINKS);
@@ -79,7 +79,7 @@ impl Guest {
             self.region = NAMES[self.below(NAMES.len())];
         }
         let (table, data_type) = TABLES[self.below(TABLES.len())];
-        // Of an immutable item there is one write; the more items, the more of them.
+        // An immutable item accepts only one write, so use more keys.
         let keys = if table == "first_write_wins" { 20 * KEYS } else { KEYS };
         let key = format!("k{}", self.random.below(keys));
         let (asked, how) = if self.random.one_in(3) {

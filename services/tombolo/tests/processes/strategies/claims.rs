@@ -1,4 +1,4 @@
-//! A global claim takes a name once in the world.
+//! Only one global claim of a key succeeds across all regions.
 
 use std::thread;
 

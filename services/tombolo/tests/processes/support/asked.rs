@@ -1,4 +1,4 @@
-//! One command that asks a region: run to its end, and what it answered.
+//! Runs a client command to completion and captures its output.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Region, tombolo};
 
-/// See the module.
+/// A command's exit code, standard output and standard error.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) code: i32,
@@ -16,12 +16,12 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    /// Runs `tombolo` with these arguments; what it asks goes to `region`.
+    /// Runs `tombolo` against `region`.
     pub(crate) fn of(region: &Region, arguments: &[&str]) -> Self {
         Self::with_input(region, arguments, "")
     }
 
-    /// The same with something on its standard input.
+    /// Runs `tombolo` against `region`, with `input` on standard input.
     pub(crate) fn with_input(region: &Region, arguments: &[&str], input: &str) -> Self {
         let mut command = tombolo();
         command.env("TOMBOLO_URL", format!("http://{}", region.api));
@@ -29,7 +29,7 @@ impl Asked {
         Self::run(command.args(arguments), input)
     }
 
-    /// Runs `tombolo` with these arguments and nothing in its environment that names a region.
+    /// Runs `tombolo` with no region address in its environment.
     pub(crate) fn nobody(arguments: &[&str]) -> Self {
         let mut command = tombolo();
         command.env_remove("TOMBOLO_URL").env_remove("TOMBOLO_ADMIN_URL");
@@ -39,7 +39,7 @@ impl Asked {
     fn run(command: &mut Command, input: &str) -> Self {
         let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
-        // One that does not read it may have ended already.
+        // A command that ignores its input may have exited already.
         child.stdin.take().unwrap().write_all(input.as_bytes()).ok();
         let output = child.wait_with_output().unwrap();
         Self {
@@ -49,7 +49,7 @@ impl Asked {
         }
     }
 
-    /// What it answered, where it ended with this code; only what did not go well has errors.
+    /// Asserts the exit code, and that standard error is empty exactly on success.
     #[track_caller]
     pub(crate) fn expect(self, code: i32) -> Self {
         assert_eq!(self.code, code, "{self:?}");
@@ -57,13 +57,13 @@ impl Asked {
         self
     }
 
-    /// Its answer, as JSON.
+    /// Parses standard output as JSON.
     #[track_caller]
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.out).unwrap()
     }
 
-    /// The lines of its answer.
+    /// Returns the lines of standard output.
     pub(crate) fn lines(&self) -> Vec<&str> {
         self.out.lines().collect()
     }

@@ -1,7 +1,7 @@
-//! A client that asks for items wherever it is told to, and has all that it is told taken down.
+//! A caller sends item requests to any region and records the responses.
 //!
-//! Beside what stands in an answer it reads what the session token tells, as who knows the cluster's
-//! secret can: which change a write made, and of an item that is not there which writes that rests on.
+//! It also decodes session tokens with the cluster's secret. They reveal the dot of a write and the version
+//! of an absent item.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,27 +16,27 @@ use tombolo_topology::Settings;
 
 use super::{CallError, Client, Cluster, Recorder, Reply, escaped};
 
-/// What becomes of the token of an answer.
+/// The handling of a response's session token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tokens {
-    /// The next request is sent with it.
+    /// The next request carries the token.
     Kept,
-    /// Nothing; it is taken down as if it were.
+    /// The token is dropped, but the history still records a session.
     Forgotten,
-    /// Nothing, and nothing is promised.
+    /// The token is dropped, and no session guarantee is checked.
     None,
 }
 
-/// How something is asked, beside what.
+/// The options of a request.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct How {
     pub(crate) condition: Option<Condition>,
     pub(crate) name: Option<String>,
-    /// What a read counts on; that of a session where it is not said.
+    /// The consistency of a read. Defaults to session consistency.
     pub(crate) level: Option<Consistency>,
 }
 
-/// See the module.
+/// A client that records its operations.
 #[derive(Debug)]
 pub(crate) struct Caller {
     client: usize,
@@ -68,7 +68,7 @@ impl Caller {
         }
     }
 
-    /// The same, and waits no longer than this for an answer.
+    /// Sets the response timeout.
     pub(crate) fn that_waits(mut self, answer_timeout: Duration) -> Self {
         for client in self.regions.values_mut() {
             client.answer_timeout = answer_timeout;
@@ -76,13 +76,13 @@ impl Caller {
         self
     }
 
-    /// Forgets what it has seen.
+    /// Drops the token and begins a new session.
     pub(crate) fn begin_session(&mut self) {
         self.session += 1;
         self.token = None;
     }
 
-    /// Asks `region` for something of an item.
+    /// Sends an item request to `region` and records the outcome.
     pub(crate) fn ask(
         &mut self,
         region: &str,
@@ -142,7 +142,7 @@ impl Caller {
             return match reply.body["outcome"].as_str() {
                 Some("not_applied") => Outcome::Refused(code.to_owned()),
                 Some("unknown" | "applied_locally") => Outcome::Unknown,
-                // It was stopped for longer than a request may take to arrive, and has not read it.
+                // The region was suspended past the request timeout, and never read the request.
                 _ if reply.status == 408 => Outcome::Refused("unreachable".to_owned()),
                 _ => panic!("{reply:?}"),
             };
@@ -150,7 +150,7 @@ impl Caller {
         let before = sent.map(|token| self.read(token)).unwrap_or_default();
         let after = self.read(reply.header("tombolo-session").unwrap());
         let dot = if asked.is_read() { None } else { Some(written(&before, &after)) };
-        // A session is answered by who has all that it has seen, so it tells the writes of this item.
+        // The serving region has applied all that the session saw, so the token reveals this item's version.
         let is_told = sent.is_none() || level.is_none();
         let version = match reply.body["version"].as_str() {
             Some(version) => Some(decode_version(version).unwrap()),
@@ -216,7 +216,7 @@ fn tag(version: &VersionVector) -> String {
     format!("\"{}\"", encode_version(version).unwrap())
 }
 
-/// What an answer shows of the item, where it does.
+/// Returns the item's values in a response, if it has any.
 fn shown(asked: &Asked, body: &Value) -> Option<Vec<String>> {
     let values = |list: &Value, value: &dyn Fn(&Value) -> Option<String>| -> Vec<String> {
         list.as_array().into_iter().flatten().filter_map(value).collect()

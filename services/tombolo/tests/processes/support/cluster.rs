@@ -14,16 +14,16 @@ use super::{PATIENCE, Region, Turn, free_ports, until};
 /// The regions, in their order.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// What lies between the regions.
+/// The network between the regions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Distance {
-    /// Loopback: they dial each other.
+    /// Direct connections over loopback.
     None,
-    /// A relay through which they dial each other, at first with every link alike.
+    /// A relay whose links all start with this shape.
     Relay(LinkShape),
 }
 
-/// See the module.
+/// Three regions with their relay and temporary folder.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     regions: Vec<Region>,
@@ -33,12 +33,12 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts all of them on empty directories, on loopback.
+    /// Starts all regions on empty directories, on loopback.
     pub(crate) fn start() -> Self {
         Self::start_with(Distance::None, &|_| {})
     }
 
-    /// Starts all of them with settings changed by `change`, and waits for all links and a leader.
+    /// Starts all regions with settings changed by `change`, and waits for all links and a leader.
     pub(crate) fn start_with(distance: Distance, change: Change<'_>) -> Self {
         let cluster = Self::start_unsettled(distance, change);
         cluster.wait_connected();
@@ -51,7 +51,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts all of them, and waits only until they take requests.
+    /// Starts all regions, and waits only until they accept requests.
     pub(crate) fn start_unsettled(distance: Distance, change: Change<'_>) -> Self {
         let mut cluster = Self::unstarted(distance, change);
         cluster.start_together(&NAMES);
@@ -68,7 +68,7 @@ impl Cluster {
         }
     }
 
-    /// Their settings on empty directories; nothing runs but the relay.
+    /// Writes the settings and starts only the relay.
     pub(crate) fn unstarted(distance: Distance, change: Change<'_>) -> Self {
         let turn = Turn::take();
         let folder = tempfile::tempdir().unwrap();
@@ -113,29 +113,28 @@ impl Cluster {
         }
     }
 
-    /// One of them.
+    /// Returns the region `name`.
     pub(crate) fn at(&self, name: &str) -> &Region {
         self.regions.iter().find(|region| region.name == name).unwrap()
     }
 
-    /// One of them, to be started or ended.
+    /// Returns the region `name`, to start or stop it.
     pub(crate) fn at_mut(&mut self, name: &str) -> &mut Region {
         self.regions.iter_mut().find(|region| region.name == name).unwrap()
     }
 
-    /// One of them, to be started or ended, and the others.
+    /// Returns the region `name` mutably, and the other regions.
     pub(crate) fn one_of(&mut self, name: &str) -> (&mut Region, Vec<&Region>) {
         let (one, others): (Vec<_>, Vec<_>) =
             self.regions.iter_mut().partition(|region| region.name == name);
         (one.into_iter().next().unwrap(), others.into_iter().map(|other| &*other).collect())
     }
 
-    /// All of them.
     pub(crate) fn all(&self) -> [&Region; 3] {
         NAMES.map(|name| self.at(name))
     }
 
-    /// The relay between them.
+    /// Returns the relay.
     pub(crate) fn wan(&self) -> &Wan {
         self.wan.as_ref().unwrap()
     }

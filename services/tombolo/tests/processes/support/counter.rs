@@ -1,8 +1,8 @@
-//! What a counter may show after what was acknowledged, and what was not.
+//! Computes the possible values of a counter.
 
 use std::collections::BTreeSet;
 
-/// What became of the writes to one counter.
+/// The acknowledged sum, and the increments with unknown outcomes.
 #[derive(Debug, Default)]
 pub(crate) struct Counter {
     pub(crate) acknowledged: i64,
@@ -10,7 +10,7 @@ pub(crate) struct Counter {
 }
 
 impl Counter {
-    /// Whether `shown` is the acknowledged sum and some of the unknown increments.
+    /// Returns true if `shown` is the acknowledged sum plus a subset of the unknown increments.
     pub(crate) fn may_be(&self, shown: i64) -> bool {
         let mut sums = BTreeSet::from([self.acknowledged]);
         for by in &self.unknown {

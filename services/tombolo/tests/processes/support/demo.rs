@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Client, Process, is_gone, tombolo};
 
-/// See the module. Dropping it kills it and its regions.
+/// A demo process. Dropping it kills the demo and its regions.
 #[derive(Debug)]
 pub(crate) struct Demo {
     pub(crate) process: Process,
@@ -42,7 +42,7 @@ impl Demo {
         demo
     }
 
-    /// The line with which a region is said to be ready.
+    /// Returns the line that announces a ready region.
     pub(crate) fn announcement(&self, region: &str, nth: u16, pid: u32) -> String {
         let [api, admin, replication] = [1, 2, 3].map(|listener| self.address(nth, listener));
         format!(
@@ -54,7 +54,7 @@ impl Demo {
         (Ipv4Addr::LOCALHOST, self.base_port + 10 * nth + listener).into()
     }
 
-    /// A client of the API of the region of that place in the list.
+    /// Returns an API client for the `nth` region.
     pub(crate) fn client(&self, nth: u16) -> Client {
         Client::new(self.address(nth, 1))
     }
@@ -63,7 +63,7 @@ impl Demo {
 impl Drop for Demo {
     fn drop(&mut self) {
         self.process.kill();
-        // They end with it. Where a test has just found that they do not, they are killed.
+        // The regions should exit with the demo. Kill any that remain.
         for pid in self.pids.iter().filter(|pid| !is_gone(**pid)) {
             let pid = i32::try_from(*pid).ok().and_then(Pid::from_raw);
             pid.map(|pid| kill_process(pid, Signal::KILL).ok());

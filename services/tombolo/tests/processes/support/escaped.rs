@@ -1,4 +1,4 @@
-//! Percent-encoding, by itself and not by what is tested.
+//! Implements percent-encoding independently of the product.
 
 /// `text` with every byte escaped but letters, digits and `-._~` (RFC 3986, section 2.3).
 pub(crate) fn escaped(text: &str) -> String {

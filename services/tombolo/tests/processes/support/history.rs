@@ -1,4 +1,4 @@
-//! What many clients ask at once and are told, taken down as a history that can be checked.
+//! Records the operations of concurrent clients as a history that can be checked.
 
 use std::fs::File;
 use std::io::BufWriter;
@@ -10,7 +10,7 @@ use tombolo_simulation::history::{Event, History, Moment, Operation};
 
 use super::PATIENCE;
 
-/// See the module.
+/// A history that client threads share.
 #[derive(Debug)]
 pub(crate) struct Recorder {
     record: Mutex<Record>,
@@ -43,12 +43,12 @@ impl Recorder {
         Moment { order: record.moments, at_us }
     }
 
-    /// The moment before an operation is asked.
+    /// Returns the start moment of an operation.
     pub(crate) fn begin(&self) -> Moment {
         self.moment(&mut self.record.lock().unwrap())
     }
 
-    /// Takes down an operation that ends now.
+    /// Records an operation that ends now.
     pub(crate) fn end(&self, operation: Operation) {
         let mut record = self.record.lock().unwrap();
         let ended = self.moment(&mut record);
@@ -57,7 +57,7 @@ impl Recorder {
         self.grows.notify_all();
     }
 
-    /// A region is about to start on a directory that may have forgotten something; answers when.
+    /// Records that a region will start on a directory that may have lost writes. Returns the moment.
     pub(crate) fn forgot(&self, region: RegionId) -> u64 {
         let mut record = self.record.lock().unwrap();
         let at = self.moment(&mut record).order;
@@ -65,14 +65,14 @@ impl Recorder {
         at
     }
 
-    /// From now on nobody writes, and all regions are level.
+    /// Records that writes have stopped and all regions have converged.
     pub(crate) fn level(&self) {
         let mut record = self.record.lock().unwrap();
         let at = self.moment(&mut record).order;
         record.history.events.push(Event::Level { at });
     }
 
-    /// Waits until so many operations have ended.
+    /// Waits until `count` operations have ended.
     pub(crate) fn wait_for(&self, count: usize) {
         let record = self.record.lock().unwrap();
         let is_short = |record: &mut Record| record.operations < count;
@@ -83,18 +83,18 @@ impl Recorder {
         assert!(!waited.timed_out(), "{} of {count} operations: {last:#?}", ended.len());
     }
 
-    /// How many operations have ended.
+    /// Returns the number of ended operations.
     pub(crate) fn len(&self) -> usize {
         self.record.lock().unwrap().operations
     }
 
-    /// All that was taken down.
+    /// Returns a copy of the history.
     pub(crate) fn history(&self) -> History {
         self.record.lock().unwrap().history.clone()
     }
 }
 
-/// That a history breaks no promise. One that does is left as a file, to be looked at.
+/// Asserts that a history breaks no guarantee. A failing history is saved to a file.
 #[track_caller]
 pub(crate) fn assert_kept(history: &History) {
     let broken = history.broken();

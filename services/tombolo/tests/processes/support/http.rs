@@ -1,4 +1,4 @@
-//! A blocking HTTP/1.1 client over one connection, which it keeps.
+//! A blocking HTTP/1.1 client with one persistent connection.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -6,47 +6,46 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-/// How long an answer may take. What is killed or stopped meanwhile answers never.
+/// The default response timeout. A killed or suspended region never responds.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// See the module. Cloning it shares the address, not the connection.
+/// A client of one listener.
 #[derive(Debug)]
 pub(crate) struct Client {
     address: SocketAddr,
     connection: Option<BufReader<TcpStream>>,
-    /// How long it waits for an answer.
     pub(crate) answer_timeout: Duration,
 }
 
-/// What was answered.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    /// The body; null where there is none or it is not JSON.
+    /// The parsed body; null if it is empty or not JSON.
     pub(crate) body: Value,
-    /// The body as it came.
+    /// The raw body.
     pub(crate) bytes: Vec<u8>,
     head: String,
 }
 
-/// Why there is no answer.
+/// The reason why no response arrived.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     /// There was no connection.
     #[error("nothing was asked: {0}")]
     NotAsked(#[source] io::Error),
-    /// It was asked, at least in part, and is not known to be done or not.
+    /// The request was at least partly sent, and its outcome is unknown.
     #[error("what was asked is not answered: {0}")]
     Unanswered(#[source] io::Error),
 }
 
 impl Client {
-    /// A client of whoever listens there; connects when it is first used.
+    /// Creates a client that connects on first use.
     pub(crate) fn new(address: SocketAddr) -> Self {
         Self { address, connection: None, answer_timeout: ANSWER_TIMEOUT }
     }
 
-    /// Asks, and answers what came back whatever its status.
+    /// Sends a request and returns the response, whatever its status.
     pub(crate) fn call(
         &mut self,
         method: &str,
@@ -57,7 +56,7 @@ impl Client {
         self.send(method, path, &[], body.as_bytes())
     }
 
-    /// The same with these headers and any bytes as a body, which is declared as JSON.
+    /// Sends a request with extra headers and a raw body, which is declared as JSON.
     pub(crate) fn send(
         &mut self,
         method: &str,
@@ -109,7 +108,7 @@ impl Reply {
         String::from_utf8_lossy(&self.bytes).into_owned()
     }
 
-    /// Its body, where the status is this one.
+    /// Asserts the status and returns the body.
     #[track_caller]
     pub(crate) fn expect(self, status: u16) -> Value {
         assert_eq!(self.status, status, "{self:?}");
@@ -122,7 +121,7 @@ fn exchange(
     head: &str,
     body: &[u8],
 ) -> io::Result<(Reply, bool)> {
-    // In one piece, so that a short request is one packet.
+    // Write once, so that a short request is one packet.
     connection.get_mut().write_all(&[head.as_bytes(), body].concat())?;
 
     let mut head = String::new();

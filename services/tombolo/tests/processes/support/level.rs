@@ -1,4 +1,4 @@
-//! Whether the regions of a cluster hold the same.
+//! Checks that the regions of a cluster converge.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use tombolo_causality::{Dot, ReplicaId};
 
 use super::{Cluster, PATIENCE, Region, until};
 
-/// What all regions hold.
+/// A summary of a region's data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Level {
-    /// Up to where each replica's changes are applied.
+    /// The highest applied sequence of each replica.
     pub(crate) vector: BTreeMap<String, u64>,
     /// The digest of all tables.
     pub(crate) digest: String,
@@ -19,7 +19,7 @@ pub(crate) struct Level {
 }
 
 impl Level {
-    /// What `region` holds now, its vector and digest of one moment.
+    /// Reads the vector and digest of `region` from one snapshot.
     #[track_caller]
     pub(crate) fn of(region: &Region) -> Self {
         Self::unless_catching_up(region).unwrap()
@@ -41,7 +41,8 @@ impl Level {
         })
     }
 
-    /// Which replicas of `region` have written items. The agreed stream is left out: any region may lead.
+    /// Returns the replicas of `region` that have written items. The agreed stream is left out: any region
+    /// may lead.
     pub(crate) fn replicas(&self, region: &str) -> Vec<&str> {
         let own = |replica: &&String| {
             let replica: ReplicaId = replica.parse().unwrap();
@@ -52,15 +53,15 @@ impl Level {
 }
 
 impl Cluster {
-    /// Waits until all regions have applied the same changes. Wherever two of them have, also on
-    /// the way there, their digests are the same.
+    /// Waits until all regions have applied the same changes. Every poll asserts that equal vectors have
+    /// equal digests.
     #[track_caller]
     pub(crate) fn level(&self) -> Level {
         level(&self.all())
     }
 }
 
-/// The same of any regions.
+/// Waits until `regions` converge, and asserts that equal vectors have equal digests.
 #[track_caller]
 pub(crate) fn level(regions: &[&Region]) -> Level {
     until(PATIENCE, "all regions have the same vector", || {
@@ -78,7 +79,7 @@ pub(crate) fn level(regions: &[&Region]) -> Level {
     })
 }
 
-/// The change of that name, as regions show it.
+/// Parses a dot in the API's format.
 pub(crate) fn dot(text: &str) -> Dot {
     let (replica, seq) = text.rsplit_once(':').unwrap();
     Dot::new(replica.parse().unwrap(), seq.parse().unwrap())

@@ -1,4 +1,4 @@
-//! Clients that write to every region at once and keep account of what became of each write.
+//! Background clients write to every region and track the outcome of each write.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use super::{Client, Cluster, Counter, Region, rarely};
 
 /// Clients of each region.
 const CLIENTS: u64 = 2;
-/// How long a client whose region is away leaves it alone.
+/// The pause after a refused or unsent increment.
 const AWAY: Duration = Duration::from_millis(20);
 
-/// What became of all writes.
+/// The outcomes of all writes.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     counters: BTreeMap<String, Counter>,
@@ -26,14 +26,14 @@ pub(crate) struct Tally {
     registers: Vec<String>,
 }
 
-/// Clients at work.
+/// The running clients.
 #[derive(Debug)]
 pub(crate) struct Load {
     is_over: Arc<AtomicBool>,
     clients: Vec<JoinHandle<Tally>>,
 }
 
-/// What became of one write.
+/// The outcome of one write.
 enum Outcome {
     Acknowledged,
     NotApplied,
@@ -47,13 +47,13 @@ impl Load {
         cluster.at("a").define("marks", "register");
     }
 
-    /// Starts clients in every region; `seed` decides what they write, and is unlike that of any
-    /// other load on the cluster.
+    /// Starts clients in every region. `seed` decides their writes, and must be unique among the cluster's
+    /// loads.
     pub(crate) fn begin(cluster: &Cluster, seed: u64) -> Self {
         Self::begin_in(&cluster.all(), seed)
     }
 
-    /// The same in these regions only.
+    /// Starts clients in these regions only.
     pub(crate) fn begin_in(regions: &[&Region], seed: u64) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let mut seeds = Random::new(seed);
@@ -68,7 +68,7 @@ impl Load {
         Self { is_over, clients }
     }
 
-    /// Ends the clients when they have their last answers; adds what became of their writes.
+    /// Stops the clients after their last responses, and adds their outcomes to `tally`.
     pub(crate) fn end(self, tally: &mut Tally) {
         self.is_over.store(true, Ordering::Relaxed);
         for client in self.clients {
@@ -126,19 +126,19 @@ impl Tally {
         self.registers.extend(other.registers);
     }
 
-    /// How many registers were acknowledged.
+    /// Returns the number of acknowledged register writes.
     pub(crate) fn registers(&self) -> usize {
         self.registers.len()
     }
 
-    /// That the level cluster holds every acknowledged write, each exactly once, and nothing else
-    /// than some of those whose outcome is unknown.
+    /// Asserts that the converged cluster holds every acknowledged write exactly once. Any other increment
+    /// must be one with an unknown outcome.
     #[track_caller]
     pub(crate) fn check(&self, cluster: &Cluster) {
         self.check_in(&cluster.all());
     }
 
-    /// The same of these regions.
+    /// Runs the same check in these regions only.
     #[track_caller]
     pub(crate) fn check_in(&self, regions: &[&Region]) {
         for region in regions {

@@ -1,8 +1,8 @@
-//! Text that does not compress.
+//! Generates text that compresses poorly.
 
 use tombolo_simulation::Random;
 
-/// So many characters, of which each carries four random bits: no compression halves them further.
+/// Returns random hex digits. Each carries four bits, so compression can at most halve them.
 pub(crate) fn noise(random: &mut Random, characters: usize) -> String {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let bytes = random.bytes(characters.div_ceil(2));

@@ -1,4 +1,4 @@
-//! A running `tombolo`: what it prints, what it says, what it uses, and its certain end.
+//! Runs a `tombolo` process and observes its output and resource use.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{BufRead as _, BufReader};
@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{PATIENCE, until};
 
-/// See the module. Dropping it kills it and waits for its end.
+/// A child process. Dropping it kills the process and waits for it.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
@@ -19,9 +19,9 @@ pub(crate) struct Process {
     log: PathBuf,
 }
 
-/// The binary under test: that of this build, or the one named from outside.
+/// Returns a command for this build's binary, or for `TOMBOLO_BIN`.
 ///
-/// Settings in the environment of whoever runs the tests are none of its business.
+/// The command inherits no settings from the test runner's environment.
 pub(crate) fn tombolo() -> Command {
     let binary = std::env::var_os("TOMBOLO_BIN");
     let mut command = Command::new(binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_tombolo").into()));
@@ -34,14 +34,14 @@ pub(crate) fn tombolo() -> Command {
 }
 
 impl Process {
-    /// Starts `command`; what it says on standard error is added to the file `log`.
+    /// Starts `command`, and appends its standard error to the file `log`.
     pub(crate) fn start(command: &mut Command, log: &Path) -> Self {
         let errors = OpenOptions::new().create(true).append(true).open(log).unwrap();
         let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
         let mut child = command.spawn().unwrap();
         let printed = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = channel();
-        // Ends with the process's output, or when nobody listens any more.
+        // The thread ends when the output closes or the receiver is dropped.
         thread::spawn(move || {
             for line in printed.lines().map_while(Result::ok) {
                 if sender.send(line).is_err() {
@@ -52,63 +52,60 @@ impl Process {
         Self { child, lines, log: log.to_owned() }
     }
 
-    /// The next line that it prints; fails with its log where there is none.
+    /// Returns the next line of output, or panics with the log.
     pub(crate) fn line(&mut self) -> String {
         self.lines.recv_timeout(PATIENCE).unwrap_or_else(|_| {
             panic!("{} prints no more, {:?}:\n{}", self.pid(), self.child.try_wait(), self.log())
         })
     }
 
-    /// All that it still prints until its output ends.
+    /// Returns the remaining lines of output.
     pub(crate) fn rest(&mut self) -> Vec<String> {
         self.lines.iter().collect()
     }
 
-    /// Its number.
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// What it, and those before it with the same log, have said on standard error.
+    /// Returns the standard error of this process and of earlier ones with the same log.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap()
     }
 
-    /// Sends it a signal.
     pub(crate) fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Kills it as it stands.
+    /// Kills the process and waits for it.
     pub(crate) fn kill(&mut self) {
-        // Standing still or not, ended or not: after this it is gone.
+        // This also works if the process is suspended or has exited.
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit.
     pub(crate) fn ended(&mut self) -> ExitStatus {
         until(PATIENCE, "the process ends", || {
             self.child.try_wait().unwrap().ok_or_else(|| "it runs".to_owned())
         })
     }
 
-    /// Memory that it has in RAM, in bytes.
     pub(crate) fn resident_bytes(&self) -> u64 {
         let status = fs::read_to_string(self.proc_file("status")).unwrap();
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
         line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
     }
 
-    /// How many files and sockets it has open.
+    /// Counts the open files and sockets.
     pub(crate) fn descriptors(&self) -> usize {
         fs::read_dir(self.proc_file("fd")).unwrap().count()
     }
 
-    /// The same without the journal's files, which come and go with its segments.
+    /// Counts descriptors except the journal's, which vary with its segments.
     pub(crate) fn descriptors_beside_journal(&self) -> usize {
         let opened = fs::read_dir(self.proc_file("fd")).unwrap();
-        // One may be closed before it is looked at.
+        // A descriptor may close before its link is read.
         let targets = opened.filter_map(|entry| fs::read_link(entry.unwrap().path()).ok());
         targets.filter(|target| !target.to_string_lossy().contains("/journal/")).count()
     }
@@ -124,12 +121,12 @@ impl Drop for Process {
     }
 }
 
-/// Whether the process of that number has ended, waited for or not, with all its threads: until the
-/// last of them has ended it keeps its files open, whatever the first one's state.
+/// Returns true if the process and all its threads have exited, reaped or not. Files stay open until the last
+/// thread exits.
 pub(crate) fn is_gone(pid: u32) -> bool {
     let Ok(threads) = fs::read_dir(format!("/proc/{pid}/task")) else { return true };
     let Ok(file) = File::open(format!("/proc/{pid}/stat")) else { return true };
-    // Behind the name, which may hold anything: Z where nobody has waited for it.
+    // The state follows the name, which may hold any character. Z marks a zombie.
     let mut stat = String::new();
     let read = BufReader::new(file).read_line(&mut stat);
     let has_ended = read.is_err()

@@ -1,7 +1,6 @@
-//! One region of a cluster: its settings, its process while it has one, and what it answers.
+//! Controls one region's settings and process, and sends it requests.
 //!
-//! Whatever is tested: a region that panicked, or had two connections to one peer at a time, fails
-//! the test.
+//! Any test fails if a region panicked or had two simultaneous connections to one peer.
 
 use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
@@ -15,7 +14,7 @@ use tombolo_topology::Settings;
 
 use super::{Client, Process, Reply, eventually, tombolo};
 
-/// See the module.
+/// A region's addresses, files and process, if it runs.
 #[derive(Debug)]
 pub(crate) struct Region {
     pub(crate) name: String,
@@ -28,7 +27,7 @@ pub(crate) struct Region {
     process: Option<Process>,
 }
 
-/// What stands in a log before what a process says.
+/// The log line that precedes each process's output.
 const BIRTH: &str = "-- started --";
 
 /// Changes settings before they are written.
@@ -53,13 +52,13 @@ impl Region {
         }
     }
 
-    /// Starts it and waits until it takes requests.
+    /// Starts the region and waits until it accepts requests.
     pub(crate) fn start(&mut self) {
         self.spawn();
         self.wait_ready();
     }
 
-    /// Starts it on a directory that is new or was restored, and waits until it has what the others have.
+    /// Starts the region on a new or restored directory, and waits until it has caught up.
     pub(crate) fn start_anew(&mut self) {
         self.start();
         eventually("it has what the others have", || {
@@ -67,7 +66,7 @@ impl Region {
         });
     }
 
-    /// Starts its process; it ends with the test, however that ends.
+    /// Starts the process, which always exits with the test.
     pub(crate) fn spawn(&mut self) {
         self.spawn_with(&[]);
     }
@@ -82,7 +81,7 @@ impl Region {
         self.process = Some(Process::start(&mut command, &self.log));
     }
 
-    /// Waits until it takes requests, which it says in one line with all that it listens on.
+    /// Waits for the ready line, and checks its addresses.
     pub(crate) fn wait_ready(&mut self) {
         let Self { name, api, admin, replication, .. } = self;
         let said = format!("{name} ready api=http://{api} admin=http://{admin}");
@@ -91,17 +90,16 @@ impl Region {
         assert_eq!(process.line(), format!("{said} replication={replication} pid={pid}"));
     }
 
-    /// Its process.
     pub(crate) fn process(&self) -> &Process {
         self.process.as_ref().unwrap()
     }
 
-    /// Kills its process as it stands.
+    /// Kills the process with SIGKILL.
     pub(crate) fn kill(&mut self) {
         self.process.take().unwrap().kill();
     }
 
-    /// Ends its process in good order.
+    /// Stops the process gracefully.
     pub(crate) fn stop(&mut self) {
         let mut process = self.process.take().unwrap();
         process.signal(Signal::TERM);
@@ -109,7 +107,7 @@ impl Region {
         assert!(status.success(), "{status}\n{}", process.log());
     }
 
-    /// What it has said in all its lives.
+    /// Returns the log of all the region's processes.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap()
     }
@@ -119,20 +117,20 @@ impl Region {
         Client::new(self.api)
     }
 
-    /// Asks its API over a new connection.
+    /// Sends an API request over a new connection.
     #[track_caller]
     pub(crate) fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
         let reply = self.client().call(method, path, body);
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }
 
-    /// Asks its admin listener over a new connection.
+    /// Sends an admin request over a new connection.
     #[track_caller]
     pub(crate) fn ask_admin(&self, method: &str, path: &str) -> Reply {
         self.tell_admin(method, path, None)
     }
 
-    /// The same with a body.
+    /// Sends an admin request with a body.
     #[track_caller]
     pub(crate) fn tell_admin(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
         let reply = Client::new(self.admin).call(method, path, body);
@@ -159,7 +157,7 @@ impl Region {
         self.ask("PATCH", &item(table, key), Some(&json!({"increment": by}))).expect(200);
     }
 
-    /// What an item holds here; null where there is none or the table is not known here.
+    /// Returns an item's value, or null if this region lacks the item or the table.
     #[track_caller]
     pub(crate) fn value(&self, table: &str, key: &str) -> Value {
         let reply = self.ask("GET", &item(table, key), None);
@@ -167,7 +165,7 @@ impl Region {
         reply.body["value"].clone()
     }
 
-    /// Its link to `peer`, as it shows it.
+    /// Returns the status of the link to `peer`.
     #[track_caller]
     pub(crate) fn link(&self, peer: &str) -> Value {
         let links = self.ask_admin("GET", "/v1/links").expect(200);
@@ -175,14 +173,14 @@ impl Region {
         links.find(|link| link["peer"] == peer).unwrap().clone()
     }
 
-    /// A number that it shows of its link to `peer`.
+    /// Returns a numeric field of the link to `peer`.
     #[track_caller]
     pub(crate) fn link_number(&self, peer: &str, member: &str) -> u64 {
         let link = self.link(peer);
         link[member].as_u64().unwrap_or_else(|| panic!("no {member}: {link}"))
     }
 
-    /// What its page of metrics says of `series`.
+    /// Returns the value of the metric `series`.
     #[track_caller]
     pub(crate) fn metric(&self, series: &str) -> f64 {
         let page = self.ask_admin("GET", "/metrics").text();
@@ -190,13 +188,13 @@ impl Region {
         value.unwrap_or_else(|| panic!("no {series}: {page}")).parse().unwrap()
     }
 
-    /// Pauses or resumes (`action`) its link to `peer`; answers the link as it then is.
+    /// Pauses or resumes (`action`) the link to `peer`, and returns its new status.
     #[track_caller]
     pub(crate) fn steer(&self, peer: &str, action: &str) -> Value {
         self.ask_admin("POST", &format!("/v1/links/{peer}/{action}")).expect(200)
     }
 
-    /// Who it is and how far it has come.
+    /// Returns the region's identity and progress.
     #[track_caller]
     pub(crate) fn about(&self) -> Value {
         self.ask("GET", "/v1/region", None).expect(200)
@@ -209,7 +207,7 @@ impl Drop for Region {
         let log = if self.log.exists() { self.log() } else { String::new() };
         if std::thread::panicking() {
             let shown = format!("\n-- {} --\n{log}", self.name);
-            // With standard error gone there is nobody left to tell.
+            // A failed write to standard error cannot be reported.
             std::io::stderr().write_all(shown.as_bytes()).ok();
         } else {
             assert!(!log.contains("panicked"), "{} panicked:\n{log}", self.name);
@@ -220,7 +218,7 @@ impl Drop for Region {
     }
 }
 
-/// The line of a log that tells of a link that is up for the second time and was not down between.
+/// Finds a log line that reports a link up while it is already up.
 fn second_connection(log: &str) -> Option<&str> {
     let mut up = BTreeSet::new();
     log.lines().find(|line| {

@@ -1,4 +1,4 @@
-//! What regions show once nobody writes any more, added to the history that led there.
+//! Adds the regions' final state to a history after writes have stopped.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,8 +9,7 @@ use tombolo_simulation::history::{Asked, History, Outcome};
 use super::{Caller, Cluster, How, Level, NAMES, Recorder, Tokens};
 
 impl Cluster {
-    /// Waits until all regions are level, and has every item that was ever asked for read in each of
-    /// them, with its open conflicts.
+    /// Waits for convergence, then reads every item of the history and its open conflicts in each region.
     #[track_caller]
     pub(crate) fn rest(&self, recorder: &Arc<Recorder>) -> (Level, History) {
         let level = self.level();

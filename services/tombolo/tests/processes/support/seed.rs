@@ -1,4 +1,4 @@
-//! What decides a randomized test, and how to have it decide again.
+//! Seeds make randomized tests reproducible.
 
 /// The seed of one test: that of `TOMBOLO_SEED` in the environment, or the test's own.
 ///
@@ -10,13 +10,12 @@ pub(crate) struct Seed {
 }
 
 impl Seed {
-    /// The seed of the test of that name.
+    /// Returns the seed for `test`, which defaults to `own`.
     pub(crate) fn of(test: &'static str, own: u64) -> Self {
         let seed = std::env::var("TOMBOLO_SEED").map_or(own, |seed| seed.parse().unwrap());
         Self { test, seed }
     }
 
-    /// It.
     pub(crate) fn get(&self) -> u64 {
         self.seed
     }
@@ -32,7 +31,7 @@ impl Drop for Seed {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let told = format!("\nseed {}: repeat it with {}\n", self.seed, self.command());
-            // With standard error gone there is nobody left to tell.
+            // A failed write to standard error cannot be reported.
             std::io::Write::write_all(&mut std::io::stderr(), told.as_bytes()).ok();
         }
     }

@@ -1,7 +1,7 @@
-//! A small file system of its own for one region's directory, that can be filled to the last byte.
+//! Mounts a small file system for one region's directory, so that a test can fill it.
 //!
-//! It takes the right to mount. Who may not, or has no tools for btrfs, goes without and says so on standard
-//! error; whatever else goes wrong fails the test.
+//! Without the right to mount, or without btrfs tools, the check is skipped with a note on standard error.
+//! Any other error fails the test.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -13,16 +13,16 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
 const SIZE: &std::ffi::CStr = c"size=64m";
 const BTRFS_BYTES: u64 = 256 << 20;
-/// What fills it.
+/// The name of the file that fills the disk.
 const BALLAST: &str = "ballast";
 static PIECE: [u8; 64 << 10] = [0; 64 << 10];
 
-/// See the module. Dropping it unmounts it.
+/// A mounted file system. Dropping it unmounts it.
 #[derive(Debug)]
 pub(crate) struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// Mounts one in memory on `directory`, which is made; nothing where that is not allowed.
+    /// Creates `directory` and mounts a tmpfs on it. Returns `None` if mounting is not allowed.
     pub(crate) fn mount(directory: &Path) -> Option<Self> {
         fs::create_dir(directory).unwrap();
         match mount("tmpfs", directory, "tmpfs", MountFlags::empty(), Some(SIZE)) {
@@ -32,9 +32,9 @@ impl SmallDisk {
         }
     }
 
-    /// The same with btrfs, in a file beside the directory; nothing where its tools are not there either.
+    /// Mounts a btrfs image from beside the directory. Returns `None` without the permission or the tools.
     pub(crate) fn mount_btrfs(directory: &Path) -> Option<Self> {
-        // Whoever may mount this may mount that.
+        // Test the right to mount with a tmpfs first.
         drop(Self::mount(directory)?);
         let image = directory.with_extension("btrfs");
         File::create(&image).unwrap().set_len(BTRFS_BYTES).unwrap();
@@ -50,12 +50,12 @@ impl SmallDisk {
         Some(Self(directory.to_owned()))
     }
 
-    /// Leaves no room on it.
+    /// Uses up all free space.
     pub(crate) fn fill(&self) {
         let ballast = File::options().create(true).append(true).open(self.0.join(BALLAST));
         let mut ballast = ballast.unwrap();
         let full = loop {
-            // A part of the last piece may find room; what follows does not.
+            // The last write may succeed in part.
             if let Err(error) = ballast.write_all(&PIECE) {
                 break error;
             }
@@ -63,7 +63,7 @@ impl SmallDisk {
         assert_eq!(full.kind(), io::ErrorKind::StorageFull);
     }
 
-    /// Gives the room back, where it was taken.
+    /// Frees the space, if the disk was filled.
     pub(crate) fn free(&self) {
         match fs::remove_file(self.0.join(BALLAST)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => panic!("{error}"),
@@ -74,7 +74,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Whoever still has a file of it open keeps it until then.
+        // A lazy unmount keeps open files usable until they close.
         let unmounted = unmount(&self.0, UnmountFlags::DETACH);
         assert!(unmounted.is_ok() || std::thread::panicking(), "{unmounted:?}");
     }

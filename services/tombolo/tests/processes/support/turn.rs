@@ -1,15 +1,15 @@
-//! One test at a time.
+//! A global permit lets only one test run processes at a time.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 static TURN: Mutex<()> = Mutex::new(());
 
-/// Held by whatever runs processes. A test that failed while it held it has nothing running.
+/// The permit to run processes. Poisoning is ignored, because a failed test leaves none running.
 #[derive(Debug)]
 pub(crate) struct Turn(#[expect(dead_code, reason = "held, not read")] MutexGuard<'static, ()>);
 
 impl Turn {
-    /// Waits for it.
+    /// Waits for the permit.
     pub(crate) fn take() -> Self {
         Self(TURN.lock().unwrap_or_else(PoisonError::into_inner))
     }

@@ -1,12 +1,12 @@
-//! Depth, length, names and white space, at the edge and one step beyond.
+//! Tests depth, length, member names and white space at and just beyond their limits.
 
 use super::{in_path, refused, send, text_of, value_text, with_tables};
 
 /// The longest value.
 const VALUE_BYTES_MAX: usize = 1 << 20;
-/// What an element of a set takes beside its text.
+/// The size overhead of a set element.
 const ELEMENT_BYTES: usize = 24;
-/// How deep a value may be nested.
+/// The maximum nesting depth of a value.
 const DEPTH_MAX: usize = 64;
 
 fn nested(depth: usize, inner: &str) -> String {
@@ -31,7 +31,7 @@ fn a_depth_of_64_comes_back_and_65_is_refused() {
     refused(a, "PUT", &in_path("tags", "k"), deeper.as_bytes(), told);
     let patch = format!("{{\"add\":[{}]}}", nested(DEPTH_MAX - 1, "1"));
     refused(a, "PATCH", &in_path("tags", "k"), patch.as_bytes(), told);
-    // As deep as a body may be, and yet no element.
+    // The body's depth is allowed, but the value is not a valid element.
     let patch = format!("{{\"add\":[{}]}}", nested(DEPTH_MAX - 2, "1"));
     refused(a, "PATCH", &in_path("tags", "k"), patch.as_bytes(), (400, "bad_patch"));
     let bottomless = "[".repeat(VALUE_BYTES_MAX);
@@ -51,7 +51,7 @@ fn a_value_of_exactly_1_mib_comes_back_and_one_byte_more_is_refused() {
     send(a, "PUT", &in_path("notes", "k"), longest.as_bytes()).expect(201);
     refused(a, "PUT", &in_path("notes", "k"), text(VALUE_BYTES_MAX + 1).as_bytes(), told);
 
-    // A set weighs what its elements weigh; what is sent is bounded like a value.
+    // A set's size is the sum of its elements' sizes. The request body has the same limit as a value.
     let element = text(VALUE_BYTES_MAX - ELEMENT_BYTES);
     let heavier = text(VALUE_BYTES_MAX - ELEMENT_BYTES + 1);
     for (key, method, around) in
@@ -99,7 +99,7 @@ fn white_space_goes_and_everything_else_stays() {
     send(a, "PUT", &in_path("notes", "k"), spaced.as_bytes()).expect(201);
     let compact = "{\"b\":[1.0,\"\\u00e9\\/ x\"],\"a\":null}";
     assert_eq!(value_text(a, &in_path("notes", "k")), compact);
-    // An element is one however its text is escaped, or its number is written.
+    // Escapes and number spellings do not distinguish elements.
     let same = "{\"add\":[ \"\\u00e9\" , \"é\", \"\\/\", \"/\", null, true, false, -0, 0 ]}";
     let patched = send(a, "PATCH", &in_path("tags", "k"), same.as_bytes());
     assert_eq!(patched.status, 200);

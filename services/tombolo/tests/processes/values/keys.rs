@@ -1,4 +1,4 @@
-//! The texts of keys, in both forms of an item's address.
+//! Tests unusual keys in both forms of an item's address.
 
 use serde_json::{Value, json};
 

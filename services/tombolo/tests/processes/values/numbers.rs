@@ -1,4 +1,4 @@
-//! Numbers: any digits, any exponent, every double.
+//! Tests numbers with arbitrary digits and exponents, and random doubles.
 
 use serde_json::json;
 use tombolo_simulation::Random;
@@ -31,11 +31,11 @@ const NUMBERS: [&str; 22] = [
     "100000000000000000000000000000e-30",
 ];
 
-/// Those of them that are one before in other digits, which come first in the order of their bytes.
+/// The numbers that equal another listed number whose spelling sorts first.
 const REPEATED: [&str; 6] =
     ["0", "0.0", "-0.0e-0", "1.0", "1e0", "100000000000000000000000000000e-30"];
 
-/// What a set shows of `numbers`: each once, in the first of its digits.
+/// Returns the elements of a set of `numbers`: each value once, in the spelling that sorts first.
 fn each_once(numbers: &[String]) -> Vec<String> {
     let (listed, doubles) = numbers.split_at(NUMBERS.len());
     let listed = listed.iter().filter(|number| !REPEATED.contains(&number.as_str()));
@@ -45,7 +45,7 @@ fn each_once(numbers: &[String]) -> Vec<String> {
     elements
 }
 
-/// Numbers as they are sent, and then seeded doubles, each in two ways.
+/// Returns the listed numbers, then seeded doubles in two spellings each.
 fn numbers(seed: u64) -> Vec<String> {
     let mut random = Random::new(seed);
     let mut doubles = std::iter::repeat_with(move || f64::from_bits(random.next_u64()));
@@ -90,7 +90,7 @@ fn a_number_keeps_the_digits_it_was_sent_with() {
             assert_eq!(shown, elements, "{key}");
         }
     }
-    // Whatever the digits, it is the one element.
+    // Any spelling names the same element.
     send(a, "PATCH", &in_path("tags", "put"), b"{\"remove\":[10E-1]}").expect(200);
     let left = value_text(a, &in_path("tags", "put"));
     let left: Vec<_> = left[1..left.len() - 1].split(',').collect();

@@ -1,18 +1,18 @@
-//! All of Unicode: every scalar value in texts, in elements of sets and in keys.
+//! Tests every Unicode scalar value in strings, set elements and keys.
 
 use serde_json::{Value, json};
 
 use super::{in_path, in_query, refused, send, value_text, with_tables};
 use crate::support::Asked;
 
-/// How long a text gets: each shorter than a value may be.
+/// The length of each string, below the value limit.
 const TEXT_BYTES: usize = 1_000_000;
-/// How long an element of a set gets.
+/// The length of each set element.
 const ELEMENT_BYTES: usize = 4_000;
-/// How long a key may be.
+/// The maximum length of a key.
 const KEY_BYTES: usize = 512;
 
-/// Every scalar value once, in order, in texts of at most so many bytes.
+/// Returns every scalar value once, in order, in strings of at most `bytes_max` bytes.
 fn texts(bytes_max: usize) -> Vec<String> {
     let mut texts = vec![String::new()];
     for c in '\0'..=char::MAX {

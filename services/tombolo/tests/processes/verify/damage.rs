@@ -1,4 +1,4 @@
-//! Damage to what a stopped region holds: item by item, and without a change that says so.
+//! Corrupts single items of a stopped region without recording a change.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,15 +11,15 @@ use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalOptions;
 use tombolo_storage::{Begun, OverlayOptions, Store, StoreOptions};
 
-/// What becomes of a state.
+/// A function that corrupts an item's state.
 pub(super) type Damage = fn(&ItemState) -> ItemState;
 
-/// The item is as if it had never been heard of.
+/// Resets the item to its empty state.
 pub(super) fn forgotten(state: &ItemState) -> ItemState {
     ItemState::new(state.data_type())
 }
 
-/// It still shows what it showed, and no longer knows which other writes it has seen.
+/// Keeps the visible value, but drops the replaced writes from its context.
 pub(super) fn without_what_is_hidden(state: &ItemState) -> ItemState {
     let TypeState::Register(register) = state.value() else { panic!("not a register: {state:?}") };
     let shown = register.live.iter().map(|entry| entry.dot);
@@ -28,7 +28,7 @@ pub(super) fn without_what_is_hidden(state: &ItemState) -> ItemState {
     ItemState::from_parts(context, state.value().clone())
 }
 
-/// Nothing is known any more of what was decided about its conflicts.
+/// Drops the settlements of the item's conflicts.
 pub(super) fn with_nothing_settled(state: &ItemState) -> ItemState {
     let TypeState::Register(register) = state.value() else { panic!("not a register: {state:?}") };
     assert!(register.live.has_aside(), "nothing is settled");
@@ -38,7 +38,7 @@ pub(super) fn with_nothing_settled(state: &ItemState) -> ItemState {
     ItemState::from_parts(state.context().clone(), value)
 }
 
-/// It shows what nobody has written.
+/// Replaces the value with one that no client wrote.
 pub(super) fn with_another_value(state: &ItemState) -> ItemState {
     let TypeState::Register(register) = state.value() else { panic!("not a register: {state:?}") };
     let entries = register.live.iter().cloned().map(|mut entry| {
@@ -62,13 +62,13 @@ pub(super) fn damage(directory: &Path, table: &str, items: &[(&str, Damage)]) {
     });
 }
 
-/// The region in `directory`, which must be stopped, says that it has set a change aside.
+/// Marks a change as quarantined in `directory`. The region must be stopped.
 pub(super) fn set_aside(directory: &Path, dot: Dot) {
     let exceptions = [(dot, SetAside::Unseen)].into_iter().collect();
     change(directory, |store| store.overlay.stage_exceptions(&exceptions).unwrap());
 }
 
-/// Does `stage`, and makes it durable.
+/// Runs `stage` and makes its result durable.
 fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).unwrap());
     let options = StoreOptions {
