@@ -1,9 +1,8 @@
-//! Requests that are due at a fixed rate, whether or not anybody is ready for them.
+//! Schedules requests at a fixed rate (an open loop).
 //!
-//! A client that waits for its answer before it asks again does not ask while the server stalls, so
-//! that one long answer stands for all the requests that were not made. Here every request has the
-//! moment at which it was meant to be sent, and its time is counted from there: a stall of half a
-//! second at 1,000 requests a second is seen by 500 of them (Tene, "How NOT to Measure Latency").
+//! A client that waits for each response sends nothing while the server stalls, so one slow response hides
+//! many. Here latency counts from the intended send time: at 1,000 requests a second, 500 requests see a
+//! stall of half a second (Tene, "How NOT to Measure Latency").
 
 use std::cell::Cell;
 use std::convert::Infallible;
@@ -18,10 +17,10 @@ use tokio::time::Instant;
 
 use crate::report::quotient;
 
-/// Permits that nobody uses up.
+/// More permits than the clients can use.
 const FOR_ALL: usize = Semaphore::MAX_PERMITS / 4;
 
-/// The requests of one load, for all clients that share them.
+/// The request schedule that all clients of one load share.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
     first: Instant,
@@ -29,7 +28,7 @@ pub(crate) struct Arrivals {
     count: Cell<u64>,
     taken: Cell<u64>,
     due: Arc<Semaphore>,
-    /// Dropped with this, which ends the thread.
+    /// Dropping this sender ends the thread.
     _goes_on: Sender<Infallible>,
 }
 
@@ -38,12 +37,12 @@ pub(crate) struct Arrivals {
 pub(crate) struct Arrival {
     /// Its number, from 0.
     pub(crate) nth: u64,
-    /// When it should have been sent.
+    /// The intended send time.
     pub(crate) intended: Instant,
 }
 
 impl Arrivals {
-    /// One every `interval`, `count` in all, the first after an interval and `offset`.
+    /// Schedules `count` requests, one per `interval`. The first is due after `interval + offset`.
     pub(crate) fn start(interval: Duration, offset: Duration, count: u64) -> io::Result<Self> {
         let first = Instant::now() + interval + offset;
         let due = Arc::new(Semaphore::new(0));
@@ -51,7 +50,7 @@ impl Arrivals {
         let (taken, all) = (Cell::new(0), Arc::clone(&due));
         let known = Cell::new(count);
         let arrivals = Self { first, interval, count: known, taken, due: all, _goes_on: goes_on };
-        // The runtime's own timers are good to a millisecond, which is more than a write takes.
+        // The runtime's timers have a resolution of 1 ms, which is longer than a write.
         thread::Builder::new().name("arrivals".to_owned()).spawn(move || {
             let mut next = first;
             for _ in 0..count {
@@ -62,14 +61,13 @@ impl Arrivals {
                 due.add_permits(1);
                 next += interval;
             }
-            // Whoever comes for more is let through, and finds that there is none.
+            // Wake all clients, so that they see the end of the schedule.
             due.add_permits(FOR_ALL);
         })?;
         Ok(arrivals)
     }
 
-    /// Lets no more become due. Those that are due by now are still handed out, so that a stall is
-    /// seen to its end.
+    /// Stops the schedule. Requests already due are still handed out, so a stall is measured in full.
     pub(crate) fn end(&self) {
         let due = match Instant::now().checked_duration_since(self.first) {
             Some(time) => time.as_nanos() / self.interval.as_nanos().max(1) + 1,
@@ -80,7 +78,7 @@ impl Arrivals {
         self.due.add_permits(FOR_ALL);
     }
 
-    /// The next request, when it is due; nothing after the last.
+    /// Waits until the next request is due. Returns `None` after the last.
     pub(crate) async fn next(&self) -> Option<Arrival> {
         self.due.acquire().await.ok()?.forget();
         let nth = self.taken.get();

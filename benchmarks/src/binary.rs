@@ -10,17 +10,16 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, bail};
 
-/// See the module.
+/// The program under test.
 #[derive(Debug)]
 pub(crate) struct Binary {
-    /// Where it is.
     pub(crate) path: PathBuf,
-    /// When it was last built, or put there.
+    /// The file's modification time.
     pub(crate) built: SystemTime,
 }
 
 impl Binary {
-    /// The one at `given`, or that of the `dist` profile.
+    /// Returns the binary at `given`, or else that of the `dist` profile.
     pub(crate) fn find(given: Option<&Path>) -> anyhow::Result<Self> {
         let path = match given {
             Some(path) => path.canonicalize().with_context(|| format!("no {}", path.display()))?,
@@ -32,13 +31,13 @@ impl Binary {
     }
 }
 
-/// The folder of the workspace, as it was when this was compiled.
+/// Returns the workspace folder as of compile time.
 pub(crate) fn workspace() -> &'static Path {
     let own = Path::new(env!("CARGO_MANIFEST_DIR"));
     own.parent().unwrap_or(own)
 }
 
-/// cargo's target directory, in which this executable was built: `target/dist/…`.
+/// Returns the cargo target directory that holds this executable.
 pub(crate) fn target_dir() -> anyhow::Result<PathBuf> {
     let own = env::current_exe()?;
     let target = own.ancestors().nth(2).context("the executable is not in a target directory")?;
@@ -57,7 +56,7 @@ fn dist() -> anyhow::Result<PathBuf> {
 }
 
 fn build() -> anyhow::Result<()> {
-    // `cargo run` says which cargo it is.
+    // `cargo run` sets `CARGO`.
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command.args([
@@ -77,7 +76,7 @@ fn build() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A binary that no test runs.
+/// Returns a placeholder that tests never run.
 #[cfg(test)]
 pub(crate) fn of_tests() -> Binary {
     Binary { path: "tombolo".into(), built: SystemTime::UNIX_EPOCH }

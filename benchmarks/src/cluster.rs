@@ -1,7 +1,7 @@
-//! Regions as they are run: the release binary with a settings file, asked over its listeners.
+//! Runs regions as processes of the real binary and reaches them through their listeners.
 //!
-//! The settings are the defaults but for names, places and what a benchmark changes on purpose.
-//! Every process ends with the value that stands for it.
+//! Settings keep their defaults, except for names, addresses and a benchmark's deliberate changes. Dropping a
+//! handle ends its process.
 
 mod distance;
 mod process;
@@ -28,24 +28,22 @@ pub(crate) use process::Process;
 pub(crate) use region::Region;
 pub(crate) use tree::own_cpu;
 
-/// How long the regions of a cluster may take to find one another.
+/// The timeout for all links to come up.
 const MEETING_TIME_MAX: Duration = Duration::from_secs(30);
-/// How often what is waited for is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// How far a region has come: the last change applied, by replica.
+/// The last applied sequence of each replica.
 pub(crate) type VersionVector = BTreeMap<String, u64>;
 
 /// One or more regions that know one another.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    /// In the order of their names.
+    /// The regions, in the order of the given names.
     pub(crate) regions: Vec<Region>,
 }
 
 impl Cluster {
-    /// Starts a region for each of `names`, with all its files in `folder`, waits until all take
-    /// requests and hear one another, and creates the table of the benchmarks.
+    /// Starts one region per name in `folder`, waits for all links and creates the benchmark table.
     pub(crate) async fn start(
         binary: &Binary,
         folder: &Path,
@@ -59,7 +57,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts a region that is alone, in a session of its own, and creates the table of the benchmarks.
+    /// Starts a single region in its own process session and creates the benchmark table.
     pub(crate) async fn start_alone(
         binary: &Binary,
         folder: &Path,
@@ -71,15 +69,14 @@ impl Cluster {
         cluster.regions.into_iter().next().context("a cluster has regions")
     }
 
-    /// Starts a region for each of `names`, which are places, as far from each other as those are.
-    /// There is no table yet.
+    /// Starts one region per place in `names`, with the real latencies between them. Creates no table.
     pub(crate) async fn start_apart(
         binary: &Binary,
         folder: &Path,
         names: &[&str],
         way: Way,
     ) -> anyhow::Result<(Self, Distance)> {
-        // Held until the relay listens, which would else be given the same.
+        // Hold the ports until the relay listens, or it might be given the same ones.
         let held = hold_addresses(3 * names.len())?;
         let mut settings = settings_of(names, folder, &held)?;
         let distance = Distance::between(&mut settings, way)?;
@@ -87,7 +84,7 @@ impl Cluster {
         Ok((Self::run(binary, folder, settings, Session::Shared).await?, distance))
     }
 
-    /// Creates the table at `path`, of a data type under its default resolver.
+    /// Creates the table at `path` with the data type's default resolver.
     pub(crate) async fn define(&self, path: &str, data_type: &str) -> anyhow::Result<()> {
         let [first, ..] = self.regions.as_slice() else { bail!("a cluster has regions") };
         let definition = serde_json::json!({ "type": data_type }).to_string();
@@ -112,7 +109,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Whether all regions show the same changes.
+    /// Returns true if all regions have applied the same changes.
     pub(crate) async fn is_level(&self) -> anyhow::Result<bool> {
         let mut vectors = Vec::new();
         for region in &self.regions {
@@ -121,7 +118,7 @@ impl Cluster {
         Ok(vectors.windows(2).all(|pair| pair[0] == pair[1]))
     }
 
-    /// Returns when all regions show the same changes, or fails after `time_max`.
+    /// Waits until the regions converge. Fails after `time_max`.
     pub(crate) async fn wait_level(&self, time_max: Duration) -> anyhow::Result<()> {
         let started = Instant::now();
         while !self.is_level().await? {
@@ -133,7 +130,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns when all regions have done what they left for later.
+    /// Waits until all regions have finished their background work.
     pub(crate) async fn wait_rest(&self) -> anyhow::Result<()> {
         for region in &self.regions {
             region.process.wait_rest().await?;
@@ -141,7 +138,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Fails unless all regions hold the same items. Meant for when they show the same changes.
+    /// Fails unless all regions hold the same items. The regions must have converged.
     pub(crate) async fn check_digests(&self) -> anyhow::Result<()> {
         let (mut digests, mut shown) = (Vec::new(), Vec::new());
         for region in &self.regions {
@@ -158,7 +155,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns when every link is up.
+    /// Waits until every link is up.
     pub(crate) async fn wait_linked(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         for region in &self.regions {
@@ -174,7 +171,7 @@ impl Cluster {
     }
 }
 
-/// Settings for each of `names`, all knowing all, with three of the addresses that are `held` each.
+/// Builds the settings of a cluster. Each region gets three of the `held` addresses.
 fn settings_of(
     names: &[&str],
     folder: &Path,
@@ -199,14 +196,14 @@ fn settings_of(
     Ok(settings.collect())
 }
 
-/// A loopback address on which nobody listens.
+/// Returns an unused loopback address.
 pub(crate) fn free_address() -> anyhow::Result<SocketAddr> {
     let held = hold_addresses(1)?;
     Ok(held.first().context("no free address")?.local_addr()?)
 }
 
-/// As many, all different, which nobody else is given before they are let go of. Another process
-/// could take one then, before it is used, which shows as a process that does not start.
+/// Reserves distinct addresses until the listeners are dropped. Another process may then take one first, in
+/// which case a server fails to start.
 fn hold_addresses(count: usize) -> io::Result<Vec<TcpListener>> {
     (0..count).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect()
 }

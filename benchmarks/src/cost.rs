@@ -1,8 +1,7 @@
-//! `cost`: where the time of a PUT goes, step by step, as the region itself counts it.
+//! The `cost` benchmark breaks the latency of a PUT down into steps.
 //!
-//! The region measures the steps of every write anyway and tells them in `/metrics`: what a load has
-//! added to them is set beside what its clients saw. So nothing is added to what is measured, and what
-//! is in none of the steps (the kernel, the framework, threads that wake up) is seen too.
+//! It compares the step histograms in `/metrics` with the latency that clients saw. This needs no extra
+//! instrumentation, and it reveals the time outside all steps: kernel, framework and thread wake-ups.
 
 mod histogram;
 mod steps;
@@ -22,13 +21,13 @@ use steps::{Counted, Steps};
 /// The number of connections that fill the table.
 const FILL_CONNECTIONS: u32 = 64;
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// What is measured with each number of connections, in seconds.
+    /// The measured time for each number of connections, in seconds.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// What is not measured before that, in seconds.
+    /// The warm-up before each measurement, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
     /// The numbers of connections with which items are written.
@@ -75,7 +74,7 @@ impl Benchmark for Options {
                 let extent = Extent::Time { warm_up: Duration::ZERO, measured };
                 Load { connections: *connections, turn, work: Work::Put, extent, ..fill }
             };
-            // The region counts what is not measured as well: so that is a load by itself.
+            // The warm-up is a separate load, because the region's metrics count every write.
             load(turn + 1, self.warm_up_seconds).run().await?;
             let (steps, ns) = measure(region, &load(turn + 2, self.seconds)).await?;
             turn += 2;
@@ -87,7 +86,7 @@ impl Benchmark for Options {
     }
 }
 
-/// What a load adds to the region's steps, and the times that its clients saw.
+/// Runs a load. Returns its step times and the clients' latencies.
 async fn measure(
     region: &Region,
     load: &Load,

@@ -1,4 +1,4 @@
-//! What the disk does: how long it takes to make a page durable, and how much of it is used.
+//! Measures the disk's sync latency and the space in use.
 
 use std::convert::Infallible;
 use std::fs::{self, File, OpenOptions};
@@ -16,9 +16,9 @@ use crate::load;
 
 const PAGE_BYTES: usize = 4 << 10;
 const PROBE_BYTES: u64 = 16 << 20;
-/// How long one round of the probe takes: some thousand pages on a fast disk.
+/// The length of a probe round: some thousand pages on a fast disk.
 const PROBE_TIME: Duration = Duration::from_millis(250);
-/// How often it writes beside others.
+/// The interval between background writes.
 const BESIDE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Writes single pages durably, one after the other, as a lone client's writes would.
@@ -29,14 +29,14 @@ pub(crate) struct SyncProbe {
 }
 
 impl SyncProbe {
-    /// A probe in a file of its own at `path`.
+    /// Creates a probe with its own file at `path`.
     pub(crate) fn create(path: &Path) -> anyhow::Result<Self> {
         let file = zero_filled(path, PROBE_BYTES);
         let file = file.with_context(|| format!("cannot fill {}", path.display()))?;
         Ok(Self { file, next_page: 0 })
     }
 
-    /// One round: adds to `latency_ns` the time of each write with its fdatasync, in nanoseconds.
+    /// Runs one round and records the latency of each write with its fdatasync.
     pub(crate) fn run(&mut self, latency_ns: &mut Histogram<u64>) -> io::Result<()> {
         let begun = Instant::now();
         let mut started = begun;
@@ -48,7 +48,7 @@ impl SyncProbe {
         Ok(())
     }
 
-    /// Makes the next page durable, and answers when it was.
+    /// Makes the next page durable and returns the time of completion.
     fn write(&mut self) -> io::Result<Instant> {
         let page = [1 + (self.next_page % 255) as u8; PAGE_BYTES];
         let at = self.next_page * PAGE_BYTES as u64 % PROBE_BYTES;
@@ -58,7 +58,7 @@ impl SyncProbe {
         Ok(Instant::now())
     }
 
-    /// Writes a page every 10 ms beside whatever else is done, until that is [ended](Beside::end).
+    /// Writes a page every 10 ms in the background, until [`Beside::end`].
     pub(crate) fn beside(self) -> io::Result<Beside> {
         let (goes_on, ended) = mpsc::channel();
         let thread = thread::Builder::new().name("disk".to_owned());
@@ -74,7 +74,7 @@ impl SyncProbe {
             if ended.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
                 return Ok(latency_ns);
             }
-            // All that is due by then goes with one sync, as in a store that commits in groups.
+            // All due writes share one sync, as in a group commit.
             let begun = Instant::now();
             let done = self.write()?;
             while due <= begun {
@@ -85,8 +85,7 @@ impl SyncProbe {
     }
 }
 
-/// A probe that writes beside others. Times are counted from when a write was due, so that a stall counts in
-/// full.
+/// A background probe. Latency counts from a write's due time, so a stall counts in full.
 #[derive(Debug)]
 pub(crate) struct Beside {
     goes_on: Sender<Infallible>,
@@ -94,7 +93,7 @@ pub(crate) struct Beside {
 }
 
 impl Beside {
-    /// The times, in nanoseconds.
+    /// Stops the probe and returns the latencies in nanoseconds.
     pub(crate) fn end(self) -> anyhow::Result<Histogram<u64>> {
         drop(self.goes_on);
         self.written.join().map_err(|_| anyhow!("the probe of the disk has panicked"))?
@@ -105,8 +104,8 @@ fn record(latency_ns: &mut Histogram<u64>, latency: Duration) {
     latency_ns.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX));
 }
 
-/// A new durable file of `bytes` zeros, so that later writes change neither its length nor its
-/// extents and fdatasync has only data to write.
+/// Creates a durable file of zeros. Later writes change neither its length nor its extents, so fdatasync
+/// writes only data.
 pub(crate) fn zero_filled(path: &Path, bytes: u64) -> io::Result<File> {
     let file = OpenOptions::new().read(true).write(true).create_new(true).open(path)?;
     let zeros = vec![0; 1 << 20];
@@ -120,9 +119,9 @@ pub(crate) fn zero_filled(path: &Path, bytes: u64) -> io::Result<File> {
     Ok(file)
 }
 
-/// What `folder` and all below take of the disk, in bytes. Files may come and go meanwhile.
+/// Returns the disk usage of `folder`, recursively. Files may appear or vanish meanwhile.
 pub(crate) fn used_bytes(folder: &Path) -> io::Result<u64> {
-    /// The unit of `st_blocks`, whatever the filesystem's own.
+    /// The unit of `st_blocks` on every filesystem.
     const BLOCK_BYTES: u64 = 512;
     let mut bytes = 0;
     for entry in fs::read_dir(folder)? {

@@ -1,9 +1,8 @@
-//! The floor of the `write` benchmark: what is left of a store when everything is taken away but
-//! the framework, the JSON and the disk.
+//! The floor is the baseline of the `write` benchmark: a server with only the framework, JSON and the disk.
 //!
-//! A PUT is parsed, goes to the journal thread and is answered when it is durable; a GET is
-//! answered with a constant. Nothing is looked up, stamped, indexed, kept or ever read again. It
-//! runs as a process of its own, as the store does, so that neither pays for the other's threads.
+//! It parses a PUT, journals it and responds once it is durable. A GET returns a constant. It has no index
+//! and reads nothing back. It runs in its own process, like the store, so neither pays for the other's
+//! threads.
 
 mod journal;
 
@@ -26,10 +25,10 @@ use crate::load;
 use crate::tether::{Session, Tether};
 use journal::Journal;
 
-/// How the floor's process is set up.
+/// The options of the floor's process.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Where it listens.
+    /// The listen address.
     #[arg(long)]
     address: SocketAddr,
     /// Its journal, which must not exist.
@@ -39,28 +38,26 @@ pub(crate) struct Options {
     answers: Answers,
 }
 
-/// The lengths of the floor's answers: those of the store's.
+/// The floor's response sizes, which match the store's.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Answers {
-    /// The body of the answer to a PUT.
+    /// The body length of a PUT response.
     #[arg(long)]
     pub(crate) put_bytes: usize,
-    /// The body of the answer to a GET.
+    /// The body length of a GET response.
     #[arg(long)]
     pub(crate) get_bytes: usize,
 }
 
-/// The floor as it runs.
+/// A running floor server.
 #[derive(Debug)]
 pub(crate) struct Floor {
-    /// Where it listens.
     pub(crate) address: SocketAddr,
-    /// Its process.
     pub(crate) process: Process,
 }
 
 impl Floor {
-    /// Starts it with its files in `folder`, and waits until it answers.
+    /// Starts the floor with its files in `folder`, and waits until it responds.
     pub(crate) async fn start(folder: &Path, answers: Answers) -> anyhow::Result<Self> {
         let address = free_address()?;
         let mut command: Command =
@@ -75,7 +72,7 @@ impl Floor {
     }
 }
 
-/// Is the floor, until it is killed.
+/// Serves until the process is killed.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     actix_web::rt::System::new().block_on(async { Ok(server(options)?.await?) })
 }
@@ -86,7 +83,7 @@ fn server(options: &Options) -> anyhow::Result<Server> {
     let constant = Bytes::from(padded("{\"value\":\"", answers.get_bytes));
     let server = HttpServer::new(move || {
         let (journal, constant) = (journal.clone(), constant.clone());
-        // The leanest way to be asked: no router, no middleware, no shared state to look up.
+        // A default service is the cheapest: it needs no router, middleware or state lookup.
         App::new().default_service(web::to(move |request: HttpRequest, body: Bytes| {
             let (journal, constant) = (journal.clone(), constant.clone());
             async move {
@@ -118,7 +115,7 @@ async fn put(
     HttpResponse::Created().content_type(ContentType::json()).body(answer)
 }
 
-/// A JSON object of `bytes`, of which `start` is the start, up to its last string's content.
+/// Pads the open string at the end of `start` and closes the JSON object at a length of `bytes`.
 fn padded(start: &str, bytes: usize) -> String {
     let mut text = String::with_capacity(bytes.max(start.len() + 2));
     text.push_str(start);

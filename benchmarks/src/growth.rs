@@ -1,9 +1,7 @@
-//! `growth`: what one region's items cost it as they become more: speed, memory, disk, and the time
-//! that it takes to start again.
+//! The `growth` benchmark measures speed, memory, disk use and restart time as a region grows.
 //!
-//! One region grows from size to size. At each it takes turns with another that stays as small as
-//! this one was at first, so that what differs is the number of items and not the moment. Then it is
-//! killed while it is written to, as often as there are rounds, and must show what it acknowledged.
+//! At each size the region alternates with one that stays small, so that only the item count differs. Then it
+//! is killed under load once per round, and must keep its acknowledged writes.
 
 mod crash;
 mod size;
@@ -29,14 +27,13 @@ use size::{ITEMS_OF_ROOM, ITEMS_OF_SPEED, Size};
 
 /// The number of connections of every load.
 const CONNECTIONS: u32 = 64;
-/// How many writes are made before the region is looked at: one that has too much to move to its place
-/// refuses more, so they pause before.
+/// The writes between checks of the overlay. Clients pause before a full overlay would refuse them.
 const WRITES_AT_ONCE: u32 = 2_000 * CONNECTIONS;
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// The numbers of items at which it is measured; the smallest is what the others are held against.
+    /// The item counts to measure. The smallest is the baseline.
     #[arg(
         long,
         value_delimiter = ',',
@@ -44,21 +41,21 @@ pub(crate) struct Options {
         value_parser = clap::value_parser!(u32).range(1_000..=i64::from(KEYS_MAX))
     )]
     items: Vec<u32>,
-    /// How often each item is written at random, on average, before the disk is looked at. Items
-    /// beyond a million are written once: more would take hours.
+    /// The mean number of random updates per item before disk use is measured. Sizes above a million get
+    /// none, since that would take hours.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=100))]
     updates: u32,
-    /// How long a turn is, and for how long a region is written to before it is killed, in seconds.
-    /// Turns of writes go on until what was written is in its place.
+    /// The length of a trial, and of the load before a kill, in seconds. Write trials continue until a layer
+    /// is materialized.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// What is not measured before reads, in seconds.
+    /// The warm-up before reads, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// How often all turns are taken, and how often the region is killed, at each size.
+    /// The number of rounds, and of kills, at each size.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
-    /// Leaves out what no goal is about: reads, and all that is about other numbers of items.
+    /// Skips reads and the item counts that have no goal.
     #[arg(long)]
     only_goals: bool,
 }
@@ -94,16 +91,16 @@ impl Benchmark for Options {
 struct Bench<'a> {
     options: &'a Options,
     growing: Region,
-    /// It keeps as many items as there are at first.
+    /// The baseline region, which keeps the smallest item count.
     small: Region,
     items_of_small: u32,
-    /// Those that the growing region has.
+    /// The item count of the growing region.
     items: u32,
-    /// How many loads there were.
+    /// The number of loads so far.
     turns: Cell<u32>,
 }
 
-/// One of them.
+/// Selects one of the two regions.
 #[derive(Debug, Clone, Copy)]
 enum Which {
     Growing,
@@ -118,7 +115,7 @@ impl<'a> Bench<'a> {
         items_of_small: u32,
     ) -> anyhow::Result<Self> {
         let mut regions = Vec::new();
-        // Neither knows of the other.
+        // The regions are separate clusters.
         for name in ["us-east", "eu-west"] {
             regions.extend(Cluster::start(binary, folder, &[name], |_| {}).await?.regions);
         }
@@ -129,7 +126,7 @@ impl<'a> Bench<'a> {
         Ok(bench)
     }
 
-    /// Writes so many items, and measures what is to be known of the region with them.
+    /// Grows the region to `items` and measures it.
     async fn grow(&mut self, items: u32, surroundings: &mut Surroundings) -> anyhow::Result<Size> {
         let Options { updates, only_goals, .. } = *self.options;
         let is_asked_for = |goals_are_about| !only_goals || items == goals_are_about;
@@ -153,7 +150,7 @@ impl<'a> Bench<'a> {
         Ok(size)
     }
 
-    /// Has both regions written to, and the growing one read from.
+    /// Measures writes in both regions and reads in the growing one.
     async fn take_turns(
         &self,
         size: &mut Size,
@@ -161,7 +158,7 @@ impl<'a> Bench<'a> {
     ) -> anyhow::Result<()> {
         let Options { seconds, warm_up_seconds, rounds, only_goals, .. } = *self.options;
         let [warm_up, measured] = [warm_up_seconds, seconds].map(Duration::from_secs);
-        // Every turn begins where a layer has just been moved: so must the first.
+        // Every trial must begin just after a layer was materialized, the first one too.
         self.put(Which::Growing, Duration::ZERO).await?;
         for round in 1..=rounds {
             let items = whole(self.items.into());
@@ -183,7 +180,7 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    /// A turn of writes to one of the regions.
+    /// Runs a write trial in one region.
     async fn put(&self, region: Which, time_min: Duration) -> anyhow::Result<Turn> {
         let items = match region {
             Which::Growing => self.items,
@@ -193,7 +190,7 @@ impl<'a> Bench<'a> {
         sustained::take(self.region(region), time_min, load).await
     }
 
-    /// Kills the growing region while it is written to, and starts it again.
+    /// Kills the growing region under load and restarts it.
     async fn crash(&mut self, size: &mut Size) -> anyhow::Result<()> {
         let Options { seconds, rounds, .. } = *self.options;
         let after = Duration::from_secs(seconds);
@@ -207,9 +204,8 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    /// Makes as many writes as there are items from number `first` on, as fast as the region takes
-    /// them, and returns when no full layer waits to be moved. `work` is that of a part before which so
-    /// many were written.
+    /// Makes `items - first` writes at full speed, then waits until all sealed layers are materialized.
+    /// `work` maps the number of earlier writes to the next part's work.
     async fn write(
         &self,
         region: Which,
@@ -227,7 +223,7 @@ impl<'a> Bench<'a> {
         self.region(region).wait_materialized(0).await
     }
 
-    /// The next load on one of the regions.
+    /// Builds the next load for one region.
     fn load(&self, region: Which, keys: u32, work: Work, extent: Extent) -> Load {
         self.turns.set(self.turns.get() + 1);
         let (server, turn) = (self.region(region).api, self.turns.get());

@@ -1,12 +1,10 @@
-//! `heal`: what a region that is cut off costs the others, and how it comes back.
+//! The `heal` benchmark measures the cost of a partition and the recovery from it.
 //!
-//! Three regions, as far from each other as the places are that they are named after. The first is
-//! written to with all links up, and again while the second has none, which makes its backlog. Then
-//! the links are healed. Clients of all regions write and read at a fixed rate before the cut, during
-//! it, while the backlog drains and when all is level again; memory and disk are looked at all along.
+//! Three regions run at real distances. The first takes writes with all links up, then with the second cut
+//! off, which builds a backlog. Then the links heal. Clients in all regions work at a fixed rate before the
+//! cut, during it, during the drain and after convergence. Memory and disk are sampled throughout.
 //!
-//! Memory is what the kernel says is in RAM (`VmRSS`, and its peak `VmHWM`), so that it includes what
-//! the allocator keeps.
+//! Memory is `VmRSS` and its peak `VmHWM`, so it includes memory that the allocator retains.
 
 mod drain;
 mod foreground;
@@ -33,28 +31,25 @@ const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 const AWAY: &str = REGIONS[1];
 /// Connections that make the backlog.
 const CONNECTIONS: u32 = 64;
-/// How often memory and disk are looked at while so much is written.
+/// The number of memory and disk samples per write phase.
 const LOOKS: u64 = 10;
-/// Clients are measured so many times as long when all is level again: it is what the drain is held
-/// against.
+/// The phase after convergence is this many times longer, because it is a baseline for the drain.
 const LEVEL_TIMES: u64 = 3;
-/// How long the regions that are connected may take to level.
 const LEVEL_TIME_MAX: Duration = Duration::from_mins(10);
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
     /// Writes in one region while another is cut off.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(LOOKS..))]
     writes: u64,
-    /// Writes with all links up before that, so that memory is what it is without a cut.
+    /// Writes before the cut, which set the baseline for memory.
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(LOOKS..))]
     linked_writes: u64,
-    /// Requests a second of the clients beside that, of all regions together. Half of them write.
+    /// Foreground requests a second, over all regions. Half of them are writes.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// For how long those clients are measured before the cut, and during it, in seconds. It is three
-    /// times as long when all is level again.
+    /// The measured time before and during the cut, in seconds. It is tripled after convergence.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
 }
@@ -66,7 +61,7 @@ impl Benchmark for Options {
         "Tombolo, one of three regions cut off and healed".to_owned()
     }
 
-    /// Fails where the region did not come back by the log, or does not hold the same in the end.
+    /// Fails unless the region catches up from the log alone and ends with the same items.
     async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
         run.report.surroundings.look().await?;
         let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
@@ -109,8 +104,7 @@ impl<'a> Bench<'a> {
         Ok(bench)
     }
 
-    /// The whole course: what the clients saw before the cut, during it, while the backlog drained and
-    /// after it, and how that went.
+    /// Runs all four phases. Returns the clients' latencies in each, and the drain's figures.
     async fn measure(&mut self) -> anyhow::Result<([Stretch; 4], Drain)> {
         let Options { writes, linked_writes, seconds, .. } = *self.options;
         self.write(Phase::Linked, linked_writes).await?;
@@ -125,18 +119,18 @@ impl<'a> Bench<'a> {
 
         report::progress(&format!("{AWAY} comes back"));
         let Self { cluster, distance, foreground, samples, .. } = self;
-        // What clients see before it drains is not told: nobody is busy then.
+        // Latency before the drain begins is not reported, because no region is busy then.
         let (_, backlog) = foreground.during(Backlog::begin(cluster, distance, writes)).await?;
         let drained = backlog.drain(cluster, distance, samples);
         let (draining, drain) = foreground.during(drained).await?;
         self.cluster.wait_level(LEVEL_TIME_MAX).await?;
         let after = self.serve("level again", LEVEL_TIMES * seconds).await?;
-        // What those clients wrote last is still on its way.
+        // The clients' last writes are still in flight.
         self.cluster.wait_level(LEVEL_TIME_MAX).await?;
         Ok(([before, during, draining, after], drain))
     }
 
-    /// Clients of all regions and nothing else, for so long.
+    /// Runs only the foreground clients for `seconds`.
     async fn serve(&mut self, when: &str, seconds: u64) -> anyhow::Result<Stretch> {
         self.cluster.wait_rest().await?;
         report::progress(&format!("clients of all regions, {when}"));
@@ -148,7 +142,7 @@ impl<'a> Bench<'a> {
         Ok(self.foreground.during(wait).await?.0)
     }
 
-    /// So many writes in the first region, with looks at memory and disk.
+    /// Writes to the first region and samples memory and disk.
     async fn write(&mut self, phase: Phase, writes: u64) -> anyhow::Result<()> {
         Samples::begin(&self.cluster)?;
         let mut done = 0;
@@ -172,7 +166,7 @@ impl<'a> Bench<'a> {
     }
 }
 
-/// The regions that stay connected.
+/// Returns the regions that stay connected.
 fn others() -> impl Iterator<Item = &'static str> {
     REGIONS.into_iter().filter(|region| *region != AWAY)
 }

@@ -1,8 +1,7 @@
-//! The little of HTTP/1.1 that is needed to load a server and to ask it: one exchange at a time
-//! over a connection that stays open.
+//! A minimal HTTP/1.1 client sends one request at a time over a persistent connection.
 //!
-//! Answers must carry `Content-Length` or have no body. Chunks, pipelining and redirects are left
-//! out: the servers here use none, and an answer that does is refused and never misread.
+//! A response must have `Content-Length` or no body. The servers here use no chunks, pipelining or redirects,
+//! so the client refuses them.
 
 mod frame;
 
@@ -17,9 +16,9 @@ use tokio::time::timeout;
 
 use frame::Frame;
 
-/// How long a single call may take; a load has a bound of its own.
+/// The timeout of a single call. Loads have their own.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Room for an ordinary answer; a longer one makes room for itself.
+/// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
 
 /// A connection that is kept alive.
@@ -29,7 +28,7 @@ pub(crate) struct Connection {
     received: Vec<u8>,
 }
 
-/// An answer, in the connection's memory until the next exchange.
+/// A response, borrowed from the connection until the next exchange.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Answer<'a> {
     frame: Frame,
@@ -37,7 +36,7 @@ pub(crate) struct Answer<'a> {
 }
 
 impl Connection {
-    /// Connects, without waiting to fill packets.
+    /// Connects with `TCP_NODELAY`.
     pub(crate) async fn open(server: SocketAddr) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(server).await;
         let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
@@ -45,9 +44,9 @@ impl Connection {
         Ok(Self { stream, received: Vec::with_capacity(RECEIVE_BYTES) })
     }
 
-    /// Sends one whole request and reads one whole answer, whatever its status.
+    /// Sends a request and reads its response, of any status.
     ///
-    /// After an error, or when dropped half way, the connection is of no further use.
+    /// The connection is unusable after an error or a cancellation.
     pub(crate) async fn exchange(&mut self, request: &[u8]) -> anyhow::Result<Answer<'_>> {
         self.received.clear();
         self.stream.write_all(request).await.context("cannot send a request")?;
@@ -65,27 +64,25 @@ impl Connection {
 }
 
 impl<'a> Answer<'a> {
-    /// Its status.
     pub(crate) fn status(&self) -> u16 {
         self.frame.status
     }
 
-    /// The value of a header, by its name in lower case.
+    /// Returns a header's value, ignoring the case of `name`.
     pub(crate) fn header(&self, name: &str) -> Option<&'a str> {
         frame::header(self.bytes, name)
     }
 
-    /// The answer in `received`, or nothing while its end has not arrived.
+    /// Parses `received`. Returns `None` while the response is incomplete.
     pub(crate) fn parse(received: &'a [u8]) -> anyhow::Result<Option<Self>> {
         Ok(frame::parse(received)?.map(|frame| Self { frame, bytes: received }))
     }
 
-    /// Its body.
     pub(crate) fn body(&self) -> &'a [u8] {
         &self.bytes[self.frame.head_bytes..]
     }
 
-    /// An error that shows the whole answer, unless its status is 2xx.
+    /// Fails with the whole response unless the status is 2xx.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         match self.frame.status {
             200..300 => Ok(()),
@@ -94,7 +91,7 @@ impl<'a> Answer<'a> {
     }
 }
 
-/// The text of a request, with a body that is JSON where there is one.
+/// Formats a request with an optional JSON body.
 pub(crate) fn request(server: SocketAddr, method: &str, path: &str, body: Option<&str>) -> String {
     let (media, body) = match body {
         Some(body) => ("Content-Type: application/json\r\n", body),
@@ -107,7 +104,7 @@ pub(crate) fn request(server: SocketAddr, method: &str, path: &str, body: Option
     format!("{method} {path} HTTP/1.1\r\nHost: {server}\r\n{media}{length}\r\n{body}")
 }
 
-/// One call over a connection of its own: the answer's JSON, or an error unless it is 2xx.
+/// Makes one call on a new connection and returns its JSON. Fails unless the status is 2xx.
 pub(crate) async fn call(
     server: SocketAddr,
     method: &str,

@@ -1,9 +1,7 @@
-//! `latency`: how long a write takes where the client is, and how long until every other region
-//! shows it.
+//! The `latency` benchmark measures local write latency and the time until other regions see a write.
 //!
-//! Regions are processes, as far from each other as the places are that they are named after. All
-//! write at once, at a fixed rate that waits for nobody, and times are counted from when a write was
-//! due. Some writes are followed by readers in all regions. Then links are cut and healed.
+//! Regions run as processes at real distances. All write at a fixed rate, and latency counts from a write's
+//! due time. Readers in all regions follow a sample of the writes. Then links are cut and healed.
 
 mod busy;
 mod bytes;
@@ -36,7 +34,7 @@ use crate::run::{Benchmark, Run};
 use site::Site;
 use subject::SUBJECTS;
 
-/// Where regions are, in the order in which they are added.
+/// The regions' places, in the order of use.
 const PLACES: [&str; 8] = [
     "us-east",
     "eu-west",
@@ -47,28 +45,27 @@ const PLACES: [&str; 8] = [
     "ap-northeast",
     "au-southeast",
 ];
-/// How long the regions may take to show the same in the end.
 const LEVEL_TIME_MAX: Duration = Duration::from_mins(1);
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// How many regions there are.
+    /// The number of regions.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=8))]
     regions: u8,
     /// Writes a second, of all regions together.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// What is measured, in seconds, in all rounds together.
+    /// The measured time over all rounds, in seconds.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// How many rounds that is; one of which the hypervisor takes much is taken again.
+    /// The number of rounds. A round with much steal time is repeated.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
-    /// What is not measured before each of them, in seconds.
+    /// The warm-up before each round, in seconds.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// What each direction of a link carries, in megabits a second.
+    /// The bandwidth of each direction of a link, in megabits a second.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     megabits: u64,
     /// Leaves out the cuts at the end.
@@ -76,14 +73,14 @@ pub(crate) struct Options {
     no_cuts: bool,
 }
 
-/// The regions, what is between them, and what is beside them.
+/// The regions, the network between them and the probe listener.
 #[derive(Debug)]
 struct World {
     places: &'static [&'static str],
     cluster: Cluster,
     sites: Vec<Rc<Site>>,
     distance: Distance,
-    /// Hears bare bytes in all places.
+    /// Receives the network probes of all places.
     bare: TcpListener,
 }
 
@@ -116,7 +113,7 @@ impl Benchmark for Options {
 }
 
 impl World {
-    /// Starts the regions and creates a table for everything that is written.
+    /// Starts the regions and creates a table for each subject.
     async fn start(options: &Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let places = &PLACES[..options.regions.into()];
         let bandwidth = NonZeroU64::new(options.megabits * 125_000).context("no bandwidth")?;

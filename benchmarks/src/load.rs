@@ -1,9 +1,7 @@
-//! A closed loop: so many connections, each sending its next request when its last is answered.
+//! Generates closed-loop load: each connection sends its next request after the last response.
 //!
-//! All of it runs on one thread with requests prepared beforehand, since the load shares the
-//! machine with what it loads. A closed loop shows what a server can do for clients that wait; it
-//! does not show what clients that do not wait would see (coordinated omission), and makes no
-//! correction for it. A request that is not answered 2xx ends the load with the answer.
+//! The load shares the machine with the server, so it uses one thread and prepared requests. It does not
+//! correct for coordinated omission. A refused request ends the load with the response as its error.
 
 mod client;
 mod dialect;
@@ -27,11 +25,11 @@ pub(crate) use request::{
 };
 use worker::{Span, Worker};
 
-/// How many items there are where a benchmark is not about their number.
+/// The default item count.
 pub(crate) const KEYS: u32 = 100_000;
-/// How much longer than planned a load may take before the server is called stuck.
+/// The overrun after which the server counts as stuck.
 const GRACE: Duration = Duration::from_mins(1);
-/// The slowest pace at which counted requests are waited for, per second.
+/// The request rate that sets the timeout of a counted load.
 const PER_SECOND_MIN: u64 = 500;
 
 /// A load on one server.
@@ -39,63 +37,58 @@ const PER_SECOND_MIN: u64 = 500;
 pub(crate) struct Load {
     /// Its API.
     pub(crate) server: SocketAddr,
-    /// How many clients there are.
     pub(crate) connections: u32,
-    /// How many items there are, over all of which the load is spread: at least one a connection.
+    /// The number of items that the load spreads over, at least one per connection.
     pub(crate) keys: u32,
     /// The number of this load in the run, so that no two write the same values.
     pub(crate) turn: u32,
-    /// What they do.
     pub(crate) work: Work,
-    /// For how long.
     pub(crate) extent: Extent,
 }
 
-/// What the clients of a load do.
+/// The kind of requests that a load sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Work {
-    /// Write one item after the other, each once with as many requests as there are items.
+    /// Write the items in order, one per request.
     Fill {
-        /// How many the loads before this one have written, a multiple of the connections.
+        /// The number of items that earlier loads wrote, a multiple of the connections.
         written: u32,
     },
-    /// Write items, each connection those of its own share, in random order.
+    /// Write random items. Each connection has its own share.
     Put,
     /// Read items in random order.
     Get,
 }
 
-/// How long a load lasts.
+/// The length of a load.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Extent {
-    /// By the clock, of which the first part is not measured.
+    /// A warm-up, then a measured time.
     Time {
-        /// What is not measured.
         warm_up: Duration,
-        /// What is.
         measured: Duration,
     },
-    /// By the number of requests, all measured.
+    /// A number of requests, all measured.
     Requests(u64),
-    /// Until the server is killed, which ends any other load with an error.
+    /// The load lasts until the server is killed. Any other load fails then.
     UntilKilled {
-        /// When that will be.
+        /// The expected time until the kill.
         after: Duration,
     },
 }
 
-/// What a load has seen.
+/// The results of a load.
 #[derive(Debug)]
 pub(crate) struct Outcome {
-    /// Time to the answer, in nanoseconds, of every measured request.
+    /// The latency of every measured request.
     pub(crate) latency_ns: Histogram<u64>,
     /// Requests answered, measured or not.
     pub(crate) answered: u64,
-    /// How long was measured.
+    /// The measured time.
     pub(crate) measured: Duration,
-    /// The last acknowledged writes of each connection, and nothing was written after them.
+    /// Each connection's last acknowledged writes. None has been overwritten.
     pub(crate) written: Vec<(Key, Stamp)>,
-    /// Those who did it, still connected, so that what they cost the server can be seen.
+    /// The clients, still connected, so that their cost to the server can be measured.
     pub(crate) clients: Vec<Client>,
 }
 
@@ -105,7 +98,7 @@ impl Load {
         self.run_in(&Language::Tombolo).await
     }
 
-    /// The same for a store that speaks another language.
+    /// Runs the load in the given protocol.
     pub(crate) async fn run_in(&self, language: &Language) -> anyhow::Result<Outcome> {
         let mut clients = Vec::new();
         for _ in 0..self.connections {
@@ -117,7 +110,7 @@ impl Load {
     }
 
     async fn run_with(&self, clients: Vec<Client>) -> anyhow::Result<Outcome> {
-        // One histogram for all: one each would not fit the cache.
+        // All workers share a histogram, because one each would not fit the cache.
         let latency_ns = Rc::new(RefCell::new(histogram()?));
         let span = Span::starting(Instant::now(), self.extent);
         let mut workers = JoinSet::new();
@@ -141,7 +134,7 @@ impl Load {
 }
 
 impl Extent {
-    /// How long it takes, or should at the very most.
+    /// Returns the planned duration, or its upper bound.
     fn duration(self) -> Duration {
         match self {
             Self::Time { warm_up, measured } => warm_up + measured,
@@ -151,7 +144,7 @@ impl Extent {
     }
 }
 
-/// From a microsecond to a minute, to three digits.
+/// Creates a histogram from a microsecond to a minute, with three significant digits.
 pub(crate) fn histogram() -> anyhow::Result<Histogram<u64>> {
     Ok(Histogram::new_with_bounds(1_000, 60_000_000_000, 3)?)
 }

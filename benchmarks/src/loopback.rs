@@ -1,5 +1,4 @@
-//! What the way through the kernel takes: a byte that goes to another thread and comes back, as the
-//! shortest request and answer would.
+//! Measures the loopback round trip of one byte between two threads, the lower bound for any request.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -8,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
 
-/// How long one round of the probe takes: some thousand bytes.
+/// The length of a probe round: some thousand round trips.
 const PROBE_TIME: Duration = Duration::from_millis(250);
 
-/// A connection whose other end sends back what it hears.
+/// A connection to an echo thread.
 #[derive(Debug)]
 pub(crate) struct EchoProbe {
     stream: TcpStream,
@@ -32,7 +31,7 @@ impl EchoProbe {
         Ok(Self { stream })
     }
 
-    /// One round: adds to `latency_ns` the time of each byte there and back, in nanoseconds.
+    /// Runs one round and records each round trip.
     pub(crate) fn run(&mut self, latency_ns: &mut Histogram<u64>) -> io::Result<()> {
         let begun = Instant::now();
         let mut sent = begun;

@@ -1,4 +1,4 @@
-//! Where and when a benchmark ran, and on what: figures without it cannot be compared.
+//! Records the machine, commit and time of a run, so that figures can be compared.
 
 use std::fmt;
 use std::fs;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::binary::{Binary, workspace};
 
-/// The circumstances of a run.
+/// The metadata of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Circumstances {
     /// Cores that this process may use.
@@ -27,20 +27,20 @@ pub(crate) struct Circumstances {
     filesystem: String,
     /// The commit of the sources.
     commit: String,
-    /// Whether tracked files differed from it.
+    /// True if tracked files differed from the commit.
     has_uncommitted_changes: bool,
     /// The binary under test.
     binary: String,
-    /// When it was built.
+    /// The binary's build time.
     built_at: String,
-    /// Whether it was built before the commit was made.
+    /// True if the binary is older than the commit.
     is_older_than_commit: bool,
-    /// When the run began.
+    /// The start of the run.
     pub(crate) started_at: String,
 }
 
 impl Circumstances {
-    /// Those of a run of `binary`, with data in `folder`.
+    /// Collects the metadata of a run of `binary` with data in `folder`.
     pub(crate) fn now(binary: &Binary, folder: &Path) -> Self {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
         let commit = git(&["log", "-1", "--format=%h %ct"]).unwrap_or_default();
@@ -65,7 +65,7 @@ impl Circumstances {
         }
     }
 
-    /// The time, the commit and the machine, fit to be published.
+    /// Describes the time, commit and machine for publication.
     pub(crate) fn without_paths(&self) -> String {
         let Self { started_at, commit, cores, processor, kernel, filesystem, .. } = self;
         let changes = if self.has_uncommitted_changes { " with uncommitted changes" } else { "" };
@@ -88,7 +88,7 @@ impl fmt::Display for Circumstances {
     }
 }
 
-/// What git says of the sources, if it is there and they are a repository.
+/// Runs git in the workspace. Returns `None` if that fails.
 fn git(arguments: &[&str]) -> Option<String> {
     let mut command = Command::new("git");
     command.arg("--no-optional-locks").args(arguments).current_dir(workspace());
@@ -96,14 +96,14 @@ fn git(arguments: &[&str]) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// The value of the first line `name : value`.
+/// Returns the value of the first line `name : value`.
 fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let lines = text.lines().filter_map(|line| line.split_once(':'));
     lines.filter(|(found, _)| found.trim() == name).map(|(_, value)| value.trim()).next()
 }
 
-/// The filesystem of `path` in the format of `/proc/[pid]/mountinfo`: that of the longest mount
-/// point above it, and of those the last, which covers the others.
+/// Finds the filesystem of `path` in `/proc/[pid]/mountinfo`. The longest mount point wins, and among equals
+/// the last, which hides the others.
 fn filesystem_of(path: &Path, mountinfo: &str) -> Option<String> {
     let mounts = mountinfo.lines().filter_map(|line| {
         let (mount, filesystem) = line.split_once(" - ")?;
@@ -119,8 +119,8 @@ fn unix_seconds(time: SystemTime) -> u64 {
     time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO).as_secs()
 }
 
-/// RFC 3339. Days are counted from 1 March, so that a leap day comes last (Hinnant,
-/// "chrono-Compatible Low-Level Date Algorithms", `civil_from_days`).
+/// Formats a time as RFC 3339. Years start on 1 March, so a leap day comes last (Hinnant, "chrono-Compatible
+/// Low-Level Date Algorithms", `civil_from_days`).
 fn date(unix_s: u64) -> String {
     let days = unix_s / 86_400 + 719_468;
     let (era, day_of_era) = (days / 146_097, days % 146_097);

@@ -1,14 +1,7 @@
-//! Benchmarks of Tombolo, each beside the floor that bounds it, taking turns in one run.
+//! The benchmarks measure Tombolo and its baselines, alternating within one run. `Measure` lists them.
 //!
-//! `write` measures durable PUTs and GETs of one region; `cost` where the time of a PUT goes;
-//! `growth` what more and more items cost; `latency` how long writes take in their region and until
-//! others show them; `heal` what a region that is cut off costs the others, and how it comes back;
-//! `wire` how many bytes regions tell each other; `peers` what other stores do with the same work;
-//! `workloads` those of YCSB; `strategies` the cost and the guarantees of each replication strategy;
-//! `ratios` all that is wanted of them; `compare` sets two runs side by side.
-//! They start the release binary as it is, ask it over its public listeners only, check that what was
-//! acknowledged is there, and leave no process and no file behind. Linux only: processes are watched
-//! through `/proc`.
+//! They start the unmodified binary, use only its public listeners and check that acknowledged writes are
+//! readable. They leave no process or data behind. They need Linux, because they read `/proc`.
 
 mod arrivals;
 mod binary;
@@ -56,12 +49,12 @@ struct Cli {
 enum Action {
     #[command(flatten)]
     Measure(Measure),
-    /// Two runs of one benchmark side by side, with the quotient of their figures.
+    /// Compares two runs of one benchmark.
     Compare(report::CompareOptions),
     /// The floor of `write`, as a process of its own.
     #[command(hide = true)]
     Floor(floor::Options),
-    /// Becomes another program that ends when this one's parent does.
+    /// Executes a program that ends when this process's parent does.
     #[command(hide = true)]
     Tether(tether::Options),
 }
@@ -71,27 +64,27 @@ enum Action {
 enum Measure {
     /// Durable PUTs and GETs of one region, beside the disk and a bare journal.
     Write(Command<write::Options>),
-    /// Where the time of a PUT goes, step by step.
+    /// The latency of a PUT, step by step.
     Cost(Command<cost::Options>),
     /// Speed, memory, disk and restarts of one region with more and more items.
     Growth(Command<growth::Options>),
-    /// A region that is cut off while others write, and its way back while clients go on.
+    /// The cost of a partition and the recovery from it, under load.
     Heal(Command<heal::Options>),
-    /// Bytes between regions for what is written, and what live peers take from writes.
+    /// Replication bytes per write, and the cost of live peers to writes.
     Wire(Command<wire::Options>),
-    /// Writes where the client is, and until every other region shows them, at real distances.
+    /// Local write latency and remote visibility, at real distances.
     Latency(Command<latency::Options>),
-    /// The same work by Redis, Postgres, etcd and a server of Couch's kind, taking turns.
+    /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
     Peers(Command<peers::Options>),
     /// The core workloads of YCSB, from several regions at once.
     Workloads(Command<workloads::Options>),
     /// Latency, staleness and failures of every strategy; writes docs/strategies-measured.md.
     Strategies(Command<strategies::Options>),
-    /// All that is wanted of Tombolo: runs the other benchmarks, and fails unless every goal is met.
+    /// Runs the benchmarks that have goals, and fails unless every goal is met.
     Ratios(Command<ratios::Options>),
 }
 
-/// The store's own, so that the floor, which is this executable too, has no worse.
+/// The floor runs in this executable and must have the same allocator as the store.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -111,8 +104,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs a benchmark on this thread alone, so that the load takes as little as it can from what it
-/// loads.
+/// Runs a benchmark on one thread, to leave the server as much CPU as possible.
 fn measure(benchmark: &Measure) -> anyhow::Result<()> {
     if cfg!(debug_assertions) {
         bail!("this is a debug build, whose figures mean nothing: run with --profile dist");
@@ -122,8 +114,7 @@ fn measure(benchmark: &Measure) -> anyhow::Result<()> {
     LocalSet::new().block_on(&runtime, measured)
 }
 
-/// Does the `work`, unless a signal ends this program before, a closed terminal's too. Then the work is
-/// dropped where it stands, and with it processes and files.
+/// Runs `work` until a terminating signal arrives. Dropping `work` then removes its processes and files.
 async fn unless_ended(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;

@@ -1,9 +1,8 @@
-//! `peers`: the work of `write`, done by other stores as well, taking turns in one run.
+//! The `peers` benchmark runs the load of `write` on Tombolo and other stores, alternating in one run.
 //!
-//! Every store is started here with stated settings, its data on the same disk, and is asked in its
-//! own protocol by clients that cost about the same for each. First all run alone and take turns;
-//! then each runs with a copy in another place, and the way there is measured. After each turn the
-//! last writes are read back. Where another store is better, the table says so.
+//! Every store starts with stated settings on the same disk. Clients use its own protocol, at about equal
+//! cost. The stores first run alone, then with a replica. The last writes are read back after each trial. The
+//! table names every store that beats Tombolo.
 
 mod column;
 mod copying;
@@ -34,29 +33,29 @@ use installed::Installed;
 use running::Running;
 use store::{Copies, Store};
 
-/// The number of connections that write every item once in the beginning.
+/// The number of connections that preload the items.
 const FILL_CONNECTIONS: u32 = 64;
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// What is measured of each turn, in seconds.
+    /// The measured time of each trial, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// What is not measured before that, in seconds.
+    /// The warm-up before each trial, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// How often all turns are taken.
+    /// The number of rounds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
-    /// The stores that are compared. Tombolo is always one.
+    /// The stores to compare with Tombolo.
     #[arg(
         long,
         value_delimiter = ',',
         default_values = ["redis", "redis-everysec", "postgres", "etcd", "pouchdb"]
     )]
     stores: Vec<Store>,
-    /// Leaves out what no goal is about: reads, and copies in another place.
+    /// Skips reads and replication, which have no goals.
     #[arg(long)]
     only_goals: bool,
 }
@@ -78,18 +77,18 @@ impl Benchmark for Options {
     }
 }
 
-/// The stores' programs, and what has come of them so far.
+/// The state of a comparison.
 struct Bench<'a> {
     options: &'a Options,
     run: &'a mut Run,
     installed: Installed,
     turn: u32,
-    /// What each store promises, or why it is not there.
+    /// Each store's guarantees, or the reason for its absence.
     terms: Vec<String>,
 }
 
 impl Bench<'_> {
-    /// All turns. What was measured before an error stays.
+    /// Runs all trials. Results from before an error are kept.
     async fn measure(&mut self, columns: &mut Vec<Column>) -> anyhow::Result<()> {
         self.alone(columns).await?;
         if self.options.only_goals {
@@ -107,7 +106,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Starts every store once and has them take turns. Which cannot be started has no column.
+    /// Starts every store and runs the rounds. A store that fails to start gets no column.
     async fn alone(&mut self, columns: &mut Vec<Column>) -> anyhow::Result<()> {
         let mut stores = Vec::new();
         for store in [Store::Tombolo].into_iter().chain(self.options.stores.iter().copied()) {
@@ -159,7 +158,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Starts a store with a copy elsewhere, and measures the way there.
+    /// Starts a store with a replica and measures replication.
     async fn with_copy(&mut self, store: Store) -> anyhow::Result<Copying> {
         let running = self.start(store, Copies::Some).await?;
         let time = Duration::from_secs(self.options.seconds);
@@ -169,8 +168,7 @@ impl Bench<'_> {
         copying.with_context(|| format!("{} with a copy", store.title()))
     }
 
-    /// Starts a store in a folder of its own, with items written once: every one where it is to take
-    /// turns, and a tenth where only the way to a copy is measured.
+    /// Starts a store in its own folder and preloads all items, or a tenth if it has a replica.
     async fn start(&mut self, store: Store, copies: Copies) -> anyhow::Result<Running> {
         let folder = self.run.folder().join(format!("{store:?}-{copies:?}"));
         fs::create_dir(&folder)?;
@@ -203,7 +201,6 @@ impl Bench<'_> {
         self.turn
     }
 
-    /// Adds all that has been measured to the report.
     fn tell(self, columns: &[Column]) -> anyhow::Result<()> {
         let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
         let (bytes, report) = (load::VALUE_BYTES, &mut self.run.report);

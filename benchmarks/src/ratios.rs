@@ -1,9 +1,7 @@
-//! `ratios`: everything that is wanted of Tombolo's speed and size, with a verdict for each.
+//! The `ratios` benchmark judges all goals for Tombolo's speed and size.
 //!
-//! The goals stand where they are measured: this runs the other benchmarks one after the other, each
-//! with options that take it no longer than it needs, and gathers what they say. It fails unless
-//! every goal is met. Goals of what is not built yet do not apply for as long as a region refuses to
-//! have it.
+//! Each benchmark defines its own goals. This one runs them in sequence with short options, and fails unless
+//! every goal is met. A goal is exempt while regions refuse its feature.
 
 use std::collections::BTreeSet;
 
@@ -18,12 +16,12 @@ use crate::report::{self, Goal, Wanted};
 use crate::run::{Benchmark, Done, Run};
 use crate::{Action, Cli};
 
-/// What depends most on how fast the machine is, which changes within minutes.
+/// These runs depend most on the machine's speed, which varies within minutes.
 const WRITE: &str = "write --connections 1,64 --seconds 3 --rounds 2";
 const LATENCY: &str = "latency --no-cuts";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
-/// What is run, as on the command line; what depends on the minute at three times, and judged by all of them. The
-/// numbers of rounds are even, so that each side goes first as often as the others.
+/// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
+/// so both orders of the sides occur equally often.
 const RUNS: [&str; 14] = [
     WRITE,
     LATENCY,
@@ -41,17 +39,17 @@ const RUNS: [&str; 14] = [
     REDIS,
 ];
 
-/// What is wanted of what nothing here measures, and the table that a region would have to have.
+/// Goals without a benchmark, each with the table definition that it needs.
 const UNMEASURED: [(&str, Wanted, &str); 1] = [(
     "text: an editing trace of 259,778 edits applied and read back, s",
     Wanted::AtMost(3.0),
     r#"{"type":"text"}"#,
 )];
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// Leaves out the benchmarks whose names do not begin with this.
+    /// Runs only the benchmarks whose names begin with this.
     #[arg(long, value_name = "NAME", default_value = "")]
     only: String,
 }
@@ -86,7 +84,7 @@ impl Benchmark for Options {
     }
 }
 
-/// What is to be run where `only` that is asked for.
+/// Selects the command lines that start with `only`.
 fn lines(only: &str) -> anyhow::Result<Vec<&'static str>> {
     let lines: Vec<_> = RUNS.into_iter().filter(|line| line.starts_with(only)).collect();
     if lines.is_empty() {
@@ -97,7 +95,7 @@ fn lines(only: &str) -> anyhow::Result<Vec<&'static str>> {
     Ok(lines)
 }
 
-/// Adds what was found to what had been found before.
+/// Merges new results into `goals` by name.
 fn gather(goals: &mut Vec<Goal>, found: Vec<Goal>) {
     for found in found {
         match goals.iter_mut().find(|goal| goal.name == found.name) {
@@ -114,11 +112,11 @@ async fn measure(line: &str, run: &Run) -> anyhow::Result<Done> {
     let Action::Measure(benchmark) = Cli::try_parse_from(words)?.action else {
         bail!("`{line}` measures nothing")
     };
-    // One benchmark in another is a future of its own size within itself.
+    // A recursive future must be boxed.
     Box::pin(benchmark.run()).await
 }
 
-/// The goals of [`UNMEASURED`], each exempt where a region says that it does not have such tables.
+/// Returns the goals of [`UNMEASURED`], each exempt if a region does not support its table.
 async fn unmeasured(run: &Run) -> anyhow::Result<Vec<Goal>> {
     let cluster = Cluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
     let server = cluster.regions.first().context("a cluster has regions")?.api;
@@ -135,7 +133,7 @@ async fn unmeasured(run: &Run) -> anyhow::Result<Vec<Goal>> {
     Ok(goals)
 }
 
-/// Fails unless all was measured and nothing is left to be wanted.
+/// Fails if a benchmark failed or a goal is not met.
 fn conclude(goals: &[Goal], failures: &[String]) -> anyhow::Result<()> {
     let open = goals.iter().filter(|goal| !goal.is_settled()).count();
     let open = (open > 0).then(|| format!("goals that are not met: {open}"));

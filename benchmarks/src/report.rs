@@ -1,9 +1,7 @@
-//! What a benchmark has found, once, for three readers: tables on the terminal, a page with charts,
-//! and JSON that a later run can be compared with.
+//! A report renders a run as terminal tables, an HTML page with charts, and JSON for later comparison.
 //!
-//! A [`Report`] is a list of [`Section`]s, and a section is plain data: a table, times, a heat map
-//! or a course. The terminal shows the tables, the page all of it, the JSON every figure and whole
-//! histograms. Pages need nothing but themselves: no script, no network.
+//! A [`Report`] lists [`Section`]s of plain data. The terminal shows the tables, the page adds the charts,
+//! and the JSON holds every figure and histogram. Pages need no scripts and no network.
 
 pub(crate) mod chart;
 mod compare;
@@ -33,7 +31,7 @@ pub(crate) use goal::{Goal, Wanted};
 pub(crate) use table::{Cell, Table};
 pub(crate) use times::{Percentiles, Times};
 
-/// Where reports are written unless another place is named, in cargo's target directory.
+/// The default folder for reports, in cargo's target directory.
 const FOLDER: &str = "benchmarks";
 
 /// Everything about one run.
@@ -41,27 +39,25 @@ const FOLDER: &str = "benchmarks";
 pub(crate) struct Report {
     /// The benchmark's name on the command line.
     pub(crate) benchmark: String,
-    /// What it measures, in a line.
+    /// A one-line description.
     pub(crate) title: String,
     /// The machine, the commit, the binary, the time.
     pub(crate) circumstances: Circumstances,
     /// The options that it was run with.
     pub(crate) settings: Value,
-    /// How busy the machine was with other things.
+    /// The machine's background load.
     pub(crate) surroundings: Surroundings,
-    /// What was found.
     pub(crate) sections: Vec<Section>,
-    /// What is wanted of it.
     #[serde(default)]
     pub(crate) goals: Vec<Goal>,
 }
 
-/// One thing that was found.
+/// One result under a heading.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Section {
-    /// What is shown. Two runs are compared section by section, by this.
+    /// The heading, by which `compare` matches sections.
     pub(crate) title: String,
-    /// What a reader has to know to read it right; may be empty.
+    /// The caption, which may be empty.
     pub(crate) text: String,
     /// The figures.
     pub(crate) content: Content,
@@ -73,20 +69,20 @@ pub(crate) struct Section {
 pub(crate) enum Content {
     /// Nothing but the section's text.
     Text,
-    /// What is for programs alone, and neither printed nor drawn.
+    /// Data for the JSON only.
     Data(Value),
     /// Figures in rows and columns.
     Table(Table),
     /// Times by their percentiles, as curves.
     Times(Vec<Times>),
-    /// Figures that differ by two things, as colours.
+    /// Figures in two dimensions, as colours.
     HeatMap(HeatMap),
-    /// Figures that change while time goes by.
+    /// Figures over time.
     Course(Course),
 }
 
 impl Report {
-    /// One without sections, of a run with these `options`.
+    /// Creates an empty report.
     pub(crate) fn new(
         benchmark: &str,
         title: &str,
@@ -104,29 +100,28 @@ impl Report {
         })
     }
 
-    /// Adds what was found.
+    /// Adds a section.
     pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<Content>) {
         let (title, text) = (title.to_owned(), text.to_owned());
         self.sections.push(Section { title, text, content: content.into() });
     }
 
-    /// Adds a figure that should be as it is `wanted`, or that it was not measured.
+    /// Adds a goal with its figure, or `None` if it was not measured.
     pub(crate) fn want(&mut self, name: &str, wanted: Wanted, figure: impl Into<Option<f64>>) {
         self.goals.push(Goal::new(name, wanted, figure.into()));
     }
 
-    /// The same of a figure that is the median of those of `rounds`.
+    /// Adds a goal whose figure is the median of `rounds`.
     pub(crate) fn want_of_rounds(&mut self, name: &str, wanted: Wanted, rounds: &[f64]) {
         self.goals.push(Goal::of_rounds(name, wanted, rounds));
     }
 
-    /// What can be said before anything is measured.
+    /// Returns the title and the run's metadata.
     pub(crate) fn head(&self) -> String {
         format!("{}\n{}", self.title, self.circumstances)
     }
 
-    /// Writes the JSON and the page, to the files that were named or else to new ones in cargo's
-    /// target directory, and says where they are.
+    /// Writes the JSON and the page, by default to cargo's target directory, and prints their paths.
     pub(crate) fn write(&self, json: Option<&Path>, html: Option<&Path>) -> anyhow::Result<()> {
         let mut text = serde_json::to_string_pretty(self)?;
         text.push('\n');
@@ -142,7 +137,7 @@ impl Report {
         Ok(())
     }
 
-    /// What an earlier run has written.
+    /// Reads an earlier run's JSON.
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
         let text = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
         let report = serde_json::from_slice(&text);
@@ -157,7 +152,7 @@ impl Report {
     }
 }
 
-/// What the terminal shows below the head: all texts and tables, and the verdicts.
+/// Renders the texts, tables and verdicts for the terminal.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for section in &self.sections {
@@ -217,7 +212,7 @@ impl From<Course> for Content {
     }
 }
 
-/// Shows `text` on standard output. Whoever has read enough may have closed it, and misses nothing.
+/// Prints `text` to standard output. A closed pipe is not an error.
 pub(crate) fn show(text: &impl fmt::Display) -> anyhow::Result<()> {
     show_on(io::stdout().lock(), text)
 }
@@ -231,7 +226,7 @@ fn show_on(mut output: impl io::Write, text: &impl fmt::Display) -> anyhow::Resu
     }
 }
 
-/// Says on standard error how far a run has come; nobody may be listening.
+/// Prints progress to standard error, ignoring failures.
 pub(crate) fn progress(message: &str) {
     drop(writeln!(io::stderr(), "{message}"));
 }
@@ -245,7 +240,7 @@ mod tests {
     use super::chart::{Line, Mark};
     use super::*;
 
-    /// A pipe whose reader has gone.
+    /// Returns a pipe without a reader.
     fn closed() -> PipeWriter {
         io::pipe().unwrap().1
     }

@@ -1,5 +1,4 @@
-//! What all benchmarks share: the binary under test, a folder for data that goes with the run, and
-//! the report, which is shown and written whatever happens.
+//! Runs a benchmark with the binary under test and a temporary folder. A failed run is reported too.
 
 use std::fs::File;
 use std::io;
@@ -14,16 +13,15 @@ use crate::binary::{self, Binary};
 use crate::machine::Circumstances;
 use crate::report::{self, Report};
 
-/// A benchmark is its options.
+/// Each benchmark implements this trait on its options.
 pub(crate) trait Benchmark: Args + Serialize {
-    /// As it is called on the command line.
+    /// The name on the command line.
     const NAME: &'static str;
 
-    /// What it measures, in a line.
+    /// Returns a one-line description.
     fn title(&self) -> String;
 
-    /// Measures, and adds what it finds to the run's report. What was added before an error is shown
-    /// with it.
+    /// Measures and adds the results to the report. Results from before an error are kept.
     async fn measure(&self, run: &mut Run) -> anyhow::Result<()>;
 }
 
@@ -48,30 +46,30 @@ pub(crate) struct Command<B: Args> {
 pub(crate) struct Run {
     /// The program under test.
     pub(crate) binary: Binary,
-    /// What was found so far.
+    /// The results so far.
     pub(crate) report: Report,
     folder: TempDir,
 }
 
-/// What came of a run.
+/// A finished run.
 #[derive(Debug)]
 pub(crate) struct Done {
-    /// What was found, a failure included.
+    /// The results, including any failure.
     pub(crate) report: Report,
-    /// Why that is not all, or not as it must be.
+    /// The error that ended the measurement, if any.
     pub(crate) measured: anyhow::Result<()>,
 }
 
 impl Run {
-    /// Where its data is: on the disk that is measured, and gone after the run.
+    /// Returns the temporary data folder, which is on the measured disk.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
 }
 
 impl<B: Benchmark> Command<B> {
-    /// Runs it, shows what it has found, and writes that down. Fails where nothing could be begun or
-    /// written; all else is told by what is returned.
+    /// Runs the benchmark, then prints and writes its report. Fails only in setup or output; the returned
+    /// value holds any measurement error.
     pub(crate) async fn run(&self) -> anyhow::Result<Done> {
         self.check_files()?;
         let binary = Binary::find(self.binary.as_deref())?;
@@ -91,7 +89,7 @@ impl<B: Benchmark> Command<B> {
         Ok(Done { report: run.report, measured })
     }
 
-    /// Refuses files that could not be written after all has been measured.
+    /// Refuses unwritable output files before the measurement starts.
     fn check_files(&self) -> anyhow::Result<()> {
         let named = [&self.json, &self.html].map(Option::as_ref);
         if let [Some(json), Some(html)] = named
@@ -106,7 +104,7 @@ impl<B: Benchmark> Command<B> {
     }
 }
 
-/// Whether `file` can be written. Changes nothing.
+/// Checks that `file` is writable, without changing it.
 pub(crate) fn check_file(file: &Path) -> io::Result<()> {
     if file.exists() {
         return File::options().append(true).open(file).map(drop);

@@ -1,7 +1,8 @@
-//! `strategies`: the cost and the guarantees of every replication strategy and read level.
+//! The `strategies` benchmark measures the cost and guarantees of every strategy and read level.
 //!
 //! Three regions run at their real distances with one table per configuration. Latency and staleness are
-//! measured on a healthy cluster. Each failure then gets a fresh cluster. The run fails if a guarantee breaks.
+//! measured on a healthy cluster. Each failure then gets a fresh cluster. The run fails if a guarantee
+//! breaks.
 
 mod client;
 mod configuration;

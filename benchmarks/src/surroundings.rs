@@ -1,9 +1,7 @@
-//! What else keeps the machine busy: looked at while the servers under test are at rest, so that
-//! whatever is busy then is something else; and what the hypervisor takes away while they are not.
+//! Tracks the machine's background load while the servers are idle, and steal time while they work.
 //!
-//! On a busy machine a waking thread waits for a scheduler tick, and every figure here is made of
-//! waking threads. How much a virtual machine gives changes by the minute, so whoever is compared
-//! takes turns, in [rounds](Surroundings::round) that are the same for all.
+//! On a busy machine a waking thread waits for a scheduler tick, which affects every figure. A virtual
+//! machine's speed also varies by the minute, so compared sides alternate within [`Surroundings::round`].
 
 use std::fmt;
 use std::fs;
@@ -15,24 +13,24 @@ use tokio::time::sleep;
 
 use crate::report::{self, median, quotient};
 
-/// How long one look takes.
+/// The length of one sample.
 const WINDOW: Duration = Duration::from_millis(250);
-/// The share of the processors above which figures are not to be compared.
+/// The background load above which figures are not comparable.
 const SHARE_MAX: f64 = 0.1;
-/// The share that the hypervisor may take of a round before the round is taken again.
+/// The share of steal time above which a round is repeated.
 const STOLEN_SHARE_MAX: f64 = 0.05;
-/// How many rounds of a run are taken again: where there is always somebody else, it has to end.
+/// The most repeated rounds in a run, so that it ends on a noisy host too.
 const TAKEN_AGAIN_MAX: u32 = 4;
 
 /// Shares of all processors' time.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Surroundings {
-    /// What others used, look by look.
+    /// The background load of each sample.
     busy_shares: Vec<f64>,
-    /// What the hypervisor gave to others, round by round.
+    /// The steal time of each accepted round.
     #[serde(default)]
     stolen_shares: Vec<f64>,
-    /// How many rounds were taken again because of that, and are not among them.
+    /// The number of rounds discarded for steal time.
     #[serde(default)]
     taken_again: u32,
 }
@@ -41,13 +39,13 @@ pub(crate) struct Surroundings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ticks {
     busy: u64,
-    /// Those of them that the hypervisor gave to others.
+    /// The busy ticks that the hypervisor gave to other guests.
     stolen: u64,
     all: u64,
 }
 
 impl Surroundings {
-    /// Looks, for a quarter of a second. The servers under test must be at rest.
+    /// Samples the background load. The servers under test must be idle.
     pub(crate) async fn look(&mut self) -> anyhow::Result<()> {
         let before = Ticks::now()?;
         sleep(WINDOW).await;
@@ -56,10 +54,10 @@ impl Surroundings {
         Ok(())
     }
 
-    /// Has each of so many `sides` take a turn, and returns the turns in the order of the sides.
+    /// Runs one trial per side and returns the results in the order of the sides.
     ///
-    /// Every second round begins with the last side, so that a machine that becomes slower favours
-    /// none. A round of which the hypervisor took too much is taken again.
+    /// Every second round runs in reverse, so that a slowing machine favours no side. A round with too much
+    /// steal time is repeated.
     pub(crate) async fn round<T>(
         &mut self,
         nth: u32,
@@ -92,14 +90,14 @@ impl Surroundings {
         is_accepted
     }
 
-    /// Adds what was seen in another run.
+    /// Merges another run's samples.
     pub(crate) fn add(&mut self, other: Self) {
         self.busy_shares.extend(other.busy_shares);
         self.stolen_shares.extend(other.stolen_shares);
         self.taken_again += other.taken_again;
     }
 
-    /// The look in the middle, as a share.
+    /// Returns the median background load.
     pub(crate) fn share(&self) -> f64 {
         median(self.busy_shares.iter().copied())
     }
@@ -125,31 +123,30 @@ fn told(shares: &[f64]) -> String {
     format!("{middle:.0} % in the middle, {most:.0} % at most")
 }
 
-/// The sides of a round, as they follow each other.
+/// Returns the order of the sides in round `nth`.
 fn order(nth: u32, sides: usize) -> Vec<usize> {
     let from_first = 0..sides;
     if nth.is_multiple_of(2) { from_first.rev().collect() } else { from_first.collect() }
 }
 
 impl Ticks {
-    /// Those until now.
     pub(crate) fn now() -> anyhow::Result<Self> {
         let stat = fs::read_to_string("/proc/stat").context("cannot watch the machine")?;
         Self::parse(&stat).context("/proc/stat has no line of all processors")
     }
 
-    /// The share of the processors that was used since `before`.
+    /// Returns the CPU utilization since `before`.
     pub(crate) fn busy_share_since(self, before: Self) -> f64 {
         quotient(self.busy - before.busy, self.all - before.all)
     }
 
-    /// The share of the processors that others had since `before`, on the same host.
+    /// Returns the share of steal time since `before`.
     fn stolen_share_since(self, before: Self) -> f64 {
         quotient(self.stolen.saturating_sub(before.stolen), self.all - before.all)
     }
 
-    /// The first line of `/proc/stat`: user, nice, system, idle, iowait, irq, softirq, steal. What
-    /// follows is counted in user and nice already.
+    /// Parses the first line of `/proc/stat`: user, nice, system, idle, iowait, irq, softirq, steal. Later
+    /// fields are already part of user and nice.
     fn parse(stat: &str) -> Option<Self> {
         let line = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
         let ticks: Option<Vec<u64>> =

@@ -1,8 +1,8 @@
-//! Programs that do not outlive the benchmark, however it ends.
+//! Ensures that no child process outlives the benchmark.
 //!
-//! A destructor ends them when the benchmark returns, fails or panics. Against its being killed
-//! they are started through this executable, which asks the kernel for a signal at its parent's
-//! death and then becomes the program; the request survives the change, and so does the pid.
+//! Destructors end the children on return, error or panic. To cover SIGKILL, each child starts as this
+//! executable, requests a parent-death signal and then executes the real program. The request and the pid
+//! survive `exec`.
 
 use std::env;
 use std::ffi::OsString;
@@ -16,16 +16,16 @@ use clap::Args;
 use rustix::process::{Gid, Signal, Uid, getppid, set_parent_process_death_signal, setsid};
 use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
 
-/// What to become, and for whom.
+/// The program to execute and the parent to follow.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// The pid whose end is this one's.
+    /// The parent's pid.
     #[arg(long)]
     parent: i32,
-    /// The number of the signal that tells it of that end.
+    /// The number of the parent-death signal.
     #[arg(long, default_value_t = Signal::KILL.as_raw())]
     signal: i32,
-    /// The user and group to become before.
+    /// The user and group to run as.
     #[arg(long)]
     user: Option<u32>,
     /// Begins a session.
@@ -36,34 +36,33 @@ pub(crate) struct Options {
     command: Vec<OsString>,
 }
 
-/// With whom a program shares the processors where there are too few of them. Linux gives each session as much
-/// as any other, however many threads it has (`sched_autogroup_enabled`).
+/// A child's process session. Under contention, Linux gives each session an equal share of CPU time, whatever
+/// its thread count (`sched_autogroup_enabled`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Session {
-    /// With nobody, as a service.
+    /// A new session, as a service has.
     Own,
-    /// With the benchmark: the load, and the relay between servers, which would else stand still when they work.
+    /// The benchmark's session. Otherwise busy servers would starve the load and the relay.
     Shared,
 }
 
-/// How a program is held.
+/// The options for starting a child.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Tether {
-    /// What it is sent when the calling thread has ended.
+    /// The signal that the child gets when the calling thread ends.
     pub(crate) signal: Signal,
-    /// The number of the user and group that it runs as, where not as this process.
+    /// The user and group id to run as, if not this process's.
     pub(crate) user: Option<u32>,
-    /// Whether it has a session of its own.
     pub(crate) session: Session,
 }
 
 impl Tether {
-    /// Kills a server that has this session.
+    /// Returns options that kill the child with its parent.
     pub(crate) const fn kill(session: Session) -> Self {
         Self { signal: Signal::KILL, user: None, session }
     }
 
-    /// A command that runs `program` for as long as the calling thread lives. Arguments follow.
+    /// Builds a command that runs `program` while the calling thread lives. The caller adds arguments.
     pub(crate) fn command(self, program: &Path) -> io::Result<Command> {
         let mut command = Command::new(env::current_exe()?);
         command.args(["tether", "--parent", &std::process::id().to_string()]);
@@ -79,11 +78,10 @@ impl Tether {
     }
 }
 
-/// Becomes the program. Returns only where that fails.
+/// Executes the program. Returns only on failure.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     if let Some(user) = options.user {
-        // First, since the kernel forgets whom to follow when the user changes. This process has
-        // no other thread yet.
+        // Change the user first, since that clears the parent-death signal. No other thread exists yet.
         let become_user = || {
             set_thread_groups(&[])?;
             set_thread_gid(Gid::from_raw(user))?;
@@ -93,7 +91,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     }
     let signal = Signal::from_named_raw(options.signal).context("no such signal")?;
     set_parent_process_death_signal(Some(signal)).context("cannot follow the parent")?;
-    // It may have ended before it could be followed.
+    // The parent may have exited before the signal was requested.
     if getppid().is_none_or(|parent| parent.as_raw_pid() != options.parent) {
         bail!("the process that started this one has ended");
     }

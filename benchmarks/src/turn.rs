@@ -1,4 +1,4 @@
-//! One turn of a server under load, and what is seen of it.
+//! A trial measures one server under one load.
 
 use hdrhistogram::Histogram;
 
@@ -6,25 +6,24 @@ use crate::cluster::Process;
 use crate::load::{self, Key, Load, Stamp};
 use crate::report::{Percentiles, Times, per_second, quotient};
 
-/// What was seen in one turn.
+/// The results of one trial.
 #[derive(Debug, Clone)]
 pub(crate) struct Turn {
     /// Requests answered a second.
     pub(crate) per_second: f64,
     /// Time to the answer, in nanoseconds.
     pub(crate) latency_ns: Histogram<u64>,
-    /// Processor time of the server for each request, warm-up and work left for later included.
+    /// The server's CPU time per request, including warm-up and background work.
     pub(crate) cpu_us: f64,
 }
 
 impl Turn {
-    /// The percentiles of the time to the answer.
     pub(crate) fn latency(&self) -> Percentiles {
         Percentiles::of_ns(&self.latency_ns)
     }
 }
 
-/// The times of several turns as one curve.
+/// Merges the latencies of several trials into one curve.
 pub(crate) fn times(name: &str, turns: &[Turn]) -> anyhow::Result<Times> {
     let mut ns = load::histogram()?;
     for turn in turns {
@@ -33,8 +32,7 @@ pub(crate) fn times(name: &str, turns: &[Turn]) -> anyhow::Result<Times> {
     Ok(Times { name: name.to_owned(), ns })
 }
 
-/// Loads the server whose process this is, from rest until it is at rest again. Besides the turn,
-/// the last writes that it acknowledged.
+/// Loads an idle server and waits until it is idle again. Also returns its last acknowledged writes.
 pub(crate) async fn take(
     process: &Process,
     load: &Load,

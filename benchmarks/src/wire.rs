@@ -1,9 +1,7 @@
-//! `wire`: how many bytes go from region to region for what is written, and how much of its speed a
-//! region keeps while others take part.
+//! The `wire` benchmark measures replication bytes per write, and write throughput with live peers.
 //!
-//! Two regions, with a relay between them that counts. Every workload is written by one client, whose
-//! writes travel one by one, and by many at once, whose writes share batches. What the regions say to
-//! each other when there is nothing to say, their heartbeats, is counted beforehand and taken off.
+//! A relay counts the bytes between two regions. Each workload runs with one client, whose writes travel
+//! alone, and with many, whose writes share batches. Heartbeats are measured first and subtracted.
 
 mod peers;
 mod texts;
@@ -26,18 +24,17 @@ use workload::Workload;
 use writers::{Writers, Written};
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
-/// Clients that write at once, and a lone one.
+/// The client counts to measure.
 const CLIENTS: [u32; 2] = [1, 64];
-/// How long the regions may take to show the same after a workload.
 const LEVEL_TIME_MAX: Duration = Duration::from_mins(2);
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// For how long each workload is written, by one client and by many, in seconds.
+    /// The duration of each workload at each client count, in seconds.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// How often a region alone and one with live peers take turns.
+    /// The number of rounds that compare a single region with one that has live peers.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
 }
@@ -61,7 +58,7 @@ impl Benchmark for Options {
 }
 
 impl Options {
-    /// The bytes of every workload.
+    /// Measures the bytes of every workload.
     async fn count(
         &self,
         binary: &Binary,
@@ -108,17 +105,17 @@ impl Options {
     }
 }
 
-/// What is between the regions, and who writes.
+/// The measured link and its writers.
 struct Wire<'a> {
     cluster: &'a Cluster,
     distance: &'a Distance,
     writers: Writers,
-    /// What goes over it when nothing is written.
+    /// The traffic without writes.
     idle_bytes_per_s: f64,
 }
 
 impl<'a> Wire<'a> {
-    /// Listens for so long to regions that have nothing to say.
+    /// Measures the idle traffic for `time`.
     async fn listen(
         cluster: &'a Cluster,
         distance: &'a Distance,
@@ -134,8 +131,7 @@ impl<'a> Wire<'a> {
         Ok(wire)
     }
 
-    /// Has so many clients write for so long, and returns what they wrote and how many bytes it took
-    /// until the other region had it and that was known, without heartbeats.
+    /// Runs a workload. Returns its totals and the bytes exchanged until convergence, without heartbeats.
     async fn carry(
         &self,
         workload: Workload,

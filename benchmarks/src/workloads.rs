@@ -1,8 +1,7 @@
-//! `workloads`: the core workloads of YCSB, from the clients of several regions at once.
+//! The `workloads` benchmark runs the core workloads of YCSB in several regions at once.
 //!
-//! Every region has clients of its own, which ask it alone. Records are loaded through all regions;
-//! then each workload runs for a while, and the regions level before the next. At the end all must
-//! hold the same. Reads are `eventual`, writes are durable where they are acknowledged.
+//! Each client uses one region. Records are loaded through all regions, which converge after each workload
+//! and must end with equal digests. Reads are `eventual`, and writes are locally durable.
 
 mod choice;
 mod client;
@@ -43,16 +42,14 @@ const REGIONS: [&str; 9] = [
     "au-southeast",
     "ap-south",
 ];
-/// How long the regions may take to show the same.
 const LEVEL_TIME_MAX: Duration = Duration::from_mins(30);
-/// How much longer than planned a workload may take before a region is called stuck.
+/// The overrun after which a region counts as stuck.
 const GRACE: Duration = Duration::from_mins(1);
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// Records that are there before the first workload. Each has more than a kilobyte, in every
-    /// region.
+    /// The number of preloaded records. Each takes more than a kilobyte in every region.
     #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u64).range(10_000..=10_000_000))]
     items: u64,
     /// Regions that are written to and read from at once.
@@ -61,19 +58,19 @@ pub(crate) struct Options {
     /// Clients of all regions together.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=1_024))]
     connections: u64,
-    /// What is measured of each workload, in seconds.
+    /// The measured time of each workload, in seconds.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// What is not measured before that, in seconds.
+    /// The warm-up before each workload, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// How often all workloads are run.
+    /// The number of rounds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
     /// The workloads, in their order.
     #[arg(long, value_delimiter = ',', default_values = ["a", "b", "c", "f", "d", "e"])]
     workloads: Vec<Workload>,
-    /// Spreads the requests otherwise than the workloads say.
+    /// Overrides the workloads' key distribution.
     #[arg(long)]
     popularity: Option<Popularity>,
 }
@@ -85,7 +82,7 @@ impl Benchmark for Options {
         "Tombolo, the core workloads of YCSB".to_owned()
     }
 
-    /// Fails where the regions do not hold the same in the end.
+    /// Fails if the regions end with different items.
     async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
         run.report.surroundings.look().await?;
         let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
@@ -113,12 +110,12 @@ impl Benchmark for Options {
     }
 }
 
-/// The regions, and what their clients know of the records.
+/// The regions and each one's readable records.
 struct Bench<'a> {
     options: &'a Options,
     cluster: Cluster,
     records: Vec<Rc<RefCell<Records>>>,
-    /// So that no two clients draw the same.
+    /// The number of clients so far, which gives each its own seed.
     clients: u64,
     loaded_per_second: f64,
 }
@@ -162,7 +159,7 @@ impl<'a> Bench<'a> {
         self.cluster.wait_level(LEVEL_TIME_MAX).await
     }
 
-    /// What a reader has to know of the table.
+    /// Returns the table's caption.
     fn text(&self) -> String {
         let Options { items, regions, connections, seconds, warm_up_seconds, rounds, .. } =
             self.options;
@@ -201,7 +198,7 @@ impl<'a> Bench<'a> {
         Ok(Turn { times_ns, measured, level: levelling.elapsed() })
     }
 
-    /// New clients, taking turns among the regions.
+    /// Connects new clients to the regions, round-robin.
     async fn connect(&mut self, popularity: Popularity) -> anyhow::Result<Vec<Client>> {
         let regions = self.cluster.regions.iter().zip(&self.records).cycle();
         let mut clients = Vec::new();

@@ -1,10 +1,9 @@
-//! `write`: durable PUTs and GETs of one region, beside the disk, the loopback and the floor.
+//! The `write` benchmark compares one region's durable PUTs and GETs with the disk, loopback and the floor.
 //!
-//! The store and the floor take turns under the same load, each going first in every second round; the
-//! disk and the loopback are probed before and after the store's, and each waits for the other's
-//! deferred work to be done. What is shown are medians over rounds; the ratio is the median of each
-//! round's own ratio, since both of a pair saw the same machine. After every turn the last writes are
-//! read back, and at the end once more after a SIGKILL.
+//! The store and the floor alternate under the same load, and each waits for the other's background work. The
+//! probes run before and after the store's trial. Figures are medians over rounds. Ratios are taken within
+//! each round, since a pair shares the same conditions. The last writes are read back after every trial, and
+//! again after a final SIGKILL.
 
 mod comparison;
 mod durability;
@@ -38,16 +37,16 @@ const GET_CONNECTIONS: u32 = 64;
 /// The number of connections that fill the table.
 const FILL_CONNECTIONS: u32 = 64;
 
-/// How the benchmark is run.
+/// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// What is measured of each turn, in seconds.
+    /// The measured time of each trial, in seconds.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// What is not measured before that, in seconds.
+    /// The warm-up before each trial, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// How often all turns are taken.
+    /// The number of rounds.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
     /// The numbers of connections with which items are written.
@@ -82,7 +81,7 @@ impl Benchmark for Options {
     }
 }
 
-/// Both servers, the probes, and what has been seen so far.
+/// Both servers, the probes and the results so far.
 struct Bench<'a> {
     options: &'a Options,
     region: Region,
@@ -121,7 +120,7 @@ impl<'a> Bench<'a> {
         })
     }
 
-    /// All rounds. What was measured before an error stays.
+    /// Runs all rounds. Results from before an error are kept.
     async fn rounds(&mut self) -> anyhow::Result<()> {
         for round in 1..=self.options.rounds {
             for index in 0..self.comparisons.len() {
@@ -134,7 +133,6 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    /// Adds what has been measured.
     fn tell(&self, report: &mut Report) -> anyhow::Result<()> {
         let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
         let (bytes, keys) = (load::VALUE_BYTES, load::KEYS);
@@ -159,7 +157,7 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    /// One turn of the store, with the disk and the loopback before and after it, and one of the floor.
+    /// Runs one trial of the store, between probes of the disk and loopback, and one of the floor.
     async fn round(&mut self, nth: u32, index: usize) -> anyhow::Result<()> {
         let Self { options, region, floor, disk, loopback, checks, surroundings, turns, .. } = self;
         let comparison = &mut self.comparisons[index];
@@ -211,7 +209,7 @@ async fn fill(server: SocketAddr) -> anyhow::Result<()> {
     load.run().await.map(drop)
 }
 
-/// How long the store's answers are, so that the floor's are as long.
+/// Measures the store's response sizes, for the floor to match.
 async fn answers_of(server: SocketAddr) -> anyhow::Result<Answers> {
     let path = format!("{}{}", load::ITEMS_PATH, Key(0));
     let mut connection = Connection::open(server).await?;

@@ -1,8 +1,7 @@
-//! The distance between regions that are named after places: a relay on this machine that delays
-//! what they tell each other by the measured round trips, jitter included.
+//! A local relay delays traffic between regions by the measured round trips and jitter of their places.
 //!
-//! It runs in this process on threads of its own, as in `tombolo demo`. Nobody has measured a
-//! bandwidth between the places, so that is given.
+//! The relay runs on its own threads in this process, as in `tombolo demo`. The caller supplies the
+//! bandwidth, since none has been measured.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
@@ -14,27 +13,26 @@ use tombolo_topology::places::{self, Place};
 use tombolo_topology::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
-/// The jitter is drawn from this, the same in every run.
+/// The fixed seed of the jitter.
 const SEED: u64 = 1;
 
-/// What is between places beside the distance. By default a link carries what the machine can.
+/// Options of the emulated network. Bandwidth is unlimited by default.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Way {
-    /// What each direction of a link carries.
+    /// The bandwidth of each direction of a link.
     pub(crate) bandwidth_bytes_per_s: Option<NonZeroU64>,
-    /// Who listens in all places beside the regions.
+    /// A probe listener that is reachable in every place.
     pub(crate) bare: Option<SocketAddr>,
 }
 
-/// The relay, and what it was asked for.
+/// The running relay.
 #[derive(Debug)]
 pub(crate) struct Distance {
     wan: Wan,
 }
 
 impl Distance {
-    /// Puts the relay between all regions of a cluster that is yet to be started, and between each
-    /// place and whoever listens in the others beside the region.
+    /// Routes all links of a cluster, and the probe's, through a relay. The cluster must not be running yet.
     pub(super) fn between(cluster: &mut [Settings], way: Way) -> anyhow::Result<Self> {
         let mut plan = WanPlan::new(SEED);
         for settings in &*cluster {
@@ -65,18 +63,18 @@ impl Distance {
         Ok(Self { wan })
     }
 
-    /// Where `from` finds who listens in the place of `to` beside the region.
+    /// Returns the address at which `from` reaches the probe listener in `to`.
     pub(crate) fn bare_address(&self, from: &str, to: &str) -> anyhow::Result<SocketAddr> {
         Ok(self.wan.address(from, &at_bare(to))?)
     }
 
-    /// Bytes that two regions have told each other so far, both ways and without TCP's own.
+    /// Returns the TCP payload bytes exchanged by two regions, in both directions.
     pub(crate) fn carried_bytes(&self, one: &str, other: &str) -> anyhow::Result<u64> {
         let there = self.wan.counters(one, other)?.carried_bytes;
         Ok(there + self.wan.counters(other, one)?.carried_bytes)
     }
 
-    /// Makes a black hole of the link between two regions, or ends that.
+    /// Cuts the link between two regions silently, or heals it.
     pub(crate) fn set_contact(
         &self,
         one: &str,
@@ -92,17 +90,17 @@ fn at_bare(place: &str) -> String {
     format!("{place}, beside the region")
 }
 
-/// The mean time that a byte takes from one place to another.
+/// Returns the mean one-way delay between two places.
 pub(crate) fn one_way(from: &str, to: &str) -> anyhow::Result<Duration> {
     Ok(shape(from, to)?.delay)
 }
 
-/// No byte takes less than this.
+/// Returns the minimum one-way delay.
 pub(crate) fn one_way_min(from: &str, to: &str) -> anyhow::Result<Duration> {
     Ok(shape(from, to)?.delay_min())
 }
 
-/// Half of the measured round trip and of its deviation.
+/// Returns a link shape with half the measured round trip and half its deviation.
 fn shape(from: &str, to: &str) -> anyhow::Result<LinkShape> {
     let (from, to) = (place(from)?, place(to)?);
     let matrix = LatencyMatrix::measured();

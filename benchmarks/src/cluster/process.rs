@@ -1,4 +1,4 @@
-//! A server as a process: started, watched, and ended with the value that stands for it.
+//! Starts and monitors a server process, and ends it on drop.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -16,33 +16,32 @@ use tokio::time::{Instant, sleep};
 use super::{LOOK_EVERY, tree};
 use crate::http;
 
-/// How long a server may take until it answers.
+/// The timeout for a server's first response.
 const START_TIME_MAX: Duration = Duration::from_mins(1);
-/// How long a server may work on after its load has ended.
+/// The timeout for background work after a load.
 const REST_TIME_MAX: Duration = Duration::from_mins(2);
-/// For how long a server must do nothing to be at rest, as windows of this length in a row.
+/// A server is idle after consecutive quiet windows of this length.
 const REST_WINDOW: Duration = Duration::from_millis(200);
 const REST_WINDOWS: u32 = 2;
 /// Clock ticks that timers and heartbeats may take in a window.
 const REST_TICKS_MAX: u64 = 1;
-/// How long a server that cleans up behind itself may take to end.
+/// The timeout for a clean shutdown.
 const END_TIME_MAX: Timespec = Timespec { tv_sec: 20, tv_nsec: 0 };
-/// How much of a server's log an error shows.
+/// The length of the log tail in an error.
 const LOG_SHOWN_BYTES: u64 = 4 << 10;
 
-/// A running process, with all that descend from it. Dropping it kills it: what it keeps is thrown
-/// away in any case.
+/// A running process with its descendants. Dropping it kills it, since its data is discarded anyway.
 #[derive(Debug)]
 pub(crate) struct Process {
     name: String,
     child: Child,
-    /// What ends it where it is dropped.
+    /// The signal sent on drop.
     last_signal: Signal,
     log: PathBuf,
 }
 
 impl Process {
-    /// Starts `command`, which goes by `name`; what it says is added to the file `log`.
+    /// Starts `command` and appends its output to the file `log`.
     pub(crate) fn start(
         name: impl Into<String>,
         command: &mut Command,
@@ -57,14 +56,13 @@ impl Process {
         Ok(Self { name, child, last_signal: Signal::KILL, log })
     }
 
-    /// The same process, to be ended by `signal` because it leaves something behind when killed.
+    /// Sets the signal sent on drop, for a process that leaks resources if it is killed.
     pub(crate) fn ended_by(mut self, signal: Signal) -> Self {
         self.last_signal = signal;
         self
     }
 
-    /// Returns when a GET of `path` at `server` is answered 2xx, and fails with its log when the
-    /// process ends or takes too long.
+    /// Waits until a GET of `path` returns 2xx. Fails with the log if the process exits or times out.
     pub(crate) async fn wait_ready(
         &mut self,
         server: SocketAddr,
@@ -73,7 +71,7 @@ impl Process {
         self.wait_answer(async || http::call(server, "GET", path, None).await.map(drop)).await
     }
 
-    /// The same for a server that is asked in another way: `ask` fails as long as it is not ready.
+    /// Waits until `ask` succeeds. Fails with the log if the process exits or times out.
     pub(crate) async fn wait_answer(
         &mut self,
         ask: impl AsyncFn() -> anyhow::Result<()>,
@@ -92,24 +90,24 @@ impl Process {
         }
     }
 
-    /// Processor time that it has used, to the clock tick.
+    /// Returns the CPU time used, to the clock tick.
     pub(crate) fn cpu(&self) -> anyhow::Result<Duration> {
         self.cpu_ticks().map(tree::time_of)
     }
 
-    /// Memory that it has in RAM, in bytes, without what descends from it.
+    /// Returns the resident memory, without that of descendants.
     pub(crate) fn resident_bytes(&self) -> anyhow::Result<u64> {
         self.memory_bytes("VmRSS")
     }
 
-    /// The most that this has been since its start, or since [`Self::forget_peak`].
+    /// Returns the peak resident memory since the start or [`Self::forget_peak`].
     pub(crate) fn peak_bytes(&self) -> anyhow::Result<u64> {
         self.memory_bytes("VmHWM")
     }
 
-    /// Has the peak of its memory counted from now on.
+    /// Resets the peak resident memory.
     pub(crate) fn forget_peak(&self) -> anyhow::Result<()> {
-        /// What the kernel takes for that (`proc_pid_clear_refs(5)`).
+        /// The reset command of `proc_pid_clear_refs(5)`.
         const PEAK: &str = "5";
         let forgotten = fs::write(self.place("clear_refs"), PEAK);
         forgotten.with_context(|| format!("cannot watch the memory of {}", self.name))
@@ -125,14 +123,12 @@ impl Process {
         Path::new("/proc").join(self.child.id().to_string()).join(file)
     }
 
-    /// Memory that it and all that descend from it have in RAM, in bytes. What several processes
-    /// share is divided among them.
+    /// Returns the resident memory with that of descendants. Shared pages are split among their users.
     pub(crate) fn tree_bytes(&self) -> anyhow::Result<u64> {
         tree::resident_bytes(self.child.id()).with_context(|| format!("memory of {}", self.name))
     }
 
-    /// Returns when it has done what it left for later, so that this is neither missed where it
-    /// is measured nor paid for by what is measured next.
+    /// Waits until background work ends, so that its cost counts for this measurement and not the next.
     pub(crate) async fn wait_rest(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         let (mut quiet_windows, mut ticks) = (0, self.cpu_ticks()?);
@@ -148,13 +144,13 @@ impl Process {
         Ok(())
     }
 
-    /// Kills it and waits for its end, as a crash would.
+    /// Kills the process, as a crash would, and reaps it.
     pub(crate) fn kill(&mut self) -> io::Result<()> {
         self.child.kill()?;
         self.child.wait().map(drop)
     }
 
-    /// The end of what it has said.
+    /// Returns the tail of the log.
     fn log_end(&self) -> String {
         let read = || -> io::Result<String> {
             let mut file = File::open(&self.log)?;
@@ -168,14 +164,13 @@ impl Process {
     }
 
     fn cpu_ticks(&self) -> anyhow::Result<u64> {
-        // A child that has ended and was not waited for still has its pid, so that this is never
-        // another process.
+        // An unreaped child keeps its pid, so this never reads another process.
         tree::cpu_ticks(self.child.id()).with_context(|| format!("cannot watch {}", self.name))
     }
 
-    /// Ends it as it was said, and kills it where it does not.
+    /// Sends the stop signal, and kills the process if it does not exit in time.
     fn end(&mut self) -> io::Result<()> {
-        // Once it was waited for, its pid may be another's.
+        // The pid of a reaped child may have been reused.
         if self.child.try_wait()?.is_some() {
             return Ok(());
         }
@@ -201,7 +196,7 @@ impl Drop for Process {
     }
 }
 
-/// A field of `/proc/[pid]/status` that tells of memory.
+/// Parses a memory field of `/proc/[pid]/status`.
 fn bytes_in(status: &str, field: &str) -> Option<u64> {
     let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
     let kilobytes: u64 = value.trim().strip_suffix("kB")?.trim().parse().ok()?;

@@ -1,4 +1,4 @@
-//! One region: its process, where it is asked, and what it says of itself.
+//! Runs one region's process and queries its status.
 
 use std::env;
 use std::fs;
@@ -18,7 +18,7 @@ use crate::binary::Binary;
 use crate::http::{self, Connection};
 use crate::tether::{Session, Tether};
 
-/// How long layers may wait until they are moved into the state file.
+/// The timeout for materializing layers.
 const MATERIALIZE_TIME_MAX: Duration = Duration::from_mins(10);
 
 /// A running region.
@@ -30,7 +30,6 @@ pub(crate) struct Region {
     pub(crate) admin: SocketAddr,
     /// Its process.
     pub(crate) process: Process,
-    /// Where it keeps its data.
     pub(crate) data_dir: PathBuf,
     name: String,
     binary: PathBuf,
@@ -39,15 +38,14 @@ pub(crate) struct Region {
     session: Session,
 }
 
-/// A link to another region, as far as it matters here.
+/// The status of a link to another region.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Link {
     /// The region at its other end.
     pub(crate) peer: String,
     /// `up`, `lagging`, `paused`, `down` or `needs_snapshot`.
     pub(crate) state: String,
-    /// For how long this region has not shown all that the other had written; unknown before it was
-    /// heard.
+    /// This region's lag behind the peer. `None` before first contact.
     pub(crate) inbound_lag_ms: Option<f64>,
 }
 
@@ -90,19 +88,18 @@ impl Region {
         })
     }
 
-    /// Returns when it takes requests.
+    /// Waits until the region accepts requests.
     pub(crate) async fn wait_ready(&mut self) -> anyhow::Result<()> {
         self.process.wait_ready(self.api, "/readyz").await
     }
 
-    /// Kills it as it stands and starts it again on the same data.
+    /// Kills the region and restarts it on the same data.
     pub(crate) async fn crash_and_start(&mut self) -> anyhow::Result<()> {
         self.process.kill()?;
         self.start_again().await.map(drop)
     }
 
-    /// Starts it on the same data once it was killed. Returns how long it took until it takes
-    /// requests.
+    /// Restarts a killed region on the same data. Returns the time until it is ready.
     pub(crate) async fn start_again(&mut self) -> anyhow::Result<Duration> {
         let started = Instant::now();
         let mut command = serve(&self.binary, &self.settings_file, self.session)?;
@@ -111,25 +108,24 @@ impl Region {
         Ok(started.elapsed())
     }
 
-    /// Its name.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    /// How far it has come.
+    /// Fetches the version vector.
     pub(crate) async fn vector(&self) -> anyhow::Result<VersionVector> {
         let shown = http::call(self.api, "GET", "/v1/region", None).await?;
         let shown: Shown = serde_json::from_value(shown).context("no version vector")?;
         Ok(shown.version_vector)
     }
 
-    /// One of its metrics, by name and labels as `/metrics` writes them.
+    /// Fetches one metric by its name and labels, spelled as in `/metrics`.
     pub(crate) async fn metric(&self, series: &str) -> anyhow::Result<u64> {
         let value = value_of(series, &self.metrics().await?);
         value.with_context(|| format!("{} has no metric {series}", self.name))
     }
 
-    /// What it counts, in Prometheus' text format.
+    /// Fetches all metrics in the Prometheus text format.
     pub(crate) async fn metrics(&self) -> anyhow::Result<String> {
         let mut connection = Connection::open(self.admin).await?;
         let request = http::request(self.admin, "GET", "/metrics", None);
@@ -138,13 +134,13 @@ impl Region {
         Ok(str::from_utf8(answer.body())?.to_owned())
     }
 
-    /// How many layers it has moved into its state file since it was started.
+    /// Returns the number of layers materialized since the start.
     pub(crate) async fn layers_moved(&self) -> anyhow::Result<u64> {
         self.metric("tombolo_materialize_duration_seconds_count").await
     }
 
-    /// Returns when no more than so many layers wait to be moved into its state file, the one that is
-    /// written to aside. Unlike a process at rest, this cannot be mistaken on a busy machine.
+    /// Waits until at most `waiting_max` sealed layers remain. Unlike waiting for an idle process, this is
+    /// reliable on a busy machine.
     pub(crate) async fn wait_materialized(&self, waiting_max: u64) -> anyhow::Result<()> {
         let started = Instant::now();
         while self.metric("tombolo_overlay_layers").await? > 1 + waiting_max {
@@ -156,14 +152,12 @@ impl Region {
         Ok(())
     }
 
-    /// Its links to the other regions.
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<Link>> {
         let shown = http::call(self.admin, "GET", "/v1/links", None).await?;
         let shown: Links = serde_json::from_value(shown).context("no links")?;
         Ok(shown.links)
     }
 
-    /// Its link to `peer`.
     pub(crate) async fn link(&self, peer: &str) -> anyhow::Result<Link> {
         let links = self.links().await?;
         let link = links.into_iter().find(|link| link.peer == peer);
@@ -183,15 +177,15 @@ fn without_defaults(settings: &Settings) -> anyhow::Result<String> {
     Ok(file.to_string())
 }
 
-/// The value of a metric in the text that Prometheus reads.
+/// Finds a metric's value in Prometheus text.
 fn value_of(series: &str, metrics: &str) -> Option<u64> {
     metrics.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
 }
 
-/// The command that serves a region, untouched by settings in this process's environment.
+/// Builds the `serve` command, without inheriting settings from the environment.
 fn serve(binary: &Path, settings_file: &Path, session: Session) -> anyhow::Result<Command> {
     let mut command = Tether::kill(session).command(binary)?;
-    // What is measured may be a script that starts the region, and ends before it.
+    // The binary may be a wrapper script that exits before the region does.
     command.arg("serve").arg("--end-with-parent").arg("--config").arg(settings_file);
     for (name, _) in env::vars_os() {
         if name.to_string_lossy().starts_with("TOMBOLO__") {

@@ -1,7 +1,6 @@
-//! A process with all that descend from it: what they have used and what they hold.
+//! Reads the CPU time and memory of a process tree from `/proc`.
 //!
-//! Read from `/proc`, where processes come and go while it is read. Who has ended is left out; the
-//! processor time of those who were waited for stands with whoever waited.
+//! Processes that exit meanwhile are skipped. A reaped child's CPU time counts for its parent.
 
 use std::fs;
 use std::io;
@@ -10,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 
-/// The processes below `root`, and itself, in no order that means anything.
+/// Lists `root` and its descendants, in no particular order.
 fn pids(root: u32) -> io::Result<Vec<u32>> {
     let mut pids = vec![root];
     let mut looked_at = 0;
@@ -29,18 +28,18 @@ fn pids(root: u32) -> io::Result<Vec<u32>> {
     Ok(pids)
 }
 
-/// Processor time that this process has used, to the clock tick.
+/// Returns this process's CPU time, to the clock tick.
 pub(crate) fn own_cpu() -> anyhow::Result<Duration> {
     let stat = fs::read_to_string("/proc/self/stat").context("cannot watch this process")?;
     cpu_ticks_in(&stat).map(time_of).context("no processor time of this process")
 }
 
-/// How long so many clock ticks are.
+/// Converts clock ticks to a duration.
 pub(super) fn time_of(ticks: u64) -> Duration {
     Duration::from_millis(ticks * 1_000 / rustix::param::clock_ticks_per_second().max(1))
 }
 
-/// Processor time of the tree, in clock ticks.
+/// Returns the tree's CPU time in clock ticks.
 pub(super) fn cpu_ticks(root: u32) -> anyhow::Result<u64> {
     let mut ticks = 0;
     for pid in pids(root)? {
@@ -52,7 +51,7 @@ pub(super) fn cpu_ticks(root: u32) -> anyhow::Result<u64> {
     Ok(ticks)
 }
 
-/// Memory that the tree has in RAM, in bytes; what several of its processes share counts once.
+/// Returns the tree's resident memory. Shared pages count once.
 pub(super) fn resident_bytes(root: u32) -> anyhow::Result<u64> {
     let mut bytes = 0;
     for pid in pids(root)? {
@@ -60,7 +59,7 @@ pub(super) fn resident_bytes(root: u32) -> anyhow::Result<u64> {
         let Some(shares) = unless_ended(shares).context("cannot see the memory of others")? else {
             continue;
         };
-        // Empty for a process that has ended and was not waited for.
+        // The file is empty for a zombie process.
         bytes += proportional_bytes_in(&shares).unwrap_or(0);
     }
     if bytes == 0 {
@@ -73,7 +72,7 @@ fn place(pid: u32) -> PathBuf {
     PathBuf::from("/proc").join(pid.to_string())
 }
 
-/// Nothing where the process has ended before or while it was read.
+/// Returns `None` if the read failed because the process has exited.
 fn unless_ended<T>(read: io::Result<T>) -> io::Result<Option<T>> {
     /// `ESRCH`, which has no kind of its own.
     const NO_SUCH_PROCESS: i32 = rustix::io::Errno::SRCH.raw_os_error();
@@ -85,8 +84,8 @@ fn unless_ended<T>(read: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// User and system time in `/proc/[pid]/stat`, its own and that of children it has waited for:
-/// fields 14 to 17, counted behind the name, which may hold anything.
+/// Sums the user and system time of a process and its reaped children: fields 14 to 17 of `/proc/[pid]/stat`.
+/// Counting starts after the name, which may contain any character.
 fn cpu_ticks_in(stat: &str) -> Option<u64> {
     let (_, behind_name) = stat.rsplit_once(')')?;
     let fields = behind_name.split_ascii_whitespace().skip(11).take(4);
@@ -94,7 +93,7 @@ fn cpu_ticks_in(stat: &str) -> Option<u64> {
     ticks.filter(|ticks| ticks.len() == 4).map(|ticks| ticks.iter().sum())
 }
 
-/// `Pss` in `/proc/[pid]/smaps_rollup`: of each page the part that falls to this process.
+/// Parses the proportional set size in `/proc/[pid]/smaps_rollup`.
 fn proportional_bytes_in(shares: &str) -> Option<u64> {
     let line = shares.lines().find_map(|line| line.strip_prefix("Pss:"))?;
     let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
@@ -125,7 +124,7 @@ mod tests {
 
     #[test]
     fn a_tree_has_children_of_children_and_forgets_nobody_who_was_waited_for() {
-        // A child that works, a grandchild that waits for the end of its input.
+        // A child uses CPU time, and a grandchild waits for the end of its input.
         let script = "i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done & wait; \
                       (cat; :) <&3 & echo ready; wait";
         let mut command = Command::new("sh");

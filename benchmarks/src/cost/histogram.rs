@@ -1,20 +1,19 @@
-//! A histogram as `/metrics` tells it: counts by upper bound, in the text format of Prometheus.
+//! Parses histograms in the Prometheus text format.
 
 use anyhow::Context as _;
 
 use crate::report::quotient;
 
-/// What a metric held, or what came to it between two looks, in its own unit.
+/// A scraped histogram, or the difference of two scrapes, in the metric's unit.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Histogram {
-    /// Upper bounds, ascending, with how many lay within each; the last is infinite.
+    /// Ascending upper bounds with cumulative counts. The last bound is infinite.
     within: Vec<(f64, u64)>,
     sum: f64,
 }
 
 impl Histogram {
-    /// The histogram `metric` on a `page`, of the one `label` that is given, such as `step="parse"`,
-    /// or without any.
+    /// Finds `metric` in `page`, with an optional `label` such as `step="parse"`.
     pub(super) fn read(page: &str, metric: &str, label: Option<&str>) -> anyhow::Result<Self> {
         let (labels, comma) = label.map_or(("", ""), |label| (label, ","));
         let bucket = format!("{metric}_bucket{{{labels}{comma}le=\"");
@@ -32,25 +31,23 @@ impl Histogram {
         Ok(Self { within, sum: sum.parse()? })
     }
 
-    /// What came to it since it was as it was `before`.
+    /// Returns the observations added since `before`.
     pub(super) fn since(&self, before: &Self) -> Self {
         let pairs = self.within.iter().zip(&before.within);
         let within = pairs.map(|((bound, count), (_, before))| (*bound, count - before)).collect();
         Self { within, sum: self.sum - before.sum }
     }
 
-    /// How many there were.
     pub(super) fn count(&self) -> u64 {
         self.within.last().map_or(0, |(_, count)| *count)
     }
 
-    /// Exact, unlike the quantiles; 0 of none.
+    /// Returns the exact mean, or 0 if the histogram is empty.
     pub(super) fn mean(&self) -> f64 {
         self.sum * quotient(1, self.count())
     }
 
-    /// Estimated as Prometheus does: as if what lies between two bounds were spread evenly. Past the
-    /// last finite bound it is that bound.
+    /// Estimates a quantile by linear interpolation, as Prometheus does, up to the last finite bound.
     pub(super) fn quantile(&self, quantile: f64) -> f64 {
         let rank = quantile * quotient(self.count(), 1);
         let (mut lower, mut below) = (0.0, 0);

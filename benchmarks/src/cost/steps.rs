@@ -1,15 +1,15 @@
-//! The steps of a write as the region counts them, and what is left of the time that clients saw.
+//! Compares the region's step times with the latency that clients saw.
 
 use super::histogram::Histogram;
 use crate::cluster::Region;
 use crate::report::{Percentiles, Table, quotient, whole};
 
-/// In the order in which a write takes them: together they are its whole time in the region.
+/// The steps of a write, in order. They add up to its time in the region.
 const STEPS: [&str; 5] = ["parse", "mailbox", "decide", "journal", "reply"];
 /// The step in which a write waits for the disk.
 const JOURNAL: &str = "journal";
 
-/// What a region has counted.
+/// A region's write metrics.
 #[derive(Debug)]
 pub(super) struct Counted {
     /// In seconds, one for each of [`STEPS`].
@@ -21,7 +21,7 @@ pub(super) struct Counted {
 }
 
 impl Counted {
-    /// Since `region` started.
+    /// Scrapes the totals since `region` started.
     pub(super) async fn now(region: &Region) -> anyhow::Result<Self> {
         let page = &region.metrics().await?;
         let step = |step: &&str| {
@@ -35,7 +35,7 @@ impl Counted {
         })
     }
 
-    /// What it has counted since `before`.
+    /// Returns the observations added since `before`.
     pub(super) fn since(&self, before: &Self) -> Self {
         let steps = self.steps.iter().zip(&before.steps);
         Self {
@@ -46,7 +46,7 @@ impl Counted {
     }
 }
 
-/// The same beside the clients' time to the answer.
+/// The write metrics with the clients' latency.
 #[derive(Debug)]
 pub(super) struct Steps {
     counted: Counted,
@@ -55,20 +55,19 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    /// Those of a load whose answers took so long.
     pub(super) fn new(counted: Counted, latency_ns: &hdrhistogram::Histogram<u64>) -> Self {
         let answer_mean_us = latency_ns.mean() / 1_000.0;
         Self { counted, answer: Percentiles::of_ns(latency_ns), answer_mean_us }
     }
 
-    /// What has to be known to read the table.
+    /// Returns the table's caption.
     pub(super) fn text(&self) -> String {
         let writes = whole(quotient(self.answer.count, 1));
         let group = self.counted.group.mean();
         format!("{writes} writes; in the mean {group:.1} shared an fdatasync")
     }
 
-    /// A row for each step, what is in none of them, and the whole.
+    /// Builds a table with a row per step, the remainder and the total.
     pub(super) fn table(&self) -> Table {
         let columns = [("mean µs", 1), ("share %", 1), ("p50 µs", 0), ("p99 µs", 0)];
         let mut table = Table::new("", columns);
@@ -100,7 +99,7 @@ mod tests {
     use super::*;
     use crate::load;
 
-    /// So many writes that all took as long.
+    /// Builds a histogram of `count` equal observations.
     fn histogram(seconds: f64, count: u64) -> Histogram {
         let sum = seconds * f64::from(u32::try_from(count).unwrap());
         let page =

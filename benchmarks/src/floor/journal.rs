@@ -1,7 +1,6 @@
-//! A journal and nothing else: one thread that takes what has gathered, writes it with one write
-//! and makes it durable with one fdatasync, while the next gathers.
+//! The floor's journal commits in groups, each with one write and one fdatasync, on one thread.
 //!
-//! It is never read. At the end of its file it begins again at the start.
+//! The file is never read. Writing wraps around at its end.
 
 use std::fs::File;
 use std::io;
@@ -16,13 +15,12 @@ use tokio::sync::oneshot;
 
 use crate::disk;
 
-/// More than any load here has connections, so that none is turned away.
+/// The queue's capacity, which exceeds the connections of any load.
 const WAITING_MAX: usize = 4 << 10;
-/// As much as one group may write.
 const GROUP_BYTES_MAX: usize = 4 << 20;
 const FILE_BYTES: u64 = 64 << 20;
 
-/// Where records are handed in. Cloning shares it.
+/// A shared handle to the journal thread.
 #[derive(Debug, Clone)]
 pub(super) struct Journal {
     records: SyncSender<Record>,
@@ -41,12 +39,12 @@ impl Journal {
         let file = file.with_context(|| format!("cannot fill {}", path.display()))?;
         let (records, waiting) = sync_channel(WAITING_MAX);
         let thread = thread::Builder::new().name("journal".to_owned());
-        // It ends when the last sender is gone, or with the disk; then nothing is durable any more.
+        // The thread ends with the last sender or on a disk error. Later appends then fail.
         thread.spawn(move || drop(write(&file, &waiting)))?;
         Ok(Self { records })
     }
 
-    /// Whether `bytes` are durable; not if too much waits or the disk has failed.
+    /// Returns true once `bytes` are durable, or false if the queue is full or the disk has failed.
     pub(super) async fn append(&self, bytes: Bytes) -> bool {
         let (durable, is_durable) = oneshot::channel();
         self.records.try_send(Record { bytes, durable }).is_ok() && is_durable.await.is_ok()

@@ -1,4 +1,4 @@
-//! A region that is killed while it is written to, and started again.
+//! Kills a region under load and measures its restart.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -9,17 +9,17 @@ use tokio::time::sleep;
 use crate::cluster::Region;
 use crate::load::{Client, Language, Load};
 
-/// How a region came back.
+/// The cost of a restart.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Restart {
-    /// From its start until it was ready.
+    /// The time from start to readiness.
     pub(super) took: Duration,
-    /// Processor time that it used for that.
+    /// The CPU time used until then.
     pub(super) cpu: Duration,
 }
 
-/// Kills `region` after so much `time` of a `load` that lasts until then, and starts it again.
-/// Fails unless the last writes that each connection was acknowledged are there then.
+/// Kills `region` after `time` under `load` and restarts it. Fails unless each connection's last acknowledged
+/// writes survive.
 pub(super) async fn restart(
     region: &mut Region,
     load: &Load,

@@ -1,4 +1,4 @@
-//! What was seen of a region with so many items, and what is wanted of it.
+//! Reports the measurements and goals for each item count.
 
 use std::time::Duration;
 
@@ -8,36 +8,35 @@ use crate::load::{KEY_BYTES, VALUE_BYTES};
 use crate::report::{Report, Table, Wanted, median, quotient, whole};
 use crate::turn::{self, Turn};
 
-/// The number of items about which the goals for memory, disk and restarts are.
+/// The item count of the memory, disk and restart goals.
 pub(super) const ITEMS_OF_ROOM: u32 = 1_000_000;
-/// That about which the goal for speed is, and the one beside which it is measured.
+/// The item counts of the speed goal and of its baseline.
 pub(super) const ITEMS_OF_SPEED: u32 = 10_000_000;
 const ITEMS_BESIDE: u32 = 10_000;
 
-/// See the module.
+/// The measurements at one item count.
 #[derive(Debug)]
 pub(super) struct Size {
     items: u32,
-    /// What its data took at rest, before the turns.
+    /// Disk use when idle, before the trials.
     disk_bytes: u64,
-    /// The most that it had in RAM at rest.
+    /// The highest resident memory when idle.
     resident_bytes: u64,
     pub(super) puts: Vec<Turn>,
-    /// Those of the region that stays small, each taken after the one at the same place.
+    /// The small region's trials, paired with `puts` by index.
     pub(super) puts_of_small: Vec<Turn>,
     pub(super) gets: Vec<Turn>,
-    /// Each after a SIGKILL.
+    /// Restarts after SIGKILL.
     pub(super) restarts: Vec<Restart>,
 }
 
 impl Size {
-    /// One without turns.
     pub(super) fn new(items: u32, disk_bytes: u64) -> Self {
         let (puts, puts_of_small, gets, restarts) = Default::default();
         Self { items, disk_bytes, resident_bytes: 0, puts, puts_of_small, gets, restarts }
     }
 
-    /// Takes in what it had in RAM at some time.
+    /// Records a sample of resident memory.
     pub(super) fn saw_memory(&mut self, resident_bytes: u64) {
         self.resident_bytes = self.resident_bytes.max(resident_bytes);
     }
@@ -46,7 +45,7 @@ impl Size {
         format!("{} items", whole(self.items.into()))
     }
 
-    /// PUTs a second ÷ those of the small region, in each round.
+    /// Returns each round's PUT rate relative to the small region's.
     fn over_small(&self) -> Vec<f64> {
         let pairs = self.puts.iter().zip(&self.puts_of_small);
         pairs.map(|(own, small)| own.per_second / small.per_second.max(f64::EPSILON)).collect()
@@ -56,7 +55,7 @@ impl Size {
         quotient(self.resident_bytes, 1 << 20)
     }
 
-    /// The disk used ÷ all keys and values.
+    /// Returns the ratio of disk use to the size of all keys and values.
     fn disk_over_data(&self) -> f64 {
         quotient(self.disk_bytes, u64::from(self.items) * (KEY_BYTES + VALUE_BYTES) as u64)
     }
@@ -66,12 +65,12 @@ impl Size {
     }
 }
 
-/// The median of a figure, where anything was seen.
+/// Returns the median of a figure, or `None` without samples.
 fn middle<T>(seen: &[T], figure: impl Fn(&T) -> f64) -> Option<f64> {
     (!seen.is_empty()).then(|| median(seen.iter().map(figure)))
 }
 
-/// Adds what was seen of all sizes, from the smallest on.
+/// Adds all sizes to the report, smallest first.
 pub(super) fn tell(sizes: &[Size], options: &Options, report: &mut Report) -> anyhow::Result<()> {
     let Options { updates, seconds, warm_up_seconds, rounds, .. } = options;
     let text = format!(
@@ -134,7 +133,7 @@ fn room(sizes: &[Size]) -> Table {
     table
 }
 
-/// Says what is wanted, of the sizes that goals are about.
+/// Adds the goals of the sizes that have any.
 fn want(sizes: &[Size], updates: u32, report: &mut Report) {
     let smallest = sizes.first().filter(|size| size.items == ITEMS_BESIDE);
     let large = sizes.iter().find(|size| size.items == ITEMS_OF_SPEED);
@@ -165,7 +164,7 @@ mod tests {
         Turn { per_second, latency_ns: load::histogram().unwrap(), cpu_us: 1.0 }
     }
 
-    /// A size with turns of so many PUTs a second, each beside one of the small region.
+    /// Builds a size from pairs of PUT rates: its own and the small region's.
     fn size(items: u32, puts: &[(f64, f64)]) -> Size {
         let mut size = Size::new(items, 3 * u64::from(items) * 108);
         for (own, small) in puts {

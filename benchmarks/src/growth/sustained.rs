@@ -1,9 +1,8 @@
-//! A turn of writes with all that they cost.
+//! Measures sustained writes, including the cost of materializing them.
 //!
-//! A region gathers what is written in a layer, and moves the layer to its state file when it is full.
-//! That costs more the more items there are, and comes once in some seconds, so that a short turn has
-//! one in it or has none by chance. A turn here ends when a layer has been moved, and the next one
-//! begins there. Clients pause while the region has more to move than it should, and that counts too.
+//! A region materializes a layer every few seconds, at a cost that grows with the item count. A short trial
+//! would include that only by chance, so each trial here runs from one materialization to another. Clients
+//! pause while too many layers wait, and the pauses count.
 
 use std::time::Duration;
 
@@ -15,13 +14,12 @@ use crate::load::{self, Extent, Load};
 use crate::report::{per_second, quotient};
 use crate::turn::Turn;
 
-/// For how long is written before the region is looked at.
+/// The load between two checks of the region.
 const PART: Extent = Extent::Time { warm_up: Duration::ZERO, measured: Duration::from_secs(1) };
-/// How much longer than planned a turn may take until a layer has been moved.
+/// The extra time that a trial may wait for a materialization.
 const GRACE: Duration = Duration::from_mins(5);
 
-/// Writes for at least `time_min`, and then until a layer has been moved and none waits for that. Each
-/// part of it is a `load` of its own.
+/// Writes for at least `time_min`, then until a layer is materialized and none waits.
 pub(super) async fn take(
     region: &Region,
     time_min: Duration,

@@ -1,5 +1,4 @@
-//! How a region comes back: watched from the healing of its links until it shows all that the others
-//! had written by then. First the regions have to find each other, then the backlog drains.
+//! Measures a region's recovery after its links heal: it reconnects, then drains its backlog.
 
 use std::time::Duration;
 
@@ -11,49 +10,49 @@ use super::{AWAY, others};
 use crate::cluster::{Cluster, Distance, Region, VersionVector};
 use crate::report::{Table, per_second, quotient};
 
-/// How long it may take.
+/// The timeout of the recovery.
 const TIME_MAX: Duration = Duration::from_mins(10);
-/// How often the region is asked how far it has come.
+/// The interval between polls of the region's vector.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How often memory and disk are looked at meanwhile.
+/// The interval between samples of memory and disk.
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
 
-/// The backlog has begun to drain when more than one change of so many is shown. What clients wrote in
-/// the third region may arrive before.
+/// The drain has begun once more than one in this many changes is applied. Writes from the third region may
+/// arrive earlier.
 const BEGINNING: u64 = 100;
 
 /// A backlog that has begun to drain.
 #[derive(Debug)]
 pub(super) struct Backlog {
-    /// What the others had when the links were healed.
+    /// The first region's vector when the links healed.
     target: VersionVector,
-    /// What the region lacked then.
+    /// The number of changes missing then.
     changes: u64,
     healed: Instant,
     carried_before: u64,
-    /// When it was last seen not to have begun, and what was left of it.
+    /// The last poll before the drain began. `rest` is the backlog at that poll.
     silent_until: Instant,
     rest: u64,
 }
 
-/// What came of it.
+/// The figures of a finished drain.
 #[derive(Debug)]
 pub(super) struct Drain {
-    /// What it lacked when its links were healed.
+    /// The number of changes missing when the links healed.
     changes: u64,
-    /// From then until its backlog began to drain: the regions have to find each other first.
+    /// The time spent reconnecting before the drain began.
     silence: Duration,
-    /// What it still lacked then.
+    /// The number of changes missing when the drain began.
     rest: u64,
-    /// From then until it showed all of it.
+    /// The duration of the drain.
     time: Duration,
-    /// Between it and the others from the healing on, whatever else they said included.
+    /// All traffic with the other regions since the links healed.
     carried_bytes: u64,
 }
 
 impl Backlog {
-    /// Heals the links of the region that is away, and returns when its backlog has begun to drain.
-    /// Fails where it lacks fewer than `changes_min`: then they were not cut.
+    /// Heals the links and waits until the drain begins. Fails if fewer than `changes_min` changes are
+    /// missing, since the cut then did not hold.
     pub(super) async fn begin(
         cluster: &Cluster,
         distance: &Distance,
@@ -86,7 +85,7 @@ impl Backlog {
         }
     }
 
-    /// Watches it until all of it is shown.
+    /// Waits until the whole backlog is applied.
     pub(super) async fn drain(
         self,
         cluster: &Cluster,
@@ -117,12 +116,11 @@ impl Backlog {
 }
 
 impl Drain {
-    /// Changes a second, once it had begun.
+    /// Returns the drain rate in changes a second.
     pub(super) fn per_second(&self) -> f64 {
         per_second(self.rest, self.time)
     }
 
-    /// All of it, in a row.
     pub(super) fn table(&self) -> Table {
         let columns = [
             ("changes lacked", 0),
@@ -141,8 +139,7 @@ impl Drain {
     }
 }
 
-/// Fails unless all regions hold the same, and the one that was cut off has taken in every change of
-/// the others by itself, from their logs. Meant for when they show the same changes.
+/// Fails unless digests match and the recovery used only the log. The regions must have converged.
 pub(super) async fn check(cluster: &Cluster) -> anyhow::Result<String> {
     cluster.check_digests().await?;
     let away = away(cluster)?;
@@ -167,12 +164,12 @@ fn away(cluster: &Cluster) -> anyhow::Result<&Region> {
     found.context("the region that is away is none of the cluster")
 }
 
-/// Bytes between the region that is away and all others, so far.
+/// Returns the bytes exchanged between the isolated region and all others.
 fn carried_bytes(distance: &Distance) -> anyhow::Result<u64> {
     others().map(|other| distance.carried_bytes(AWAY, other)).sum()
 }
 
-/// How many changes are in `one` and not in `other`.
+/// Counts the changes in `one` that `other` lacks.
 fn lacking(one: &VersionVector, other: &VersionVector) -> u64 {
     let lacking = |(replica, sequence): (&String, &u64)| {
         sequence.saturating_sub(other.get(replica).copied().unwrap_or(0))

@@ -1,8 +1,7 @@
-//! Clients of all regions that write and read at a fixed rate, whatever else happens.
+//! Foreground clients write and read in all regions at a fixed rate.
 //!
-//! They wait for nobody: a request's time is counted from when it was due (see [`Arrivals`]). Each
-//! region's clients write items of their own, so that nothing conflicts, and read those that the
-//! backlog is about.
+//! Latency counts from a request's due time (see [`Arrivals`]). Each region's clients write their own items,
+//! so nothing conflicts. They read the items that the backlog changes.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -18,17 +17,15 @@ use crate::cluster::Cluster;
 use crate::load::{self, Client, Key, Language, Stamp};
 use crate::report::{Percentiles, Report, Table, Times, Wanted};
 
-/// How many requests of one kind may be on their way to one region at once. Reads have clients of
-/// their own, so that none waits for one that still waits for a write.
+/// The concurrent requests per kind and region. Reads have their own clients, so writes never block them.
 const CLIENTS: usize = 64;
 /// Items that the clients of one region write.
 const OWN_KEYS: u32 = 10_000;
-/// Whose numbers no client of a [`load::Load`] has.
+/// The first client number, above those of any [`load::Load`].
 const FIRST_AUTHOR: u32 = 5_000;
-/// So many times as long the slowest of 100 requests may take while the backlog drains.
+/// The factor by which p99 may grow during the drain.
 const GROWTH_MAX: f64 = 2.0;
 
-/// What clients ask for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Write,
@@ -37,28 +34,27 @@ enum Kind {
 
 const KINDS: [Kind; 2] = [Kind::Write, Kind::Read];
 
-/// See the module.
+/// The foreground clients of all regions.
 #[derive(Debug)]
 pub(super) struct Foreground {
     regions: Vec<SocketAddr>,
-    /// Between two requests in one region.
+    /// The time between two requests in one region.
     interval: Duration,
     stretches: u32,
 }
 
-/// What the clients saw during one stretch: the times of each of [`KINDS`], region by region, in
-/// nanoseconds.
+/// The latencies of one phase in nanoseconds, by region and then by [`KINDS`].
 pub(super) type Stretch = Vec<Histogram<u64>>;
 
 impl Foreground {
-    /// Clients of all regions of `cluster`, which send so many requests a second together.
+    /// Creates clients that send `per_second` requests over all regions together.
     pub(super) fn new(cluster: &Cluster, per_second: u32) -> anyhow::Result<Self> {
         let regions: Vec<_> = cluster.regions.iter().map(|region| region.api).collect();
         let interval = Duration::from_secs(1) * u32::try_from(regions.len())? / per_second;
         Ok(Self { regions, interval, stretches: 0 })
     }
 
-    /// Lets them work for as long as `meanwhile` takes, until all that was due by then is answered.
+    /// Runs the clients until `meanwhile` completes and all due requests are answered.
     pub(super) async fn during<T>(
         &mut self,
         meanwhile: impl Future<Output = anyhow::Result<T>>,
@@ -66,7 +62,7 @@ impl Foreground {
         let (mut clients, mut begun) = (JoinSet::new(), Vec::new());
         for (server, region) in self.regions.iter().zip(0..) {
             for (kind, turn) in KINDS.into_iter().zip(0..) {
-                // Reads and writes take turns.
+                // Reads and writes alternate.
                 let arrivals = (self.interval * 2, self.interval * turn);
                 let author = Author { kind, region, stretch: self.stretches };
                 begun.push(author.begin(*server, arrivals, &mut clients).await?);
@@ -91,7 +87,7 @@ impl Foreground {
     }
 }
 
-/// The clients that ask one region for one kind of thing in one stretch.
+/// The clients of one request kind, region and phase.
 #[derive(Debug, Clone, Copy)]
 struct Author {
     kind: Kind,
@@ -99,11 +95,11 @@ struct Author {
     stretch: u32,
 }
 
-/// What the clients of one author share: what is due, and the times that it took.
+/// The schedule and the latencies that a client group shares.
 type Shared = (Rc<Arrivals>, Rc<RefCell<Histogram<u64>>>);
 
 impl Author {
-    /// Connects to `server` and has clients ask it, once every `interval` after an `offset`.
+    /// Connects to `server` and sends one request per `interval`, after `offset`.
     async fn begin(
         self,
         server: SocketAddr,
@@ -137,7 +133,7 @@ impl Author {
         Ok(())
     }
 
-    /// One of its own, and the number of this write.
+    /// Returns the key and the number of the group's `nth` write.
     fn written(self, nth: u64) -> anyhow::Result<(Key, Stamp)> {
         let place = u32::try_from(nth % u64::from(OWN_KEYS))?;
         let before = Stamp::before(self.stretch, FIRST_AUTHOR + self.region);
@@ -145,15 +141,14 @@ impl Author {
     }
 }
 
-/// One of the items that are there from the start, all over the table.
+/// Picks a preloaded key. Successive picks spread over the table.
 fn read(nth: u64) -> anyhow::Result<Key> {
-    /// A prime that divides no number of items.
+    /// A prime that does not divide the item count.
     const STEP: u64 = 7_919;
     Ok(Key(u32::try_from(nth * STEP % u64::from(load::KEYS))?))
 }
 
-/// Adds to `report` what they saw before the cut, during it, while the backlog drained and when all was
-/// level again, and what is wanted of that.
+/// Adds the latencies of all four phases, and their goal, to `report`.
 pub(super) fn tell(
     regions: &[&str],
     stretches: &[Stretch; 4],
@@ -178,7 +173,7 @@ pub(super) fn tell(
     }
     let [before, during, draining, after] = all.as_slice() else { bail!("a stretch is missing") };
     table.push("all", row([&before.ns, &during.ns, &draining.ns, &after.ns]));
-    // Whatever else disturbed one of the two must not make the drain look harmless.
+    // Take the lower baseline, so that noise in one cannot make the drain look harmless.
     let [before, draining, after] =
         [before, draining, after].map(|times| Percentiles::of_ns(&times.ns).p99_us);
     let quotient = draining / before.min(after);
@@ -190,7 +185,7 @@ pub(super) fn tell(
     Ok(())
 }
 
-/// p50 and p99 of each stretch, in ms.
+/// Returns p50 and p99 of each phase, in ms.
 fn row(times: [&Histogram<u64>; 4]) -> impl Iterator<Item = f64> {
     times.map(Percentiles::of_ns).into_iter().flat_map(|of| [of.p50_us / 1e3, of.p99_us / 1e3])
 }

@@ -1,5 +1,4 @@
-//! Memory and disk of all regions, at moments of a run, and what a region's being cut off added to the
-//! peak of their memory, which the kernel keeps.
+//! Samples the memory and disk use of all regions, and computes how much a partition raises peak memory.
 
 use std::fmt;
 
@@ -9,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::disk;
 use crate::report::{Report, Table, mebibytes, quotient};
 
-/// Where in a run a sample was taken.
+/// A phase of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// Before the first write.
@@ -22,7 +21,7 @@ pub(super) enum Phase {
     Draining,
 }
 
-/// What one region took at one moment.
+/// One region's resource use at one moment.
 #[derive(Debug, Clone, Copy)]
 struct Taken {
     resident_bytes: u64,
@@ -42,29 +41,28 @@ struct Sample {
 pub(super) struct Samples {
     regions: Vec<&'static str>,
     looks: Vec<Sample>,
-    /// The most memory that each region took in a phase, in bytes.
+    /// Each region's peak memory per phase, in bytes.
     peaks: Vec<(Phase, Vec<u64>)>,
 }
 
 impl Samples {
-    /// None yet, of regions by these names.
     pub(super) fn new(regions: &[&'static str]) -> Self {
         Self { regions: regions.to_vec(), looks: Vec::new(), peaks: Vec::new() }
     }
 
-    /// Begins a phase whose peak is looked for.
+    /// Resets the memory peaks at the start of a phase.
     pub(super) fn begin(cluster: &Cluster) -> anyhow::Result<()> {
         cluster.regions.iter().try_for_each(|region| region.process.forget_peak())
     }
 
-    /// Ends it.
+    /// Records the memory peaks at the end of a phase.
     pub(super) fn end(&mut self, phase: Phase, cluster: &Cluster) -> anyhow::Result<()> {
         let peaks = cluster.regions.iter().map(|region| region.process.peak_bytes());
         self.peaks.push((phase, peaks.collect::<Result<_, _>>()?));
         Ok(())
     }
 
-    /// Takes one of each region, `writes` into its phase.
+    /// Samples every region after `writes` writes of the phase.
     pub(super) fn look(
         &mut self,
         phase: Phase,
@@ -82,12 +80,11 @@ impl Samples {
         Ok(())
     }
 
-    /// Adds all of them to `report`.
     pub(super) fn tell(&self, report: &mut Report) {
         report.push("Memory and disk", &self.growth(), self.table());
     }
 
-    /// Memory and disk in MiB, a row for each sample.
+    /// Builds a table of memory and disk in MiB, with a row per sample.
     fn table(&self) -> Table {
         let columns = |what| self.regions.iter().map(move |region| (format!("{region} {what}"), 0));
         let writes = [("writes".to_owned(), 0)].into_iter();
@@ -103,7 +100,7 @@ impl Samples {
         table
     }
 
-    /// How much memory each region took at most with all linked and with one cut off, in a sentence.
+    /// Describes each region's peak memory before and during the cut.
     fn growth(&self) -> String {
         let growth = self.regions.iter().enumerate().filter_map(|(index, region)| {
             let [linked, away] = self.peaks_of(index)?.map(mebibytes);
@@ -113,7 +110,7 @@ impl Samples {
         format!("memory at its peak, all linked → one cut off: {}", growth.join(", "))
     }
 
-    /// The same of the region that took most, in MiB; no number where nothing was written.
+    /// Returns the largest growth of any region, or NaN if a phase is missing.
     pub(super) fn growth_mebibytes_max(&self) -> f64 {
         let growth = (0..self.regions.len()).filter_map(|index| self.growth_bytes(index)).max();
         let mebibytes = |bytes: i64| {
@@ -122,14 +119,13 @@ impl Samples {
         growth.map_or(f64::NAN, mebibytes)
     }
 
-    /// How much more memory region `index` took at most while one was cut off than when none was.
-    /// Negative where it took less.
+    /// Returns the growth of a region's peak memory during the cut. It may be negative.
     fn growth_bytes(&self, index: usize) -> Option<i64> {
         let [linked, away] = self.peaks_of(index)?.map(i64::try_from);
         Some(away.ok()? - linked.ok()?)
     }
 
-    /// The peaks of region `index` with all linked and with one cut off.
+    /// Returns a region's peaks before and during the cut.
     fn peaks_of(&self, index: usize) -> Option<[u64; 2]> {
         let peak = |phase| {
             let (_, peaks) = self.peaks.iter().find(|(of, _)| *of == phase)?;
@@ -154,7 +150,7 @@ impl fmt::Display for Phase {
 mod tests {
     use super::*;
 
-    /// Phases in which one region took so many MiB when it was looked at, and 50 more in between.
+    /// Builds samples of one region in MiB, with peaks that are 50 MiB higher.
     fn samples(taken: &[(Phase, u64)]) -> Samples {
         let sample = |(phase, mebibytes): &(Phase, u64)| {
             let taken = Taken { resident_bytes: mebibytes << 20, disk_bytes: 7 << 20 };

@@ -1,5 +1,4 @@
-//! What keeps the processors busy while something is measured: where they have no time left, times
-//! are those of processes that wait for one.
+//! Tracks CPU use during a measurement. On a saturated machine, latency is mostly waiting for a processor.
 
 use std::time::Duration;
 
@@ -8,12 +7,12 @@ use tokio::time::Instant;
 use crate::cluster::{self, Cluster};
 use crate::surroundings::Ticks;
 
-/// The share of the processors above which most of what is measured is waiting for them.
+/// The utilization above which the machine counts as saturated.
 const SHARE_MAX: f64 = 0.8;
 const TOO_BUSY: &str = " TOO BUSY: these times are mostly spent waiting for a processor; leave the \
                         machine alone, or take fewer regions or a lower --rate.";
 
-/// A time that is looked at as a whole.
+/// The CPU counters at the start of a measurement.
 #[derive(Debug)]
 pub(super) struct Busy {
     began: Instant,
@@ -23,13 +22,12 @@ pub(super) struct Busy {
 }
 
 impl Busy {
-    /// Begins now.
     pub(super) fn begin(cluster: &Cluster) -> anyhow::Result<Self> {
         let (began, machine) = (Instant::now(), Ticks::now()?);
         Ok(Self { began, machine, regions: regions(cluster)?, own: cluster::own_cpu()? })
     }
 
-    /// Who used how much until now, in a sentence or two.
+    /// Describes the CPU use since the start.
     pub(super) fn told(&self, cluster: &Cluster) -> anyhow::Result<String> {
         let elapsed_s = self.began.elapsed().as_secs_f64();
         let processors = |now: Duration, before| {

@@ -1,5 +1,4 @@
-//! Bare bytes between the same places, over the same relay, at the same time: what the distance, the
-//! relay and a busy machine take by themselves, beside what the store takes.
+//! Sends raw probes over the same relay during the run. They measure the delay without the store.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,17 +11,17 @@ use tokio::time::{Instant, interval};
 
 use crate::cluster::Distance;
 
-/// Time between two of them on one link.
+/// The interval between probes on one link.
 const EVERY: Duration = Duration::from_millis(50);
-/// What is sent sooner is not counted: it waits for the handshake that the relay plays as well.
+/// Earlier probes are ignored, because they wait for the relay's emulated handshake.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
-/// The number of the link and when it was sent, in nanoseconds since the start.
+/// A probe holds its link's number and its send time in nanoseconds since the start.
 const BYTES: usize = 16;
 
-/// Who is told of each that has arrived: from where, to where, after how long.
+/// A callback that receives each probe's source, destination and delay.
 type Tell = dyn Fn(usize, usize, Duration);
 
-/// Sends them between all `names`, for as long as this is waited for.
+/// Sends probes between all `names` until the future is dropped.
 pub(super) async fn send(
     distance: &Distance,
     listener: &TcpListener,

@@ -1,6 +1,6 @@
-//! How far one region is behind another while a link is cut, and while it has no link at all.
+//! Charts a region's lag while one of its links is cut, and while all are.
 //!
-//! Both what can be seen from outside and what the region itself tells, which must be the same.
+//! The chart shows both the observed lag and the lag that the region reports. They should agree.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -18,9 +18,9 @@ use crate::report::chart::{self, Line, Mark};
 
 /// Time between two points of a line.
 const STEP: Duration = Duration::from_millis(100);
-/// Writes a second that are followed: enough for the step, few enough to wait through a cut.
+/// The rate of followed writes: enough for the chart's resolution, and few enough to wait through a cut.
 const FOLLOWED_PER_SECOND: u32 = 50;
-/// What happens, one after the other, and for how many seconds.
+/// The stages in order, with their lengths in seconds.
 const STAGES: [(Stage, u64); 5] = [
     (Stage::Whole, 3),
     (Stage::LinkCut, 6),
@@ -31,18 +31,18 @@ const STAGES: [(Stage, u64); 5] = [
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// All links have contact.
+    /// All links are up.
     Whole,
-    /// The link between the author and the reader has none.
+    /// The link between the author and the reader is cut.
     LinkCut,
-    /// No link of the reader has.
+    /// All links of the reader are cut.
     Away,
 }
 
-/// When a write was acknowledged and when it was shown, since the start.
+/// The times at which a write was acknowledged and became visible, since the start.
 type Shown = (Duration, Duration);
 
-/// Writes `per_second` in all regions and follows those of the first to the second and the third.
+/// Writes in all regions, and follows the first region's writes to the second and third.
 pub(super) async fn run(
     World { cluster, distance, sites, .. }: &World,
     per_second: u32,
@@ -91,7 +91,7 @@ pub(super) async fn run(
     Ok(chart::Course { height: "lag, ms".to_owned(), lines, marks })
 }
 
-/// Cuts and heals links between the regions as the stages say.
+/// Cuts and heals links according to the stages.
 async fn steer(
     cluster: &Cluster,
     distance: &Distance,
@@ -127,7 +127,7 @@ async fn steer(
     Ok(marks)
 }
 
-/// What `reader` tells of its lag behind `author`.
+/// Polls the lag that `reader` reports behind `author`.
 async fn told(
     author: &Region,
     reader: &Region,
@@ -144,7 +144,7 @@ async fn told(
     Ok(points)
 }
 
-/// Step by step, for how long the oldest write that is not shown yet has been acknowledged.
+/// Returns, for each step, the age of the oldest acknowledged write that is not yet visible.
 fn lag(shown: &[Shown], time: Duration) -> Vec<(f64, f64)> {
     let steps = (0..).map(|step| STEP * step).take_while(|now| *now <= time);
     let at = |now: Duration| {

@@ -1,4 +1,4 @@
-//! The times of a run, sorted by what may matter: the data type, the level, the region, the link.
+//! Collects a run's latencies by data type, consistency level, region and link.
 
 mod telling;
 
@@ -17,49 +17,48 @@ use crate::{cluster, load};
 #[derive(Debug)]
 pub(super) struct Findings {
     regions: Vec<String>,
-    /// From the moment at which a write should have been sent to its acknowledgement, by subject.
+    /// The time from a write's due time to its acknowledgement, by subject.
     writes: Vec<Histogram<u64>>,
     /// The same by region.
     writes_in: Vec<Histogram<u64>>,
-    /// Writes that are acknowledged when other regions hold them: one, and all.
+    /// Writes that wait for one other region, or for all.
     waits: Vec<Wait>,
     /// Reads by the author in its own region, by level.
     own_reads: Vec<Histogram<u64>>,
-    /// From the acknowledgement in one region until another shows it.
+    /// The time from the acknowledgement until another region sees the write.
     links: Vec<Link>,
     /// The same less the one-way delay, by subject.
     beyond: Vec<Histogram<u64>>,
     /// The same by level.
     beyond_at: Vec<Histogram<u64>>,
-    /// Reads elsewhere that wait for nothing.
+    /// Remote reads that do not wait.
     at_once: Histogram<u64>,
     at_once_shown: u64,
 }
 
-/// What is seen from one region to another.
+/// The latencies from one region to another.
 #[derive(Debug)]
 struct Link {
     from: usize,
     to: usize,
     one_way: Duration,
-    /// Until a write is readable.
+    /// The time until a write is readable.
     times: Histogram<u64>,
-    /// Until a bare byte arrives.
+    /// The time until a probe arrives.
     bytes: Histogram<u64>,
 }
 
-/// Writes of one region that wait for `others` others.
+/// One region's writes that wait for `others` other regions.
 #[derive(Debug)]
 struct Wait {
     from: usize,
     others: usize,
-    /// The round trip to the farthest of those that are nearest.
+    /// The round trip to the farthest of the `others` nearest regions.
     round_trip: Duration,
     times: Histogram<u64>,
 }
 
 impl Findings {
-    /// None yet, of regions by these names.
     pub(super) fn new(regions: &[&str]) -> anyhow::Result<Self> {
         let histograms = |count| (0..count).map(|_| load::histogram()).collect::<Result<_, _>>();
         let mut links = Vec::new();
@@ -93,7 +92,7 @@ impl Findings {
         })
     }
 
-    /// Adds what was found in another round of the same regions.
+    /// Merges another round of the same regions.
     pub(super) fn add(&mut self, round: &Self) {
         add(&mut self.writes, &round.writes);
         add(&mut self.writes_in, &round.writes_in);
@@ -111,7 +110,7 @@ impl Findings {
         self.at_once_shown += round.at_once_shown;
     }
 
-    /// Takes down an acknowledged write.
+    /// Records an acknowledged write.
     pub(super) fn wrote(&mut self, written: &Written) {
         let took = written.at - written.intended;
         if written.regions_min > 1 {
@@ -125,7 +124,7 @@ impl Findings {
         record(&mut self.writes_in[written.from], took);
     }
 
-    /// Takes down what was seen of it at a level.
+    /// Records an observation of a write.
     pub(super) fn saw(&mut self, written: &Written, level: Level, seen: Seen) {
         match seen {
             Seen::ByAuthor { took } => record(&mut self.own_reads[level as usize], took),
@@ -136,7 +135,7 @@ impl Findings {
             Seen::There { to, since } => {
                 let Some(link) = self.link(written.from, to) else { return };
                 record(&mut link.times, since);
-                // It may have taken less than it does on average.
+                // Jitter can make a write faster than the mean delay.
                 let beyond = since.saturating_sub(link.one_way);
                 record(&mut self.beyond[written.subject], beyond);
                 record(&mut self.beyond_at[level as usize], beyond);
@@ -144,7 +143,7 @@ impl Findings {
         }
     }
 
-    /// Takes down a bare byte.
+    /// Records a network probe.
     pub(super) fn carried(&mut self, from: usize, to: usize, took: Duration) {
         if let Some(link) = self.link(from, to) {
             record(&mut link.bytes, took);
@@ -171,7 +170,7 @@ mod tests {
     use super::*;
     use crate::latency::writer::Written;
 
-    /// The first write of the first region, acknowledged `ms` after it was due.
+    /// Builds the first region's first write, acknowledged `ms` after it was due.
     fn written(ms: u64, regions_min: usize) -> Written {
         let intended = Instant::now();
         Written {
@@ -216,7 +215,7 @@ mod tests {
             round.saw(&written(1, 1), Level::Session, seen);
         }
         round.carried(0, 1, since);
-        // Each of these is told from a histogram of its own.
+        // Each count comes from a separate histogram.
         let counts = |findings: &Findings| {
             let of = |times: &[Histogram<u64>]| times.iter().map(Histogram::len).sum::<u64>();
             let Findings { writes, writes_in, own_reads, beyond, beyond_at, .. } = findings;

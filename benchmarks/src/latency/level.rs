@@ -1,24 +1,23 @@
-//! The levels at which an item can be read.
+//! Lists the consistency levels that the benchmark reads at.
 
 /// A value of `?consistency=`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Level {
-    /// Not before anything.
+    /// Never waits.
     Eventual,
-    /// Not before what the session has written.
+    /// Waits for the session's writes.
     ReadYourWrites,
-    /// Not before what the session has read.
+    /// Waits for the session's earlier reads.
     MonotonicReads,
-    /// Not before either.
+    /// Waits for both.
     Session,
 }
 
 impl Level {
-    /// All of them.
     pub(super) const ALL: [Self; 4] =
         [Self::Eventual, Self::ReadYourWrites, Self::MonotonicReads, Self::Session];
 
-    /// Its name in a request.
+    /// Returns the query parameter's value.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Eventual => "eventual",
@@ -28,8 +27,7 @@ impl Level {
         }
     }
 
-    /// Reads the item at `path` at this level, as a client with this `session`, which waits as long
-    /// as it may for what it requires.
+    /// Builds the URL that reads `path` at this level, with `session` and the longest wait.
     pub(super) fn read(self, path: &str, session: &str) -> String {
         format!("{path}?consistency={}&wait_ms=10000&session={session}", self.name())
     }

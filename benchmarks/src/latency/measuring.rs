@@ -1,5 +1,4 @@
-//! The writes of a run, the readers that follow them, and beside both what no store can avoid: bare bytes on
-//! the links, and single pages on the disk.
+//! Runs the writers and their readers, with network and disk probes as baselines.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -19,13 +18,11 @@ use super::{Options, World, bytes};
 use crate::disk::SyncProbe;
 use crate::report::{self, Percentiles, Report, Times, milliseconds};
 
-/// Of so many writes of a region one is followed. Every region reads it, so that more of them would keep
-/// the machine busier than the writes do. It has no factor in common with the number of subjects, so that
-/// each has its turn.
+/// One in this many writes is followed. Every region reads it, so more would cost more than the writes do.
+/// The number is coprime with the number of subjects, so each subject is sampled.
 const FOLLOWED_EVERY: u64 = 11;
 
-/// Measures round by round, and tells `report` what was found in all of them. Returns a number that is higher than
-/// that of any write.
+/// Runs all rounds and reports them. Returns a number above that of every write.
 pub(super) async fn run(
     options: &Options,
     world: &World,
@@ -62,18 +59,17 @@ pub(super) async fn run(
     Ok(written)
 }
 
-/// What is written in a round, after so many writes.
+/// Returns the schedule of a round that follows `after` writes.
 fn pace(options: &Options, after: u64) -> Pace {
     let time = warm_up(options) + Duration::from_secs(options.seconds) / options.rounds;
     Pace { per_second: options.rate, time, after, regions_min: writer::mostly_own_region }
 }
 
-/// For how long a round writes before anything is taken down.
 fn warm_up(options: &Options) -> Duration {
     Duration::from_secs(options.warm_up_seconds)
 }
 
-/// Takes a round: what is written, and bare bytes beside it.
+/// Runs one round of writes and network probes.
 async fn take(
     options: &Options,
     pace: Pace,
@@ -94,7 +90,7 @@ async fn take(
     Ok(findings)
 }
 
-/// Writes in all regions, and takes down what comes of it after the warm-up.
+/// Writes in all regions and records the results after the warm-up.
 async fn write(
     sites: &[Rc<Site>],
     pace: Pace,
@@ -127,7 +123,7 @@ async fn write(
     observers.finish().await
 }
 
-/// The level at which a write that is followed is read: each has its turn with each subject.
+/// Picks the read level of a followed write, so that every subject meets every level.
 fn level_of(nth: u64) -> Level {
     let turn = nth / FOLLOWED_EVERY / SUBJECTS.len() as u64;
     Level::ALL[usize::try_from(turn).unwrap_or_default() % Level::ALL.len()]
@@ -143,7 +139,7 @@ mod tests {
     fn every_subject_is_read_at_every_level() {
         let followed = (0..).step_by(usize::try_from(FOLLOWED_EVERY).unwrap());
         let pairs = followed.take(SUBJECTS.len() * Level::ALL.len()).map(|nth: u64| {
-            // As the writer takes turns.
+            // The writer rotates subjects in the same way.
             (usize::try_from(nth).unwrap() % SUBJECTS.len(), level_of(nth))
         });
         let pairs: BTreeSet<_> = pairs.collect();

@@ -1,9 +1,8 @@
-//! What the contract has and this benchmark does not measure. The region is asked whether it has it,
-//! so that the report stays true when that changes.
+//! Lists the API features that this benchmark omits. It probes the region, so the list stays current.
 
 use super::site::Site;
 
-/// What it is, and a request that only a region that has it does not refuse.
+/// Each feature's name, and a request that is refused without the feature.
 const ASKED: [(&str, &str, &str, Option<&str>); 8] = [
     ("bounded counters", "PUT", "/v1/tables/asked", Some(r#"{"type":"bounded_counter"}"#)),
     ("documents", "PUT", "/v1/tables/asked", Some(r#"{"type":"document"}"#)),
@@ -25,7 +24,7 @@ const ASKED: [(&str, &str, &str, Option<&str>); 8] = [
     ("strong reads", "GET", "/v1/tables/register_max/items/asked?consistency=strong", None),
 ];
 
-/// What `site` refuses, with its reasons, and what it has although it is not measured.
+/// Describes the features that `site` refuses, and those that it supports but that are not measured.
 pub(super) async fn tell(site: &Site) -> anyhow::Result<String> {
     let (mut refused, mut unmeasured) = (Vec::new(), Vec::new());
     for (name, method, path, body) in ASKED {

@@ -1,9 +1,8 @@
-//! Clients that read in every region what was written in one, to see when it is there.
+//! Observers read a write in every region to learn when it becomes visible.
 //!
-//! A read that carries the session of the write is answered by the region as soon as it shows that
-//! write, and not before: so the answer tells the moment, without anybody asking again and again. A
-//! region looks at every waiting read whenever it shows something new; so that this costs it little,
-//! the read is sent only shortly before the write can have arrived.
+//! A region answers a read with the write's session token as soon as it has applied the write, so no polling
+//! is needed. The region checks every waiting read on each commit. To keep that cheap, the read is sent just
+//! before the write can arrive.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -18,13 +17,13 @@ use super::site::Site;
 use super::writer::Written;
 use crate::cluster;
 
-/// How long before a write can have arrived it is asked for: enough for the runtime's timers.
+/// A read is sent this long before the earliest arrival, to allow for timer resolution.
 const EARLY: Duration = Duration::from_millis(4);
 
-/// How long nobody asks a region again that could not answer.
+/// The pause before a retry.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What is seen of a write.
+/// An observation of a write.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Seen {
     /// Its author has read it in the region of the write.
@@ -32,26 +31,26 @@ pub(super) enum Seen {
         /// Time to the answer.
         took: Duration,
     },
-    /// It is shown in another region.
+    /// The write is visible in another region.
     There {
-        /// The place of that region among all.
+        /// The index of that region.
         to: usize,
-        /// Since it was acknowledged.
+        /// The time since the acknowledgement.
         since: Duration,
     },
-    /// It was asked for in another region at once, without waiting for it.
+    /// Another region was read at once, without waiting.
     AtOnce {
         /// Time to the answer.
         took: Duration,
-        /// Whether it was shown.
+        /// True if the write was visible.
         is_shown: bool,
     },
 }
 
-/// Who is told what was seen of a write at a level.
+/// A callback that receives each observation.
 type Tell = dyn Fn(&Written, Level, Seen);
 
-/// See the module.
+/// The readers in all regions.
 pub(super) struct Observers {
     sites: Vec<Rc<Site>>,
     reads: RefCell<JoinSet<anyhow::Result<()>>>,
@@ -59,7 +58,7 @@ pub(super) struct Observers {
 }
 
 impl Observers {
-    /// Observers in all `sites`, who `tell` what they see.
+    /// Creates observers that pass each observation to `tell`.
     pub(super) fn new(
         sites: &[Rc<Site>],
         tell: impl Fn(&Written, Level, Seen) + 'static,
@@ -68,14 +67,14 @@ impl Observers {
         Rc::new(Self { sites, reads, tell: Box::new(tell) })
     }
 
-    /// Has a write read at `level`, by its author and then in the regions `there`.
+    /// Reads a write at `level`, first in its own region and then in the regions `there`.
     pub(super) fn follow(self: &Rc<Self>, written: Written, level: Level, there: Vec<usize>) {
         let observers = Rc::clone(self);
         let follow = async move { observers.read(written, level, there).await };
         self.reads.borrow_mut().spawn_local(follow);
     }
 
-    /// Returns when all that is followed was seen, or at the first that was not as promised.
+    /// Waits for all reads. Fails at the first that breaks its guarantee.
     pub(super) async fn finish(&self) -> anyhow::Result<()> {
         let mut reads = self.reads.take();
         while let Some(read) = reads.join_next().await {
@@ -90,7 +89,7 @@ impl Observers {
         level: Level,
         there: Vec<usize>,
     ) -> anyhow::Result<()> {
-        // What is read is a part of the session: `monotonic_reads` requires it elsewhere.
+        // This read enters the session, so `monotonic_reads` requires it elsewhere.
         let asked = Instant::now();
         let path = level.read(&written.operation.path, &written.session);
         let reply = self.sites[written.from].ask("GET", &path, None).await?.done()?;
@@ -140,7 +139,7 @@ impl Observers {
                     (self.tell)(&written, level, Seen::There { to, since });
                     return Ok(());
                 }
-                // It waited as long as it may, and another region answered in its place, or none.
+                // The wait timed out, and the read was forwarded or refused.
                 200 | 503 => sleep(PAUSE).await,
                 status => {
                     let body = reply.body;

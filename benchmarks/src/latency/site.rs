@@ -1,4 +1,4 @@
-//! A region as its applications see it: asked over connections that are kept.
+//! Sends application requests to a region over pooled connections.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -9,37 +9,33 @@ use tokio::time::Instant;
 
 use crate::http::{self, Connection};
 
-/// One region.
+/// A connection pool for one region.
 #[derive(Debug)]
 pub(super) struct Site {
-    /// Its name.
     pub(super) name: String,
     api: SocketAddr,
     idle: RefCell<Vec<Connection>>,
 }
 
-/// What it answered.
+/// A region's response.
 #[derive(Debug)]
 pub(super) struct Reply {
-    /// When the answer was here.
+    /// The arrival time.
     pub(super) at: Instant,
-    /// Its status.
     pub(super) status: u16,
-    /// The region that made the answer.
+    /// The region that served the request.
     pub(super) served_by: Option<String>,
-    /// What the client has written and read so far.
+    /// The session token.
     pub(super) session: String,
-    /// Its body.
     pub(super) body: Value,
 }
 
 impl Site {
-    /// A region that listens at `api`.
     pub(super) fn new(name: &str, api: SocketAddr) -> Self {
         Self { name: name.to_owned(), api, idle: RefCell::default() }
     }
 
-    /// Sends a request and waits for the answer, whatever its status.
+    /// Sends a request and returns its response, of any status.
     pub(super) async fn ask(
         &self,
         method: &str,
@@ -68,7 +64,7 @@ impl Site {
 }
 
 impl Reply {
-    /// The same, or an error that shows it unless its status is 2xx.
+    /// Fails with the body unless the status is 2xx.
     pub(super) fn done(self) -> anyhow::Result<Self> {
         match self.status {
             200..300 => Ok(self),

@@ -1,7 +1,6 @@
-//! What is written: an item of every data type under every resolver that there is.
+//! Defines the subjects to write: each measured data type with each of its resolvers.
 //!
-//! Every write is of an item of its own, so that whoever reads it can tell whether this very write is
-//! shown, and no region's writes meet another's.
+//! Every write creates a new item, so a reader can identify it and writes never conflict.
 
 use serde_json::{Value, json};
 
@@ -22,17 +21,16 @@ enum DataType {
     Flag,
 }
 
-/// A write that can be made: the rest of the request follows from the region.
+/// A write request, without its server.
 #[derive(Debug, Clone)]
 pub(super) struct Operation {
     pub(super) method: &'static str,
     pub(super) path: String,
     pub(super) body: String,
-    /// The value of the item once it is shown.
+    /// The item's value after the write.
     pub(super) value: Value,
 }
 
-/// All of them.
 pub(super) const SUBJECTS: [Subject; 10] = [
     of(DataType::Register, "last_write_wins"),
     of(DataType::Register, "first_write_wins"),
@@ -51,22 +49,22 @@ const fn of(data_type: DataType, resolver: &'static str) -> Subject {
 }
 
 impl Subject {
-    /// Its data type and resolver, for people.
+    /// Returns a label with the data type and resolver.
     pub(super) fn name(self) -> String {
         format!("{}, {}", self.type_name(), self.resolver)
     }
 
-    /// The path of its table.
+    /// Returns the table's path.
     pub(super) fn table(self) -> String {
         format!("/v1/tables/{}_{}", self.type_name(), self.resolver)
     }
 
-    /// The definition of its table.
+    /// Returns the table's definition.
     pub(super) fn definition(self) -> String {
         json!({"type": self.type_name(), "resolver": self.resolver}).to_string()
     }
 
-    /// The write of a new item, by which `region` makes its `nth` write, counted from 1.
+    /// Builds the `nth` write of `region`, counted from 1.
     pub(super) fn write(self, region: &str, nth: u64) -> Operation {
         let (method, body, value) = match self.data_type {
             DataType::Register => {

@@ -1,4 +1,4 @@
-//! Writes at a fixed rate, in all regions at once, each handed over when it is acknowledged.
+//! Writes at a fixed rate in all regions and passes each acknowledged write to a callback.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,53 +10,49 @@ use super::site::Site;
 use super::subject::{Operation, SUBJECTS};
 use crate::arrivals::Arrivals;
 
-/// How many writes of one region may be on their way at once. More are due only when it stalls, and
-/// then their time is counted all the same.
+/// The concurrent writes per region. Only a stall needs more, and their queueing time counts.
 const CLIENTS: usize = 64;
 
-/// How much is written.
+/// The rate and duration of a load.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
     /// Writes a second, of all regions together.
     pub(super) per_second: u32,
-    /// For how long.
     pub(super) time: Duration,
-    /// The number before that of the first write, so that no two loads write the same items.
+    /// Writes are numbered after this, so that no two loads write the same items.
     pub(super) after: u64,
-    /// How many regions must hold a write when it is answered, by its number and how many there are.
+    /// Maps a write's number and the region count to its write concern.
     pub(super) regions_min: fn(u64, usize) -> usize,
 }
 
 /// An acknowledged write.
 #[derive(Debug)]
 pub(super) struct Written {
-    /// The place of its region among all.
+    /// The index of its region.
     pub(super) from: usize,
     /// Its number in this load and region, from 0.
     pub(super) nth: u64,
-    /// How many regions hold it at least.
+    /// Its write concern.
     pub(super) regions_min: usize,
-    /// The place of what was written among [`SUBJECTS`].
+    /// Its index in [`SUBJECTS`].
     pub(super) subject: usize,
-    /// What was asked for.
     pub(super) operation: Operation,
-    /// When it should have been sent.
+    /// The intended send time.
     pub(super) intended: Instant,
-    /// When it was acknowledged.
+    /// The time of the acknowledgement.
     pub(super) at: Instant,
-    /// The session of a client that has made this write and nothing else.
+    /// A session token that covers only this write.
     pub(super) session: String,
 }
 
 impl Pace {
-    /// The time between two writes of one of `regions` regions.
+    /// Returns the time between two writes in one region.
     fn interval(self, regions: u32) -> Duration {
         Duration::from_secs(1) * regions / self.per_second
     }
 }
 
-/// Writes to all `sites`, taking turns between all subjects, and hands each write to
-/// `acknowledged`. Returns when all are answered, or at the first that is not done.
+/// Writes to all `sites`, rotating the subjects. Returns when all writes are acknowledged or one fails.
 pub(super) async fn write(
     sites: &[Rc<Site>],
     pace: Pace,
@@ -67,7 +63,7 @@ pub(super) async fn write(
     let count = u64::try_from(pace.time.as_nanos() / interval.as_nanos().max(1))?;
     let mut tasks = JoinSet::new();
     for ((from, site), nth) in sites.iter().enumerate().zip(0..) {
-        // Regions do not write at the same moments.
+        // Stagger the regions' schedules.
         let arrivals = Rc::new(Arrivals::start(interval, interval * nth / regions, count)?);
         for _ in 0..CLIENTS {
             let client = Client {

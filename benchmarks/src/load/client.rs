@@ -1,4 +1,4 @@
-//! One connection to a store, in whatever language the store speaks.
+//! Connects to a store in the store's own protocol.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -11,32 +11,31 @@ use tokio::net::TcpStream;
 use super::dialect::{Answer, Dialect};
 use super::{Key, Language, Stamp, value_read};
 
-/// Room for an ordinary answer; a longer one makes room for itself.
+/// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
-/// The longest answer that is taken.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
-/// See the module. After an error, or when dropped half way, it is of no further use.
+/// One connection to a store. It is unusable after an error or a cancellation.
 pub(crate) struct Client {
     stream: TcpStream,
     dialect: Box<dyn Dialect>,
     received: Vec<u8>,
-    /// How much of that is the last answer.
+    /// The length of the last response in `received`.
     answer_bytes: usize,
 }
 
-/// The server has ended the connection, or has ended itself.
+/// The server closed the connection or exited.
 #[derive(Debug, thiserror::Error)]
 #[error("the connection was lost")]
 pub(super) struct Lost;
 
 impl Client {
-    /// Connects, without waiting to fill packets, and exchanges greetings.
+    /// Connects with `TCP_NODELAY` and performs the handshake.
     pub(crate) async fn open(server: SocketAddr, language: &Language) -> anyhow::Result<Self> {
         Self::greet(server, language.dialect(server)?).await
     }
 
-    /// The same in a dialect that may have greetings of its own.
+    /// Connects with the given dialect's handshake.
     pub(super) async fn greet(
         server: SocketAddr,
         mut dialect: Box<dyn Dialect>,
@@ -64,7 +63,7 @@ impl Client {
         Ok(())
     }
 
-    /// Reads an item that is there.
+    /// Reads an item. Fails if it is missing.
     pub(crate) async fn get(&mut self, key: Key) -> anyhow::Result<()> {
         if !self.ask(key).await?.is_done {
             bail!("{key} is not there: {}", String::from_utf8_lossy(&self.received));
@@ -72,7 +71,7 @@ impl Client {
         Ok(())
     }
 
-    /// The value of an item, where there is one.
+    /// Returns an item's value, if it exists.
     pub(crate) async fn value(&mut self, key: Key) -> anyhow::Result<Option<Value>> {
         let answer = self.ask(key).await?;
         if !answer.is_done {
@@ -81,7 +80,7 @@ impl Client {
         self.dialect.value(&self.received[..answer.bytes]).map(Some)
     }
 
-    /// Fails unless every one of these writes is there as it was acknowledged.
+    /// Fails unless every write reads back as acknowledged.
     pub(crate) async fn read_back(&mut self, written: &[(Key, Stamp)]) -> anyhow::Result<()> {
         for (key, stamp) in written {
             let shown = self.value(*key).await?;
@@ -98,7 +97,7 @@ impl Client {
         self.hear().await
     }
 
-    /// The next whole answer.
+    /// Receives the next complete response.
     async fn hear(&mut self) -> anyhow::Result<Answer> {
         self.received.drain(..self.answer_bytes);
         self.answer_bytes = 0;

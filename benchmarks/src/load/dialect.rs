@@ -1,8 +1,7 @@
-//! How each store is asked to write and read an item, in its own protocol.
+//! A dialect writes and reads items in one store's protocol.
 //!
-//! A request is bytes that are written once and then patched, an answer is looked at only as far as
-//! it takes to know that it is whole and good. So all dialects cost the load about the same, and
-//! less than any server needs to serve them.
+//! Requests are encoded once and then patched. Responses are parsed only to check that they are complete and
+//! successful. All dialects thus cost the client about the same, and less than they cost any server.
 
 mod couch;
 mod etcd;
@@ -19,37 +18,37 @@ use serde_json::Value;
 use super::{Key, Stamp};
 pub(crate) use couch::{DATABASE_PATH, Revisions};
 
-/// One connection's side of a protocol. Requests take turns with their answers.
+/// The client side of a protocol on one connection, without pipelining.
 pub(super) trait Dialect: fmt::Debug {
-    /// What is sent before the first request; each is answered before the next is sent.
+    /// Returns the handshake messages. Each is answered before the next is sent.
     fn greetings(&mut self) -> Vec<Vec<u8>> {
         Vec::new()
     }
 
-    /// The request that writes [`value`](super::value) `stamp` as item `key`.
+    /// Returns the request that writes [`value`](super::value) `stamp` to item `key`.
     fn put(&mut self, key: Key, stamp: Stamp) -> &[u8];
 
-    /// The request that reads item `key`.
+    /// Returns the request that reads item `key`.
     fn get(&mut self, key: Key) -> &[u8];
 
-    /// The answer that `received` begins with, or nothing while its end has not arrived. What is
-    /// no answer, and what refuses, is an error.
+    /// Parses the first response in `received`. Returns `None` if it is incomplete, and fails if it is
+    /// malformed or a refusal.
     fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>>;
 
-    /// The value in `answer`, which answers a read of an item that is there.
+    /// Extracts the value from the response to a successful read.
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value>;
 }
 
 /// The outline of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Answer {
-    /// Its length. What follows belongs to the next.
+    /// The response's length. Later bytes belong to the next response.
     pub(super) bytes: usize,
-    /// Whether what was asked for was done: false where the item to be read is not there.
+    /// False if the item is missing.
     pub(super) is_done: bool,
 }
 
-/// Which protocol a store speaks.
+/// A store's protocol.
 #[derive(Debug, Clone)]
 pub(crate) enum Language {
     /// Tombolo's REST API.
@@ -58,14 +57,14 @@ pub(crate) enum Language {
     Redis,
     /// Postgres' extended protocol: prepared statements on a table with a `jsonb` column.
     Postgres,
-    /// gRPC: `Put`, and `Range` that is answered by the member that is asked.
+    /// gRPC: `Put`, and a `Range` that the contacted member answers locally.
     Etcd,
-    /// `CouchDB`'s REST API, which wants to be told the revision that a write replaces.
+    /// `CouchDB`'s REST API, in which a write names the revision that it replaces.
     Couch(Revisions),
 }
 
 impl Language {
-    /// A connection's side of it, for a connection to `server`.
+    /// Creates the dialect for a connection to `server`.
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
         Ok(match self {
             Self::Tombolo => Box::new(tombolo::Tombolo::new(server)),

@@ -1,5 +1,4 @@
-//! Requests that are written once and then patched: the key and the value's stamp are digits of
-//! fixed width in place, so that the next request costs a few stores.
+//! Request templates are encoded once. Keys and write numbers have a fixed width and are patched in place.
 
 use std::fmt;
 
@@ -8,14 +7,14 @@ use serde_json::Value;
 
 /// The table of all benchmarks.
 pub(crate) const TABLE_PATH: &str = "/v1/tables/bench";
-/// Where its items are; a key follows.
+/// The path prefix of its items.
 pub(crate) const ITEMS_PATH: &str = "/v1/tables/bench/items/";
 /// The length of every value.
 pub(crate) const VALUE_BYTES: usize = 100;
 
 /// The length of every key.
 pub(crate) const KEY_BYTES: usize = 1 + KEY_DIGITS;
-/// How many items there may be: what a key has digits for.
+/// The most items that a key's digits can number.
 pub(crate) const KEYS_MAX: u32 = 10_000_000;
 
 const KEY_DIGITS: usize = 7;
@@ -25,22 +24,21 @@ const STAMP_DIGITS: usize = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key(pub(crate) u32);
 
-/// The number of a write, which no other write of a run has.
+/// The number of a write, unique within a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp(pub(crate) u64);
 
-/// Writes of one client in one load, at most: what the stamp has digits for.
+/// The most writes per client and load that a write number has digits for.
 const WRITES_MAX: u64 = 100_000_000;
-/// Clients of one load, at most, for the same reason.
+/// The most clients per load, for the same reason.
 const CLIENTS_MAX: u64 = 10_000;
 
 impl Stamp {
-    /// The one before the first write of a client in a load.
+    /// Returns the number before a client's first write in a load.
     pub(crate) fn before(turn: u32, client: u32) -> Self {
         Self((u64::from(turn) * CLIENTS_MAX + u64::from(client)) * WRITES_MAX)
     }
 
-    /// That of the next write.
     pub(crate) fn next(self) -> Self {
         Self(self.0 + 1)
     }
@@ -52,18 +50,18 @@ impl fmt::Display for Key {
     }
 }
 
-/// The value of write `stamp`: a JSON object of [`VALUE_BYTES`].
+/// Returns the value of write `stamp`: a JSON object of [`VALUE_BYTES`].
 pub(crate) fn value(stamp: Stamp) -> String {
     const TEXT: &str = "the quick brown fox jumps over the lazy dog and runs off";
     format!("{{\"text\":\"{TEXT}\",\"stamp\":\"{:0STAMP_DIGITS$}\",\"n\":1}}", stamp.0)
 }
 
-/// The same as it is read.
+/// Returns the value of write `stamp`, parsed.
 pub(crate) fn value_read(stamp: Stamp) -> anyhow::Result<Value> {
     serde_json::from_str(&value(stamp)).context("a value of the load is not JSON")
 }
 
-/// A request with its places to patch.
+/// An encoded request with the offsets to patch.
 #[derive(Debug)]
 pub(super) struct Template {
     bytes: Vec<u8>,
@@ -72,7 +70,7 @@ pub(super) struct Template {
 }
 
 impl Template {
-    /// The request in `bytes`, written for [`Key`] 0 and, where it writes, for [`Stamp`] 0.
+    /// Takes a request encoded for [`Key`] 0 and, if it writes, [`Stamp`] 0.
     pub(super) fn new(bytes: impl Into<Vec<u8>>) -> Self {
         let bytes = bytes.into();
         let place_of =
@@ -82,7 +80,7 @@ impl Template {
         Self { bytes, key_at, stamp_at }
     }
 
-    /// The request for this item and this write.
+    /// Patches the request and returns it.
     pub(super) fn aimed(&mut self, key: Key, stamp: Stamp) -> &[u8] {
         write_digits(&mut self.bytes[self.key_at..][..KEY_DIGITS], key.0.into());
         if let Some(at) = self.stamp_at {

@@ -1,4 +1,4 @@
-//! One client of a load: its share of the keys, its order, its requests.
+//! A worker sends one connection's share of a load.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -11,9 +11,9 @@ use tokio::time::Instant;
 use super::client::Lost;
 use super::{Client, Extent, Key, Load, Stamp, Work};
 
-/// How many of its last writes a client remembers, to be read back.
+/// The number of recent writes that a worker keeps for reading back.
 const REMEMBERED: usize = 8;
-/// When a load is measured and when it ends, the same for all its clients.
+/// The measured window, which all workers of a load share.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Span {
     /// Requests answered from here on are measured.
@@ -29,7 +29,6 @@ enum End {
 }
 
 impl Span {
-    /// That of a load which starts now.
     pub(super) fn starting(now: Instant, extent: Extent) -> Self {
         match extent {
             Extent::Time { warm_up, measured } => {
@@ -58,19 +57,19 @@ pub(super) struct Worker {
     written: VecDeque<(Key, Stamp)>,
 }
 
-/// What one client has done.
+/// The results of one worker.
 #[derive(Debug)]
 pub(super) struct Done {
-    /// Itself, still connected.
+    /// The client, still connected.
     pub(super) client: Client,
     /// Requests answered.
     pub(super) answered: u64,
-    /// The last writes, each item once, with what it was last given.
+    /// The latest write of each recently written item.
     pub(super) written: Vec<(Key, Stamp)>,
 }
 
 impl Worker {
-    /// Client `index` of `load`.
+    /// Creates worker `index` of `load`.
     pub(super) fn new(
         load: &Load,
         index: u32,
@@ -98,7 +97,7 @@ impl Worker {
         }
     }
 
-    /// Sends requests until the load ends, and lets the last one be answered.
+    /// Sends requests until the load ends, and waits for the last response.
     pub(super) async fn run(mut self) -> anyhow::Result<Done> {
         let mut answered = 0;
         let mut sent_at = Instant::now();
@@ -126,7 +125,7 @@ impl Worker {
         Ok(Done { client: self.client, answered, written: self.written.into() })
     }
 
-    /// Whether the load ends here as it should; if so, nobody knows what `key` holds now.
+    /// Returns `error` unless it is the expected disconnect. The value of `key` is then unknown.
     fn part_with_server(&mut self, error: anyhow::Error, key: Key) -> anyhow::Result<()> {
         if !matches!(self.span.end, End::WithServer) || !error.is::<Lost>() {
             return Err(error);
@@ -163,24 +162,24 @@ impl Span {
     }
 }
 
-/// Every so-manieth key: no two clients write the same, so that each knows what its items hold.
+/// Every nth key. Workers write disjoint keys, so each knows its items' values.
 #[derive(Debug, Clone, Copy)]
 struct Share {
     first: u32,
     of: u32,
-    /// How many there are in all.
+    /// The total number of keys.
     keys: u32,
 }
 
 impl Share {
-    /// One of its keys; numbers past the last begin again at the first.
+    /// Returns a key of this share. Numbers wrap around.
     fn key(self, number: u64) -> Key {
         let count = u64::from((self.keys - self.first).div_ceil(self.of));
         let place = u32::try_from(number % count).unwrap_or_default();
         Key(self.first + self.of * place)
     }
 
-    /// How many of `requests` are this client's.
+    /// Returns this worker's part of `requests`.
     fn part_of(self, requests: u64) -> u64 {
         (requests + u64::from(self.of - 1 - self.first)) / u64::from(self.of)
     }
@@ -289,7 +288,7 @@ mod tests {
                     stream.write_all(answer.as_bytes()).unwrap();
                 }
             });
-            // Two items, so that the write without an answer is of the first once more.
+            // With two items, the unanswered write goes to the first item again.
             let load = Load {
                 server,
                 connections: 1,

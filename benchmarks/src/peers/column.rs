@@ -1,4 +1,4 @@
-//! What was seen of each store, and the table in which they stand side by side.
+//! Collects each store's results and builds the comparison table.
 
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
@@ -10,14 +10,13 @@ use crate::load::{self, Work};
 use crate::report::{Cell, Percentiles, Report, Table, Times, Wanted, median, quotient};
 use Better::{Less, More, Neither};
 
-/// A kind of turn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Kind {
     pub(super) work: Work,
     pub(super) connections: u32,
 }
 
-/// The turns that every store takes, in this order.
+/// The trials that every store runs, in order.
 pub(super) const KINDS: [Kind; 4] = [
     Kind { work: Work::Put, connections: 64 },
     Kind { work: Work::Get, connections: 64 },
@@ -26,7 +25,7 @@ pub(super) const KINDS: [Kind; 4] = [
 ];
 
 impl Kind {
-    /// As it is called in tables.
+    /// Returns the label in tables.
     pub(super) fn title(self) -> String {
         let work = if self.work == Work::Get { "reads" } else { "writes" };
         match self.connections {
@@ -36,34 +35,33 @@ impl Kind {
     }
 }
 
-/// All that was seen of a store.
+/// One store's results.
 #[derive(Debug)]
 pub(super) struct Column {
     pub(super) store: Store,
-    /// Of each kind, one turn a round.
+    /// The trials by kind and round.
     pub(super) turns: [Vec<Turn>; KINDS.len()],
     pub(super) copying: Option<Copying>,
 }
 
 impl Column {
-    /// That of a store which has taken no turn.
     pub(super) fn new(store: Store) -> Self {
         Self { store, turns: Default::default(), copying: None }
     }
 
-    /// The median of a figure over the rounds.
+    /// Returns the median of a figure over the rounds.
     fn middle(&self, kind: usize, figure: fn(&Turn) -> f64) -> Option<f64> {
         let turns = self.turns.get(kind).filter(|turns| !turns.is_empty())?;
         Some(median(turns.iter().map(figure)))
     }
 
-    /// How many times as much a figure is as that of `other`, in each round: there both saw the same machine.
+    /// Returns a figure's ratio to that of `other` per round, since both then ran under the same conditions.
     fn ratios(&self, other: &Self, kind: usize, figure: fn(&Turn) -> f64) -> Vec<f64> {
         let pairs = self.turns[kind].iter().zip(&other.turns[kind]);
         pairs.map(|(ours, theirs)| figure(ours) / figure(theirs).max(f64::EPSILON)).collect()
     }
 
-    /// Every turn by itself.
+    /// Returns every trial as JSON.
     pub(super) fn rounds(&self) -> Value {
         let turn = |turn: &Turn| {
             json!({
@@ -82,7 +80,7 @@ impl Column {
     }
 }
 
-/// The times of all rounds of one kind, one curve a store.
+/// Merges all rounds of one kind into a latency curve per store.
 pub(super) fn times(columns: &[Column], kind: usize) -> anyhow::Result<Vec<Times>> {
     let all = |column: &Column| {
         let ns = column.turns[kind].iter().try_fold(load::histogram()?, |mut all, turn| {
@@ -94,8 +92,8 @@ pub(super) fn times(columns: &[Column], kind: usize) -> anyhow::Result<Vec<Times
     columns.iter().map(all).collect()
 }
 
-/// Says what is wanted of the first, which is Tombolo, beside those that were `asked` for. One that
-/// could not be started has no column, and what is wanted beside it was not measured.
+/// Adds the goals of Tombolo, the first column, against the `asked` stores. Goals against a store that failed
+/// to start stay unmeasured.
 pub(super) fn want(asked: &[Store], columns: &[Column], report: &mut Report) {
     for store in asked {
         let least = match store {
@@ -120,7 +118,7 @@ pub(super) fn want(asked: &[Store], columns: &[Column], report: &mut Report) {
     }
 }
 
-/// Which figures are the better ones.
+/// The direction in which a figure improves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Better {
     More,
@@ -128,8 +126,8 @@ enum Better {
     Neither,
 }
 
-/// A row for each figure and a column for each store, the first of which is Tombolo; and where
-/// others are better, who.
+/// Builds a table with a row per figure and a column per store, Tombolo first. The last column names the
+/// stores that beat it.
 pub(super) fn table(columns: &[Column]) -> Table {
     let titles = columns.iter().map(|column| column.store.title());
     let mut table = Table::new("", titles.chain(["better than Tombolo"]).map(|title| (title, 0)));

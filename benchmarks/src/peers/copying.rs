@@ -1,8 +1,7 @@
-//! How soon, and with how many bytes, what is written in one place can be read in another.
+//! Measures a store's replication lag and bytes per write.
 //!
-//! The clock starts when a write is acknowledged and stops when the copy shows it. The copy is
-//! asked again and again meanwhile, so that a figure is exact to the time of one read. All of it
-//! goes through a relay that counts bytes and adds some hundredths of a millisecond.
+//! Lag runs from the acknowledgement until the replica returns the write. The replica is polled, so the
+//! resolution is one read. A relay counts the bytes and adds some hundredths of a millisecond.
 
 use std::time::Duration;
 
@@ -14,24 +13,22 @@ use super::running::{Copy, Running};
 use crate::load::{self, Client, Extent, Key, Load, Stamp, Work};
 use crate::report::quotient;
 
-/// How long anything may take to arrive.
 const ARRIVAL_TIME_MAX: Duration = Duration::from_mins(2);
-/// How long a connection may rest and be used again: some servers close it after five seconds.
+/// The longest idle time before reconnecting. Some servers close a connection after five seconds.
 const REST_TIME_MAX: Duration = Duration::from_secs(1);
-/// How many connections write while bytes are counted.
+/// The number of connections that write while bytes are counted.
 const CONNECTIONS: u32 = 64;
 
-/// What was seen of a store with a copy.
+/// The replication results of one store.
 #[derive(Debug, Clone)]
 pub(super) struct Copying {
-    /// From the acknowledgement of a write until it is read in the other place, in nanoseconds.
+    /// The time from an acknowledgement until the replica returns the write.
     pub(super) lag_ns: Histogram<u64>,
-    /// Bytes between the places, in both directions and without TCP's own, for each write and copy.
+    /// TCP payload bytes in both directions, per write and replica.
     pub(super) bytes_per_write: f64,
 }
 
-/// Measures each for about `time`, in a store of so many `keys`. No turn from `turn` on has been
-/// taken.
+/// Measures lag and bytes for about `time` each. Trial numbers from `turn` on must be unused.
 pub(super) async fn measure(
     running: &Running,
     keys: u32,
@@ -41,7 +38,7 @@ pub(super) async fn measure(
     let copy = running.copy.as_ref().context("a store without a copy")?;
     let mut stamp = Stamp::before(turn, 0);
     let mut ends = Ends::open(running, copy).await?;
-    // The first write arrives when the copy has caught up with all before it.
+    // The first write arrives once the replica has caught up.
     ends.lag(Key(0), stamp).await?;
 
     let mut lag_ns = load::histogram()?;
@@ -63,7 +60,7 @@ pub(super) async fn measure(
     Ok(Copying { lag_ns, bytes_per_write })
 }
 
-/// A client in each place.
+/// A client of the primary and one of the replica.
 struct Ends {
     writer: Client,
     reader: Client,
@@ -76,7 +73,7 @@ impl Ends {
         Ok(Self { writer, reader })
     }
 
-    /// Writes an item in one place and returns how long it took to arrive in the other.
+    /// Writes an item and returns the time until the replica has it.
     async fn lag(&mut self, key: Key, stamp: Stamp) -> anyhow::Result<Duration> {
         self.writer.put(key, stamp).await?;
         let written = Instant::now();
@@ -106,7 +103,7 @@ async fn bytes_per_write(
     Ok(quotient(bytes, outcome.answered * copy.copies))
 }
 
-/// Returns when `reader` sees that write, the last of its item.
+/// Polls until `reader` sees the write, which must be the item's last.
 async fn arrival(reader: &mut Client, key: Key, stamp: Stamp) -> anyhow::Result<()> {
     let expected = Some(load::value_read(stamp)?);
     let started = Instant::now();

@@ -1,4 +1,4 @@
-//! pouchdb-server, which speaks `CouchDB`'s API, on `LevelDB`: alone or with a copy that follows.
+//! Runs pouchdb-server on `LevelDB`, alone or with a replica. It speaks `CouchDB`'s API.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,26 +15,26 @@ use crate::http;
 use crate::load::{DATABASE_PATH, Key, Language, Revisions, Stamp, value};
 use crate::tether::{Session, Tether};
 
-/// How many documents there are. It takes too long to write as many as the others have.
+/// The item count. Preloading as many as the other stores have would take too long.
 pub(super) const DOCUMENTS: u32 = 10_000;
-/// How many of them are written at a time in the beginning.
+/// The batch size for preloading.
 const BULK: u32 = 500;
 
-/// The version that `benchmarks/install-peers` asks for.
+/// Returns the version that `benchmarks/install-peers` installs.
 pub(super) fn version() -> anyhow::Result<String> {
     let package: Value = serde_json::from_str(include_str!("../../peers/package.json"))?;
     let version = package["dependencies"]["pouchdb-server"].as_str();
     version.map(str::to_owned).context("no version of pouchdb-server")
 }
 
-/// One server with all documents.
+/// Starts one preloaded server.
 pub(super) async fn alone(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
     let (server, process) = start(installed, &folder.join("couch"), Session::Own).await?;
     let language = Language::Couch(fill(server).await?);
     Ok(Running { server, language, processes: vec![process], copy: None })
 }
 
-/// A server with all documents, and another that copies them continuously.
+/// Starts a preloaded server and a continuous replica.
 pub(super) async fn replicated(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
     let (server, source) = start(installed, &folder.join("source"), Session::Shared).await?;
     let (replica, target) = start(installed, &folder.join("target"), Session::Shared).await?;
@@ -73,7 +73,7 @@ async fn start(
 
 /// Writes every document once, many at a time.
 async fn fill(server: SocketAddr) -> anyhow::Result<Revisions> {
-    // They are not answered in the order in which they are asked for.
+    // Results may come in a different order than the documents.
     let mut revisions = BTreeMap::new();
     for first in (0..DOCUMENTS).step_by(BULK as usize) {
         let documents = (first..first + BULK).map(|key| {

@@ -1,4 +1,4 @@
-//! etcd: three members, of which most must have made a write durable before it is acknowledged.
+//! Runs three etcd members. A majority makes each write durable before it is acknowledged.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -16,21 +16,18 @@ use crate::load::Language;
 use crate::tether::{Session, Tether};
 
 const MEMBERS: [&str; 3] = ["one", "two", "three"];
-/// How long they may take to agree who leads.
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(30);
-/// How often they are asked.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
-/// How members find one another.
+/// The route between members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Links {
-    /// Directly.
     Direct,
-    /// Through a relay that counts.
+    /// Traffic passes a relay that counts bytes.
     Counted,
 }
 
-/// Starts the members and writes to the one that leads.
+/// Starts the members and directs writes to the leader.
 pub(super) async fn start(
     installed: &Installed,
     folder: &Path,
@@ -66,9 +63,9 @@ pub(super) async fn start(
 
 struct Member {
     name: &'static str,
-    /// For other members.
+    /// The listen address for peers.
     listens: SocketAddr,
-    /// Where they find it.
+    /// The address advertised to peers.
     found: SocketAddr,
     client: SocketAddr,
 }
@@ -95,7 +92,7 @@ impl Member {
     }
 }
 
-/// The client address of the member that leads, once one does.
+/// Waits for a leader and returns its client address.
 async fn leader(members: &[Member]) -> anyhow::Result<SocketAddr> {
     let started = Instant::now();
     loop {

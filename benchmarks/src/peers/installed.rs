@@ -1,4 +1,4 @@
-//! The programs of the other stores, as `benchmarks/install-peers` has put them in place.
+//! Locates the other stores' programs, which `benchmarks/install-peers` provides.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,14 +8,14 @@ use anyhow::{Context as _, bail};
 use crate::binary::{target_dir, workspace};
 use crate::tether::Tether;
 
-/// See the module.
+/// The folder of the installed programs.
 #[derive(Debug)]
 pub(super) struct Installed {
     folder: PathBuf,
 }
 
 impl Installed {
-    /// Has them put in place, which takes a moment where they are already.
+    /// Runs the install script, which is quick if nothing is missing.
     pub(super) fn fetch() -> anyhow::Result<Self> {
         let folder = target_dir()?.join("peers");
         let script = workspace().join("benchmarks/install-peers");
@@ -27,7 +27,7 @@ impl Installed {
         Ok(Self { folder })
     }
 
-    /// Where `program` is.
+    /// Returns the path of `program`.
     pub(super) fn program(&self, program: &str) -> anyhow::Result<PathBuf> {
         let path = self.folder.join("bin").join(program);
         if !path.is_file() {
@@ -36,14 +36,14 @@ impl Installed {
         Ok(path)
     }
 
-    /// The version that `program` says it has.
+    /// Returns the version that `program` reports.
     pub(super) fn version(&self, program: &str) -> anyhow::Result<String> {
         let output = Command::new(self.program(program)?).arg("--version").output()?;
         let text = String::from_utf8_lossy(&output.stdout);
         version_in(&text).with_context(|| format!("{program} has no version: {text}"))
     }
 
-    /// A command that runs `program` in `folder`, held by `tether`.
+    /// Builds a command that runs `program` in `folder` under `tether`.
     pub(super) fn command(
         &self,
         program: &str,
@@ -56,7 +56,7 @@ impl Installed {
     }
 }
 
-/// The first word that is a number with a point, whatever stands before it.
+/// Finds the first word that starts with a digit and contains a dot.
 fn version_in(text: &str) -> Option<String> {
     let words = text.split([' ', '=', '\n']);
     let is_version =

@@ -1,4 +1,4 @@
-//! Postgres with a table of key and `jsonb`, alone or with a logical replica.
+//! Runs Postgres with a table of keys and `jsonb` values, alone or with a logical replica.
 
 use std::fs::{self, Permissions};
 use std::net::SocketAddr;
@@ -16,17 +16,17 @@ use crate::tether::{Session, Tether};
 
 const TABLE: &str = "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT NULL)";
 
-/// Whom it runs as where this is root, whom it refuses: `nobody`.
+/// Postgres refuses to run as root, so root runs it as this user.
 const NOBODY: u32 = 65_534;
 
-/// One server.
+/// Starts one server.
 pub(super) async fn alone(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
     let (server, process) =
         start(installed, &folder.join("postgres"), Log::Default, Session::Own).await?;
     Ok(Running { server, language: Language::Postgres, processes: vec![process], copy: None })
 }
 
-/// A server, and another that subscribes to its table.
+/// Starts a server and a subscriber to its table.
 pub(super) async fn replicated(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
     let (server, leader) =
         start(installed, &folder.join("publisher"), Log::Logical, Session::Shared).await?;
@@ -50,12 +50,12 @@ pub(super) async fn replicated(installed: &Installed, folder: &Path) -> anyhow::
     })
 }
 
-/// What a server's log says of a write.
+/// The setting `wal_level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Log {
-    /// What a restart needs, and a replica of the whole server.
+    /// Enough for recovery and physical replication.
     Default,
-    /// Also what those need who subscribe to a table.
+    /// Enough for logical replication too.
     Logical,
 }
 
@@ -69,11 +69,11 @@ async fn start(
     let user = getuid().is_root().then_some(NOBODY);
     if let Some(user) = user {
         chown(folder, Some(user), Some(user))?;
-        // A temporary folder is its owner's alone, and this one is on the way.
+        // The user `nobody` must be able to traverse the parent folder, which may be private.
         let above = folder.parent().context("a folder is in another")?;
         fs::set_permissions(above, Permissions::from_mode(0o711))?;
     }
-    // It leaves shared memory behind when it is killed, and none when it is told to quit at once.
+    // Postgres leaks shared memory on SIGKILL, but not on SIGQUIT.
     let tether = Tether { signal: Signal::QUIT, user, session };
     let data = folder.join("data");
 

@@ -1,4 +1,4 @@
-//! Redis with its append-only file, alone or with a replica.
+//! Runs Redis with its append-only file, alone or with a replica.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -12,17 +12,17 @@ use crate::cluster::{Process, free_address};
 use crate::load::Language;
 use crate::tether::{Session, Tether};
 
-/// When Redis makes a write durable.
+/// The time at which Redis makes a write durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sync {
-    /// Before it acknowledges it.
+    /// Before the acknowledgement.
     Always,
     /// Within about a second.
     EverySecond,
 }
 
 impl Sync {
-    /// As the setting `appendfsync` has it.
+    /// Returns the value of `appendfsync`.
     pub(super) fn setting(self) -> &'static str {
         match self {
             Self::Always => "always",
@@ -31,7 +31,7 @@ impl Sync {
     }
 }
 
-/// One server.
+/// Starts one server.
 pub(super) async fn alone(
     installed: &Installed,
     folder: &Path,
@@ -42,7 +42,7 @@ pub(super) async fn alone(
     Ok(Running { server, language: Language::Redis, processes: vec![process], copy: None })
 }
 
-/// A server and its replica.
+/// Starts a server and its replica.
 pub(super) async fn replicated(
     installed: &Installed,
     folder: &Path,
@@ -71,12 +71,12 @@ async fn start(
 ) -> anyhow::Result<(SocketAddr, Process)> {
     fs::create_dir(folder)?;
     let server = free_address()?;
-    // On this signal it ends those who rewrite its file as well.
+    // On SIGTERM, Redis also ends the children that rewrite its file.
     let tether = Tether { signal: Signal::TERM, ..Tether::kill(session) };
     let mut command = installed.command("redis-server", folder, tether)?;
     command.args(["--bind", &server.ip().to_string(), "--port", &server.port().to_string()]);
     command.args(["--appendonly", "yes", "--appendfsync", sync.setting(), "--save", ""]);
-    // A replica need not wait for others that might come.
+    // Start the full sync without waiting for more replicas.
     command.args(["--repl-diskless-sync-delay", "0"]);
     if let Some(upstream) = upstream {
         command.args(["--replicaof", &upstream.ip().to_string(), &upstream.port().to_string()]);

@@ -1,4 +1,4 @@
-//! The stores that are compared, and what is to be known of each.
+//! Lists the compared stores and their properties.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use super::{couch, etcd, postgres, redis, tombolo};
 use crate::binary::Binary;
 use crate::load::KEYS;
 
-/// See the module.
+/// A store in the comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Store {
@@ -30,7 +30,7 @@ pub(super) enum Store {
     Pouchdb,
 }
 
-/// Whether a store runs alone or with a copy elsewhere.
+/// Selects a store alone or with a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Copies {
     None,
@@ -38,7 +38,7 @@ pub(super) enum Copies {
 }
 
 impl Store {
-    /// As it is called in tables.
+    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Tombolo => "Tombolo",
@@ -50,7 +50,7 @@ impl Store {
         }
     }
 
-    /// What it promises, and how it is asked.
+    /// Describes the store's guarantees and protocol.
     pub(super) fn terms(self) -> &'static str {
         match self {
             Self::Tombolo => "default settings; HTTP, PUT and GET of JSON",
@@ -71,7 +71,7 @@ impl Store {
         }
     }
 
-    /// How many items it has.
+    /// Returns the item count.
     pub(super) fn keys(self) -> u32 {
         match self {
             Self::Pouchdb => couch::DOCUMENTS,
@@ -79,7 +79,6 @@ impl Store {
         }
     }
 
-    /// Its version, where it is not this repository's.
     pub(super) fn version(self, installed: &Installed) -> anyhow::Result<String> {
         match self {
             Self::Tombolo => Ok(env!("CARGO_PKG_VERSION").to_owned()),
@@ -90,12 +89,12 @@ impl Store {
         }
     }
 
-    /// Whether a comparison without it is none.
+    /// Returns true if the comparison must fail without this store.
     pub(super) fn is_required(self) -> bool {
         !matches!(self, Self::Etcd | Self::Pouchdb)
     }
 
-    /// Starts it with its files in `folder`, and returns once it takes requests.
+    /// Starts the store in `folder` and waits until it accepts requests.
     pub(super) async fn start(
         self,
         binary: &Binary,

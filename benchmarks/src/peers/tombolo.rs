@@ -1,4 +1,4 @@
-//! Tombolo with its default settings, alone or as two regions.
+//! Runs Tombolo with default settings, as one region or two.
 
 use std::path::Path;
 
@@ -11,14 +11,14 @@ use crate::load::Language;
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
 
-/// One region.
+/// Starts one region.
 pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<Running> {
     let region = Cluster::start_alone(binary, folder, REGIONS[0]).await?;
     let (server, processes) = (region.api, vec![region.process]);
     Ok(Running { server, language: Language::Tombolo, processes, copy: None })
 }
 
-/// Two regions.
+/// Starts two regions behind a counting relay.
 pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result<Running> {
     let mut places = Vec::new();
     for region in REGIONS {

@@ -1,4 +1,4 @@
-//! One turn of a store under load, and the reading back of what it acknowledged.
+//! Runs one trial of a store and reads back its acknowledged writes.
 
 use std::time::Duration;
 
@@ -9,23 +9,22 @@ use crate::cluster::own_cpu;
 use crate::load::{Client, Load};
 use crate::report::{per_second, quotient};
 
-/// What was seen in one turn.
+/// The results of one trial.
 #[derive(Debug, Clone)]
 pub(super) struct Turn {
     /// Requests answered a second.
     pub(super) per_second: f64,
     /// Time to the answer, in nanoseconds.
     pub(super) latency_ns: Histogram<u64>,
-    /// Processor time of the whole store for 100,000 requests, warm-up and work left for later
-    /// included.
+    /// The store's CPU time per 100,000 requests, including warm-up and background work.
     pub(super) cpu_s: f64,
-    /// The same of the load itself.
+    /// The load client's CPU time per 100,000 requests.
     pub(super) load_cpu_s: f64,
     /// Memory of the whole store at the end, with all clients still connected.
     pub(super) resident_bytes: u64,
 }
 
-/// Loads the store from rest until it is at rest again, and reads back the last writes.
+/// Loads an idle store, waits until it is idle again and reads back the last writes.
 pub(super) async fn take(running: &Running, load: &Load) -> anyhow::Result<Turn> {
     running.wait_rest().await?;
     let (cpu_before, own_before) = (running.cpu()?, own_cpu()?);

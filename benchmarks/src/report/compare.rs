@@ -1,8 +1,7 @@
-//! `compare`: two runs of one benchmark, figure by figure, with the quotient of both.
+//! The `compare` command prints two runs of one benchmark with the ratio of each figure.
 //!
-//! Sections, rows and columns are matched by their names, and the whole histograms by their
-//! percentiles. What only one run has is shown and not compared; what differs in the circumstances
-//! is said first, because it may explain the rest, and then what both have come to: their goals.
+//! Sections, rows and columns match by name, and histograms by percentile. Unmatched figures are shown alone.
+//! Differences in metadata come first, since they may explain the rest. The goals follow.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -17,7 +16,7 @@ use super::{Cell, Content, Report, Section, Table, Times, goal, show};
 /// Percentiles by which histograms are compared.
 const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999)];
 
-/// Which runs.
+/// The runs to compare.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
     /// The JSON of one run.
@@ -28,7 +27,7 @@ pub(crate) struct Options {
     b: PathBuf,
 }
 
-/// A figure of a run, by what it is called there.
+/// A figure's row and column names, value and decimals.
 type Named = (Vec<String>, f64, usize);
 
 /// Prints both side by side.
@@ -57,7 +56,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     show(&text.trim_end())
 }
 
-/// What is not the same in the machine, the commit, the settings.
+/// Lists the differences in machine, commit and options.
 fn circumstances(a: &Report, b: &Report) -> anyhow::Result<Table> {
     let mut table = Table::new("", [("A", 0), ("B", 0)]);
     let about = [
@@ -84,7 +83,7 @@ fn text(value: Option<&Value>) -> Cell {
     }
 }
 
-/// A row for each figure of either; nothing for sections that are only drawn.
+/// Builds a row per figure of either section. Returns `None` unless both hold tables or histograms.
 fn side_by_side(a: &Section, b: &Section) -> Option<Table> {
     let (a, b) = (figures(&a.content)?, figures(&b.content)?);
     let in_a: BTreeSet<_> = a.iter().map(|(names, ..)| names.clone()).collect();
@@ -122,7 +121,7 @@ fn figures(content: &Content) -> Option<Vec<Named>> {
     }
 }
 
-/// Columns of one name are told apart by their place among them.
+/// Lists a table's figures. Columns with the same name are numbered.
 fn of_table(table: &Table) -> Vec<Named> {
     let mut figures = Vec::new();
     for row in &table.rows {

@@ -1,8 +1,8 @@
-//! The arithmetic between what is measured and what is shown.
+//! Computes and formats figures.
 
 use std::time::Duration;
 
-/// The figure in the middle, or the mean of both; 0 of none.
+/// Returns the median, or 0 without figures.
 pub(crate) fn median(figures: impl IntoIterator<Item = f64>) -> f64 {
     let mut figures: Vec<f64> = figures.into_iter().collect();
     figures.sort_by(f64::total_cmp);
@@ -13,34 +13,33 @@ pub(crate) fn median(figures: impl IntoIterator<Item = f64>) -> f64 {
     }
 }
 
-/// A quotient of counts; 0 where the divisor is.
+/// Divides two counts. Returns 0 if the divisor is 0.
 #[expect(clippy::cast_precision_loss, reason = "figures are shown to three digits, not to 53 bits")]
 pub(crate) fn quotient(dividend: u64, divisor: u64) -> f64 {
     if divisor == 0 { 0.0 } else { dividend as f64 / divisor as f64 }
 }
 
-/// How many a second that is.
 pub(crate) fn per_second(count: u64, time: Duration) -> f64 {
     let microseconds = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
     quotient(count, microseconds) * 1e6
 }
 
-/// Microseconds shown as milliseconds.
+/// Formats microseconds as milliseconds.
 pub(crate) fn milliseconds(microseconds: f64) -> String {
     format!("{:.3}", microseconds / 1_000.0)
 }
 
-/// Bytes shown as MiB.
+/// Formats bytes as MiB.
 pub(crate) fn mebibytes(bytes: u64) -> String {
     whole(quotient(bytes, 1 << 20))
 }
 
-/// A figure without decimals, its thousands apart.
+/// Formats a figure with thousands separators and no decimals.
 pub(crate) fn whole(figure: f64) -> String {
     shown(figure, 0)
 }
 
-/// A figure with so many decimals, its thousands apart.
+/// Formats a figure with thousands separators and `decimals` places.
 pub(super) fn shown(figure: f64, decimals: usize) -> String {
     let text = format!("{figure:.decimals$}");
     let (digits, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));

@@ -1,4 +1,4 @@
-//! What a figure should be, and whether it is.
+//! A goal compares a measured figure with its threshold.
 
 use std::fmt;
 
@@ -7,24 +7,23 @@ use serde::{Deserialize, Serialize};
 use super::figures::{median, shown};
 use super::{Cell, Table};
 
-/// A figure that was found, beside the one that is wanted.
+/// A figure and its threshold.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Goal {
-    /// What was measured, with its unit.
+    /// The figure's name, with its unit.
     pub(crate) name: String,
-    /// What it should be.
     pub(crate) wanted: Wanted,
-    /// What it is; nothing where it was not measured.
+    /// The result, or `None` if it was not measured.
     pub(crate) figure: Option<f64>,
-    /// The rounds' own figures, of which it is the median; none where it was measured as a whole.
+    /// The figures of the rounds, of which `figure` is the median. Empty for a single measurement.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) figures: Vec<f64>,
-    /// Why nobody can measure it yet, where that is so.
+    /// The reason why the goal cannot be measured yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) exempt: Option<String>,
 }
 
-/// A bound, itself included.
+/// An inclusive bound.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Wanted {
@@ -35,20 +34,19 @@ pub(crate) enum Wanted {
 }
 
 impl Goal {
-    /// One whose figure is no number was not measured.
+    /// Creates a goal. A non-finite figure counts as unmeasured.
     pub(crate) fn new(name: &str, wanted: Wanted, figure: Option<f64>) -> Self {
         let figure = figure.filter(|figure| figure.is_finite());
         Self { name: name.to_owned(), wanted, figure, figures: Vec::new(), exempt: None }
     }
 
-    /// One whose figure is the median of those of rounds.
+    /// Creates a goal from the median of the rounds.
     pub(crate) fn of_rounds(name: &str, wanted: Wanted, figures: &[f64]) -> Self {
         let figure = (!figures.is_empty()).then(|| median(figures.iter().copied()));
         Self { figures: figures.to_vec(), ..Self::new(name, wanted, figure) }
     }
 
-    /// Adds what was found when the same was measured again: the figure is then the median of both times' rounds, of
-    /// which one is what was measured as a whole.
+    /// Merges a repeated measurement and takes the median of all rounds. A single figure counts as a round.
     pub(crate) fn join(&mut self, again: &Self) {
         let rounds = |goal: &Self| match &*goal.figures {
             [] => goal.figure.into_iter().collect(),
@@ -58,18 +56,17 @@ impl Goal {
         *self = Self::of_rounds(&self.name, self.wanted, &figures);
     }
 
-    /// How many rounds there were, and how many of them were as wanted.
+    /// Returns the number of rounds, and the number that met the goal.
     fn rounds(&self) -> Option<(usize, usize)> {
         let met = self.figures.iter().filter(|figure| self.wanted.is_met_by(**figure)).count();
         (!self.figures.is_empty()).then_some((self.figures.len(), met))
     }
 
-    /// Whether nothing is left to be wanted: the figure is as it should be, or there can be none yet.
+    /// Returns true if the goal is met or exempt.
     pub(crate) fn is_settled(&self) -> bool {
         self.exempt.is_some() || self.figure.is_some_and(|figure| self.wanted.is_met_by(figure))
     }
 
-    /// How it stands, in a word or with the reason.
     pub(super) fn verdict(&self) -> String {
         match (&self.exempt, self.figure) {
             (Some(reason), _) => format!("does not apply: {reason}"),
@@ -95,13 +92,13 @@ impl fmt::Display for Wanted {
             Self::AtLeast(bound) => ('≥', bound),
             Self::AtMost(bound) => ('≤', bound),
         };
-        // Bounds are round figures, and shown as such.
+        // Bounds are round figures, so trailing zeros are dropped.
         let bound = shown(*bound, 2);
         write!(f, "{sign} {}", bound.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 
-/// A row for each goal.
+/// Builds a table with a row per goal.
 pub(crate) fn table<'a>(goals: impl IntoIterator<Item = &'a Goal>) -> Table {
     let columns = [("wanted", 0), ("found", 2), ("rounds that met it", 0), ("", 0)];
     let mut table = Table::new("", columns);
@@ -114,7 +111,7 @@ pub(crate) fn table<'a>(goals: impl IntoIterator<Item = &'a Goal>) -> Table {
     table
 }
 
-/// The goals of two runs side by side; one that a run lacks has no verdict there.
+/// Compares the goals of two runs. A missing goal has no verdict.
 pub(super) fn side_by_side(a: &[Goal], b: &[Goal]) -> Table {
     let mut table = Table::new("", [("wanted", 0), ("A", 2), ("", 0), ("B", 2), ("", 0)]);
     let of = |goals: &'_ [Goal], name: &str| goals.iter().find(|goal| goal.name == name).cloned();
@@ -135,7 +132,7 @@ pub(super) fn side_by_side(a: &[Goal], b: &[Goal]) -> Table {
 mod tests {
     use super::*;
 
-    /// The cells of each row, without the space between them.
+    /// Returns the rows with their whitespace collapsed.
     fn rows(table: &Table) -> Vec<String> {
         let words = |row: &str| row.split_whitespace().collect::<Vec<_>>().join(" ");
         table.to_string().lines().skip(1).map(words).collect()

@@ -1,5 +1,4 @@
-//! A report as one file of HTML: drawn when it is written, in SVG, so that it needs no script; its
-//! colours follow the reader's choice of light or dark.
+//! Renders a report as one HTML file with SVG charts and no scripts. It follows the reader's colour scheme.
 
 mod course;
 mod curves;
@@ -13,12 +12,11 @@ use serde_json::Value;
 
 use super::{Content, Report, Section, Table, goal};
 
-/// Up to so many columns a table leaves room for something beside it.
+/// A table with at most this many columns takes half the page's width.
 const COLUMNS_HALF: usize = 6;
-/// How many colours the lines of a chart have.
+/// The number of line colours.
 const COLOURS: usize = 8;
 
-/// The whole page.
 pub(super) fn of(report: &Report) -> Result<String, fmt::Error> {
     let mut page = String::new();
     let title = Escaped(&report.title);
@@ -78,7 +76,7 @@ fn of_table(page: &mut String, table: &Table) -> fmt::Result {
     writeln!(page, "\n</table>")
 }
 
-/// The options of a run, in a line.
+/// Formats a run's options as one line.
 fn settings(settings: &Value) -> String {
     let settings = settings.as_object().into_iter().flatten();
     let given = settings.filter(|(_, value)| !value.is_null());
@@ -86,7 +84,7 @@ fn settings(settings: &Value) -> String {
     shown.collect::<Vec<_>>().join(" · ")
 }
 
-/// The names of the lines of a chart, each in its colour.
+/// Writes a chart's legend.
 fn legend<'a>(page: &mut String, names: impl Iterator<Item = (usize, &'a str)>) -> fmt::Result {
     write!(page, "<ul class=\"legend\">")?;
     for (nth, name) in names {
@@ -95,7 +93,7 @@ fn legend<'a>(page: &mut String, names: impl Iterator<Item = (usize, &'a str)>) 
     writeln!(page, "</ul>")
 }
 
-/// A text as it stands in HTML, between tags or quotes.
+/// Escapes text for HTML content or a double-quoted attribute.
 #[derive(Debug, Clone, Copy)]
 struct Escaped<'a>(&'a str);
 

@@ -1,4 +1,4 @@
-//! A table whose cells stay figures until they are shown, so that two runs can be compared.
+//! A table keeps its cells as numbers until it is printed, so that two runs can be compared.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use super::figures::{quotient, shown};
 /// Named rows under named columns: the names to the left, the figures to the right.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Table {
-    /// What the rows are.
+    /// The heading of the row names.
     pub(super) heading: String,
     pub(super) columns: Vec<Column>,
     pub(super) rows: Vec<Row>,
@@ -19,33 +19,32 @@ pub(crate) struct Table {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Column {
     pub(super) name: String,
-    /// How many its figures are shown with; kept are all.
+    /// The decimals to print. The figures keep their full precision.
     pub(super) decimals: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Row {
     pub(super) name: String,
-    /// What its figures are shown with, where rows differ in that and not columns.
+    /// Overrides the columns' decimals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) decimals: Option<usize>,
     pub(super) cells: Vec<Cell>,
 }
 
-/// What stands in a cell.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub(crate) enum Cell {
     /// A figure in the unit of its column.
     Figure(f64),
-    /// What is no figure, such as why there is none.
+    /// Text, such as the reason for a missing figure.
     Text(String),
     /// Nothing was measured here.
     Nothing,
 }
 
 impl Table {
-    /// A table without rows. Each column has a name and the decimals that it shows.
+    /// Creates an empty table from each column's name and decimals.
     pub(crate) fn new<N: Into<String>>(
         heading: &str,
         columns: impl IntoIterator<Item = (N, usize)>,
@@ -65,7 +64,7 @@ impl Table {
         self.rows.push(Row { name: name.into(), decimals: None, cells });
     }
 
-    /// Adds a row whose figures are shown with `decimals`, whatever those of the columns.
+    /// Adds a row with its own `decimals`.
     pub(crate) fn push_with<C: Into<Cell>>(
         &mut self,
         name: impl Into<String>,
@@ -76,7 +75,7 @@ impl Table {
         self.rows.push(Row { name: name.into(), decimals: Some(decimals), cells });
     }
 
-    /// The table in Markdown.
+    /// Renders the table as Markdown.
     pub(crate) fn markdown(&self) -> String {
         let line = |name: &str, cells: Vec<String>| format!("| {name} | {} |\n", cells.join(" | "));
         let head =
@@ -86,7 +85,7 @@ impl Table {
         [head, rule].into_iter().chain(rows).collect()
     }
 
-    /// The text of each cell of `row`, column by column.
+    /// Formats the cells of `row`.
     pub(super) fn texts<'a>(&'a self, row: &'a Row) -> impl Iterator<Item = String> + 'a {
         let cells = row.cells.iter().chain(std::iter::repeat(&Cell::Nothing));
         let shown = |(column, cell): (&Column, &Cell)| cell.shown(row.decimals_of(column));
@@ -95,7 +94,7 @@ impl Table {
 }
 
 impl Row {
-    /// How many its figure in `column` is shown with.
+    /// Returns the decimals to print in `column`.
     pub(super) fn decimals_of(&self, column: &Column) -> usize {
         self.decimals.unwrap_or(column.decimals)
     }

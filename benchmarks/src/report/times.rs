@@ -1,7 +1,7 @@
-//! Times that were measured: whole histograms, named, and the few percentiles that tables show.
+//! Holds named latency histograms and their percentiles.
 //!
-//! In JSON a histogram is the compressed V2 format of `HdrHistogram` in base64, which its tools in
-//! every language read; the percentiles stand beside it for those who have none.
+//! JSON stores a histogram in the compressed V2 format of `HdrHistogram`, in base64, which its tools read.
+//! The percentiles are stored too, for readers without those tools.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,22 +15,17 @@ use super::figures::quotient;
 /// Percentiles of a time, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Percentiles {
-    /// Half take no longer.
     pub(crate) p50_us: f64,
-    /// 90 of 100.
     pub(crate) p90_us: f64,
-    /// 99 of 100.
     pub(crate) p99_us: f64,
-    /// 999 of 1,000.
     pub(crate) p999_us: f64,
-    /// The longest.
     pub(crate) max_us: f64,
-    /// How many were measured.
+    /// The number of samples.
     pub(crate) count: u64,
 }
 
 impl Percentiles {
-    /// Those of a histogram in nanoseconds.
+    /// Computes the percentiles of a histogram in nanoseconds.
     pub(crate) fn of_ns(histogram: &Histogram<u64>) -> Self {
         let at = |quantile| quotient(histogram.value_at_quantile(quantile), 1_000);
         Self {
@@ -44,17 +39,16 @@ impl Percentiles {
     }
 }
 
-/// All times of one kind.
+/// A named latency histogram.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "Written")]
 pub(crate) struct Times {
-    /// What took them.
     pub(crate) name: String,
     /// In nanoseconds.
     pub(crate) ns: Histogram<u64>,
 }
 
-/// The same as JSON.
+/// The JSON form of a histogram.
 #[derive(Serialize, Deserialize)]
 struct Written {
     name: String,

@@ -1,4 +1,4 @@
-//! A client of one table in one region. A request's time does not include connecting.
+//! Reads and writes one table in one region. Latency excludes connecting.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ pub(super) const WRITE_TIMEOUT_MS: u32 = 2_000;
 /// Longer than a region takes to refuse anything.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// See the module.
+/// A client of one table in one region.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Client {
     pub(super) api: SocketAddr,
@@ -69,7 +69,7 @@ impl Client {
         self.call("GET", &format!("/{key}?consistency={level}{parameter}"), None).await
     }
 
-    /// All keys that the region itself shows.
+    /// Lists all keys that are visible in the region itself.
     pub(super) async fn keys(self) -> anyhow::Result<BTreeSet<String>> {
         let (mut keys, mut cursor) = (BTreeSet::new(), String::new());
         loop {

@@ -1,4 +1,4 @@
-//! The configurations and read levels that are measured, and what each guarantees.
+//! Lists the measured configurations and read levels with their guarantees.
 
 use core::fmt;
 
@@ -74,7 +74,7 @@ impl Configuration {
         }
     }
 
-    /// Whether a read at `level` must see a write that was acknowledged to the same session before.
+    /// Returns true if a read at `level` must see the session's acknowledged writes.
     pub(super) fn guarantees_freshness(self, level: &str) -> bool {
         let asked = match (level, self) {
             ("read_your_writes" | "session" | "strong", _) => return true,

@@ -1,4 +1,4 @@
-//! The page under docs/ that holds the figures of a run.
+//! Renders a run's figures as a page for docs/.
 
 use core::fmt::Write as _;
 

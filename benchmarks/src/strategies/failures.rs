@@ -1,4 +1,4 @@
-//! Failures under load: which writes go on, which reads are answered, and which writes go missing.
+//! Injects failures under load, and records write pauses, refused reads and missing writes.
 //!
 //! A lost region is cut off and then killed. Its peers get no reset and must detect silence.
 
@@ -18,9 +18,9 @@ use crate::http;
 /// The region that survives every failure. Reads and missing writes are judged there.
 pub(super) const OBSERVER: usize = 1;
 
-/// How long clients write before the failure.
+/// The time of writing before the failure.
 const WARM_UP: Duration = Duration::from_secs(2);
-/// How long clients write after the failure.
+/// The time of writing after the failure.
 pub(super) const WINDOW: Duration = Duration::from_secs(8);
 /// The time after the loss of the home at which an operator fails the async table over.
 pub(super) const OPERATOR_DELAY: Duration = Duration::from_secs(4);

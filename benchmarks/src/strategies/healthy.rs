@@ -1,4 +1,4 @@
-//! Latency and staleness while nothing fails.
+//! Measures latency and staleness on a healthy cluster.
 //!
 //! Every read starts right after a write in the first region was acknowledged. That is the hardest moment: a
 //! read level then either waits or misses the write.

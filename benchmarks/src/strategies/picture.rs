@@ -1,4 +1,4 @@
-//! The figures as one SVG: a row per configuration, with bars for latency and a box for each failure.
+//! Draws one SVG with a row per configuration: bars for latency and a box for each failure.
 
 use super::configuration::{ASYNC, REGIONS};
 use super::failures::{Failure, OBSERVER, Outcome};

@@ -1,4 +1,4 @@
-//! The measured tables with their explanations. The report and the document show the same ones.
+//! Builds the tables and explanations that the report and the document share.
 
 use super::client::WRITE_TIMEOUT_MS;
 use super::configuration::{REGIONS, STALENESS_BOUND_MS};

@@ -1,5 +1,4 @@
-//! Durable writes of a region alone, and of one whose two peers take part on the same machine, taking
-//! turns.
+//! Compares the durable writes of a single region with those of one that has two peers on the same machine.
 
 use std::fs;
 use std::path::Path;
@@ -19,24 +18,22 @@ use crate::report::{self, Percentiles, Report, Table, Times, Wanted, median, per
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 const CONNECTIONS: u32 = 64;
 const WARM_UP: Duration = Duration::from_secs(1);
-/// How long the peers may take to show what was written.
 const LEVEL_TIME_MAX: Duration = Duration::from_mins(2);
 
-/// One side: a cluster, and its turns.
+/// A cluster and its trials.
 struct Side {
     name: &'static str,
     cluster: Cluster,
     turns: Vec<Turn>,
 }
 
-/// What was seen in one turn.
 struct Turn {
     latency_ns: Histogram<u64>,
-    /// From the last answer until all regions showed the same.
+    /// The time from the last response to convergence.
     level: Duration,
 }
 
-/// Measures both sides, and tells `report`.
+/// Measures both sides and adds them to `report`.
 pub(super) async fn measure(
     options: &Options,
     binary: &Binary,
@@ -69,7 +66,7 @@ pub(super) async fn measure(
 }
 
 impl Side {
-    /// Begins and ends at rest, so that neither side pays for the other.
+    /// Runs a trial and waits until the cluster is idle, so that neither side pays for the other.
     async fn load(&self, turn: u32, work: Work, extent: Extent) -> anyhow::Result<Turn> {
         let server = self.cluster.regions.first().context("a cluster has regions")?.api;
         let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, turn, work, extent };

@@ -1,5 +1,4 @@
-//! Texts that people wrote, so that values compress as those of applications do: handbooks, a
-//! licence, programs, a page and settings, all of this repository.
+//! Supplies real text from this repository, so that values compress like application data.
 
 /// Documents of several kinds.
 const DOCUMENTS: [&str; 17] = [
@@ -22,17 +21,16 @@ const DOCUMENTS: [&str; 17] = [
     include_str!("../../../benchmarks/METHOD.md"),
 ];
 
-/// All documents in parts. Neighbours are of different documents as long as those last, and none comes
-/// twice before all have come.
+/// All documents, split into parts and interleaved. No part repeats before all were used.
 #[derive(Debug)]
 pub(super) struct Texts(Vec<&'static str>);
 
 impl Texts {
-    /// Parts of so many bytes, or a few less.
+    /// Splits the documents into parts of `bytes`, rounded down to a character boundary.
     pub(super) fn of(bytes: usize) -> Self {
         let mut rests = DOCUMENTS;
         let mut parts = Vec::new();
-        // What is left at the end of a document is too short.
+        // Each document's short remainder is dropped.
         while rests.iter().any(|rest| rest.len() >= bytes) {
             for rest in rests.iter_mut().filter(|rest| rest.len() >= bytes) {
                 let (part, behind) = rest.split_at(rest.floor_char_boundary(bytes));
@@ -43,7 +41,7 @@ impl Texts {
         Self(parts)
     }
 
-    /// One after the other, from the first again after the last.
+    /// Returns the `nth` part, wrapping around.
     pub(super) fn part(&self, nth: u64) -> &'static str {
         let count = u64::try_from(self.0.len()).unwrap_or(u64::MAX);
         let place = usize::try_from(nth % count.max(1)).unwrap_or_default();

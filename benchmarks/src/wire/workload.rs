@@ -1,4 +1,4 @@
-//! What is written: small and large values, new ones and changes of one and the same.
+//! Defines the workloads of `wire`: small and large values, spread over many items or one.
 
 use serde_json::json;
 
@@ -39,11 +39,10 @@ pub(super) struct Write {
 }
 
 impl Workload {
-    /// All of them.
     pub(super) const ALL: [Self; 5] =
         [Self::Counters, Self::Registers, Self::Records, Self::Sets, Self::SameRecord];
 
-    /// What it is, for people.
+    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Counters => "counters, incremented",
@@ -76,14 +75,13 @@ impl Workload {
 }
 
 impl Author {
-    /// One with all texts.
     pub(super) fn new() -> Self {
         Self { short: Texts::of(85), long: Texts::of(900) }
     }
 
-    /// The `nth` write of all, which is of this workload.
+    /// Builds the run's `nth` write, for `workload`.
     pub(super) fn write(&self, workload: Workload, nth: u64) -> Write {
-        // As ids are: spread over all numbers, and nothing that compresses.
+        // Ids are incompressible, like real ones.
         let id = format!("{:016x}", (nth + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let record = |text| json!({"id": id, "revision": nth, "text": text}).to_string();
         let (method, body) = match workload {

@@ -1,4 +1,4 @@
-//! Clients of one region that write a workload, each the next when its last was answered.
+//! Writes a workload to one region in a closed loop.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -11,30 +11,29 @@ use tokio::time::Instant;
 use super::workload::{Author, Workload, Write};
 use crate::http::{self, Connection};
 
-/// See the module.
+/// The clients of one region.
 #[derive(Debug)]
 pub(super) struct Writers {
     server: SocketAddr,
     author: Rc<Author>,
-    /// How many writes there were, so that none is made twice.
+    /// The number of writes so far, which keeps them distinct.
     writes: Rc<Cell<u64>>,
 }
 
-/// What was written and acknowledged.
+/// The totals of the acknowledged writes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Written {
     pub(super) changes: u64,
-    /// Of all requests' bodies.
+    /// The size of all request bodies.
     pub(super) payload_bytes: u64,
 }
 
 impl Writers {
-    /// Those of the region that listens there.
     pub(super) fn new(server: SocketAddr) -> Self {
         Self { server, author: Rc::new(Author::new()), writes: Rc::default() }
     }
 
-    /// Has so many of them write for so long.
+    /// Runs `clients` writers for `time`.
     pub(super) async fn write(
         &self,
         workload: Workload,

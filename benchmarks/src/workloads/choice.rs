@@ -1,4 +1,4 @@
-//! Which record is asked for next, in the distributions of YCSB.
+//! Chooses records with the distributions of YCSB.
 
 use anyhow::Context as _;
 use clap::ValueEnum;
@@ -10,19 +10,18 @@ use serde::Serialize;
 
 /// The exponent of Zipf's law in all workloads.
 const EXPONENT: f64 = 0.99;
-/// The ranks that are drawn before they are scattered over the records, whatever the number of
-/// those: as in YCSB's `ScrambledZipfianGenerator`.
+/// The fixed number of ranks that are hashed onto the records, as in YCSB's `ScrambledZipfianGenerator`.
 const RANKS: f64 = 1e10;
 
-/// How the requests are spread over the records.
+/// The distribution of requests over records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Popularity {
-    /// All alike.
+    /// All records are equally likely.
     Uniform,
-    /// A few are asked for most, by Zipf's law, and lie anywhere.
+    /// A few scattered records get most requests, by Zipf's law.
     Zipfian,
-    /// The newer, the more, by the same law.
+    /// The newest records get most requests, by Zipf's law.
     Latest,
 }
 
@@ -30,27 +29,25 @@ pub(super) enum Popularity {
 #[derive(Debug)]
 pub(super) struct Choice {
     popularity: Popularity,
-    /// Over how many records popularity is scattered, those that are still to come among them: an
-    /// insert must not make other records popular.
+    /// The key space, including future inserts, so that an insert does not change which records are popular.
     room: u64,
     ranks: Zipf<f64>,
     random: SmallRng,
 }
 
 impl Choice {
-    /// The draws of client `seed` over `records` that are there at the start.
+    /// Creates a seeded generator for `records` initial records.
     pub(super) fn new(popularity: Popularity, records: u64, seed: u64) -> anyhow::Result<Self> {
         Ok(Self {
             popularity,
-            // YCSB leaves room for twice the inserts that a run will make, and knows how many
-            // those are; a run that ends by the clock does not.
+            // YCSB reserves twice the expected inserts. A timed run does not know their number.
             room: records + records / 10,
             ranks: Zipf::new(RANKS, EXPONENT)?,
             random: SmallRng::seed_from_u64(seed),
         })
     }
 
-    /// The place of the next record among the `records` that are there.
+    /// Draws the index of one of the existing `records`.
     pub(super) fn record(&mut self, records: u64) -> anyhow::Result<u64> {
         match self.popularity {
             Popularity::Uniform => Ok(self.below(records)),
@@ -69,18 +66,18 @@ impl Choice {
         }
     }
 
-    /// A number below `end`, all alike.
+    /// Draws a uniform number below `end`.
     pub(super) fn below(&mut self, end: u64) -> u64 {
         self.random.random_range(0..end.max(1))
     }
 
-    /// A number, all alike.
+    /// Draws a uniform number.
     pub(super) fn number(&mut self) -> u64 {
         self.random.random()
     }
 }
 
-/// A rank from 0, the most popular.
+/// Draws a rank. Rank 0 is the most popular.
 fn rank(ranks: &Zipf<f64>, random: &mut SmallRng) -> u64 {
     #[expect(
         clippy::cast_possible_truncation,
@@ -108,7 +105,7 @@ mod tests {
 
     const DRAWS: u32 = 1_000_000;
 
-    /// How often each of `records` was drawn.
+    /// Counts the draws of each record.
     fn drawn(popularity: Popularity, records: u64) -> BTreeMap<u64, u32> {
         let mut choice = Choice::new(popularity, records, 7).unwrap();
         let mut times = BTreeMap::new();
@@ -119,7 +116,7 @@ mod tests {
         times
     }
 
-    /// Fails unless `times` is within five standard deviations of what `share` lets expect.
+    /// Fails unless `times` is within five standard deviations of the expected `share`.
     fn assert_expected(times: u32, share: f64, what: &str) {
         let expected = f64::from(DRAWS) * share;
         let deviation = (expected * (1.0 - share)).sqrt();
@@ -149,8 +146,8 @@ mod tests {
         const SUM: f64 = 26.469_028_201_783_02;
         let records = 100_000_000;
         let times = drawn(Popularity::Zipfian, records);
-        // A draw that falls to a record still to come is repeated. Which of the first ranks do is
-        // known, and of the others one of eleven.
+        // A draw of a future record is repeated. That is computed for the first ranks, and is one in eleven
+        // for the rest.
         let room = records + records / 10;
         let share = |rank: u32| (f64::from(rank) + 1.0).powf(-EXPONENT) / SUM;
         let first = (0..10).map(|rank| (rank, scatter(rank.into()) % room));
@@ -181,7 +178,7 @@ mod tests {
             let (old, now) = (before.record(1_000).unwrap(), after.record(1_001).unwrap());
             if now == 1_000 {
                 new += 1;
-                // The other client draws on; this one has to draw again as well.
+                // The other client drew again, so this one must too.
                 assert_eq!(after.record(1_001).unwrap(), old);
             } else {
                 same += usize::from(old == now);
@@ -192,7 +189,7 @@ mod tests {
 
     #[test]
     fn records_are_scattered_by_the_hash_of_ycsb() {
-        // FNV-1a of eight zero bytes, and of a one before seven.
+        // The inputs are eight zero bytes, and a one followed by seven zeros.
         assert_eq!(scatter(0), 0xa8c7_f832_281a_39c5_u64.cast_signed().unsigned_abs());
         assert_eq!(scatter(1), 0x89cd_3129_1d2a_efa4_u64.cast_signed().unsigned_abs());
     }

@@ -1,4 +1,4 @@
-//! One client of a workload: it does one operation after the other and checks every answer.
+//! Runs a workload's operations in sequence and checks every response.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -15,13 +15,13 @@ use super::records::{RECORD_BYTES_MIN, Records, field, record};
 use crate::http::{self, Connection};
 use crate::load::{self, ITEMS_PATH};
 
-/// Records of a scan, at most; the number is drawn anew each time, all alike.
+/// The longest scan. Each length is drawn uniformly.
 const SCAN_RECORDS_MAX: u64 = 100;
 
-/// The times of all operations of a workload, by their places in [`Operation::ALL`].
+/// The latencies of each operation, indexed like [`Operation::ALL`].
 pub(super) type Times = [Histogram<u64>; Operation::ALL.len()];
 
-/// See the module.
+/// One client of a workload.
 pub(super) struct Client {
     pub(super) server: SocketAddr,
     pub(super) connection: Connection,
@@ -29,7 +29,7 @@ pub(super) struct Client {
     pub(super) records: Rc<RefCell<Records>>,
 }
 
-/// No times yet.
+/// Creates empty histograms.
 pub(super) fn times() -> anyhow::Result<Times> {
     let times: Vec<_> =
         Operation::ALL.iter().map(|_| load::histogram()).collect::<Result<_, _>>()?;
@@ -37,7 +37,7 @@ pub(super) fn times() -> anyhow::Result<Times> {
 }
 
 impl Client {
-    /// Works until `end`. What is answered from `measured_from` on is measured.
+    /// Runs until `end`, measuring the operations that complete from `measured_from` on.
     pub(super) async fn run(
         mut self,
         workload: Workload,
@@ -112,7 +112,7 @@ impl Client {
         let request = http::request(self.server, "GET", &path, None);
         let answer = self.connection.exchange(request.as_bytes()).await?;
         answer.check()?;
-        // The first is there at least; there may be none behind it.
+        // Only the first record is certain to exist.
         if answer.body().len() < RECORD_BYTES_MIN {
             bail!("nothing from {key} on: {}", String::from_utf8_lossy(answer.body()));
         }

@@ -1,6 +1,5 @@
-//! The core workloads A to F of YCSB, as its project defines them: which operations in which
-//! proportions, on which records (Cooper, Silberstein, Tam, Ramakrishnan, Sears: "Benchmarking
-//! Cloud Serving Systems with YCSB", `SoCC` 2010, table 2; files `workloads/workload[a-f]`).
+//! Defines YCSB's core workloads A to F (Cooper, Silberstein, Tam, Ramakrishnan, Sears: "Benchmarking Cloud
+//! Serving Systems with YCSB", `SoCC` 2010, table 2; files `workloads/workload[a-f]`).
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -11,13 +10,13 @@ use super::choice::Popularity;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Workload {
-    /// Update heavy: sessions that record what was done last.
+    /// Update heavy: sessions that record recent actions.
     A,
     /// Read mostly: tags on photographs.
     B,
     /// Read only: profiles that are made elsewhere.
     C,
-    /// Read latest: what everybody has just written.
+    /// Read latest: recent status updates.
     D,
     /// Short ranges: threads of a conversation.
     E,
@@ -25,13 +24,12 @@ pub(super) enum Workload {
     F,
 }
 
-/// What a client does to the store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Operation {
     /// Reads a record with all its fields.
     Read,
-    /// Writes a record that is there.
+    /// Overwrites an existing record.
     Update,
     /// Writes a new one.
     Insert,
@@ -42,11 +40,11 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    /// All of them, in the order of their places.
+    /// All operations, in the order of their discriminants.
     pub(super) const ALL: [Self; 5] =
         [Self::Read, Self::Update, Self::Insert, Self::Scan, Self::ReadModifyWrite];
 
-    /// As it is called in tables.
+    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -59,7 +57,7 @@ impl Operation {
 }
 
 impl Workload {
-    /// As it is called in tables.
+    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::A => "A: update heavy",
@@ -71,7 +69,7 @@ impl Workload {
         }
     }
 
-    /// Its operations and how many of 100 each is.
+    /// Returns the operations with their percentages.
     pub(super) fn operations(self) -> &'static [(Operation, u32)] {
         match self {
             Self::A => &[(Operation::Read, 50), (Operation::Update, 50)],
@@ -83,12 +81,12 @@ impl Workload {
         }
     }
 
-    /// Which records it asks for.
+    /// Returns the key distribution.
     pub(super) fn popularity(self) -> Popularity {
         if self == Self::D { Popularity::Latest } else { Popularity::Zipfian }
     }
 
-    /// The operation that falls to `draw`, a number below 100.
+    /// Maps `draw`, a number below 100, to an operation.
     pub(super) fn operation(self, mut draw: u32) -> Operation {
         for (operation, share) in self.operations() {
             if draw < *share {

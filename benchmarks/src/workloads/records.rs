@@ -1,4 +1,4 @@
-//! The records: their keys, their fields, and which are there as one region's clients know it.
+//! Generates the records' keys and fields, and tracks the records that a region's clients may read.
 
 use std::collections::BTreeSet;
 
@@ -8,38 +8,36 @@ use super::choice::{Choice, scatter};
 const FIELDS: u64 = 10;
 /// The length of a field's value.
 const FIELD_BYTES: usize = 100;
-/// What a record has at least, as JSON.
+/// A lower bound on a record's JSON length.
 pub(super) const RECORD_BYTES_MIN: usize = 1_000;
 
-/// The records that the clients of one region may ask for: those that were loaded, and those that
-/// the region has acknowledged since.
+/// The records that one region's clients may read: preloaded ones and the region's acknowledged inserts.
 ///
-/// Each region numbers its own new records, so that no two insert the same and nobody asks for what
-/// is still on its way.
+/// Each region numbers its own inserts, so they never collide and no client reads one still in flight.
 #[derive(Debug)]
 pub(super) struct Records {
     loaded: u64,
     region: u64,
     regions: u64,
     begun: u64,
-    /// All new ones below this are there.
+    /// All inserts below this index are acknowledged.
     there: u64,
-    /// Later ones that are there as well.
+    /// Inserts acknowledged out of order.
     ahead: BTreeSet<u64>,
 }
 
 impl Records {
-    /// Those of region number `region` of `regions`, when `loaded` records are there.
+    /// Starts with `loaded` records, for region number `region` of `regions`.
     pub(super) fn new(loaded: u64, region: u64, regions: u64) -> Self {
         Self { loaded, region, regions, begun: 0, there: 0, ahead: BTreeSet::new() }
     }
 
-    /// How many may be asked for.
+    /// Returns the number of readable records.
     pub(super) fn count(&self) -> u64 {
         self.loaded + self.there
     }
 
-    /// The key of the record at this place, of those that may be asked for or are being inserted.
+    /// Returns the key of a readable record or a pending insert.
     pub(super) fn key(&self, place: u64) -> String {
         match place.checked_sub(self.loaded) {
             None => key(place),
@@ -47,13 +45,13 @@ impl Records {
         }
     }
 
-    /// The place of a record to insert.
+    /// Reserves the index of a new record.
     pub(super) fn begin_insert(&mut self) -> u64 {
         self.begun += 1;
         self.loaded + self.begun - 1
     }
 
-    /// That record is there.
+    /// Marks an insert as acknowledged.
     pub(super) fn end_insert(&mut self, place: u64) {
         self.ahead.insert(place - self.loaded);
         while self.ahead.remove(&self.there) {
@@ -62,12 +60,12 @@ impl Records {
     }
 }
 
-/// The key of record `number`. They are not in the order of their numbers.
+/// Returns the key of record `number`. Keys are hashed, so they sort differently.
 pub(super) fn key(number: u64) -> String {
     format!("user{}", scatter(number))
 }
 
-/// A new record as JSON.
+/// Generates a record as JSON.
 pub(super) fn record(choice: &mut Choice) -> String {
     let mut text = String::with_capacity(1_200);
     for field in 0..FIELDS {
@@ -81,7 +79,7 @@ pub(super) fn record(choice: &mut Choice) -> String {
     text
 }
 
-/// The name of any field, and a new value for it.
+/// Returns a random field's name and a new value for it.
 pub(super) fn field(choice: &mut Choice) -> (String, String) {
     let name = format!("field{}", choice.below(FIELDS));
     let mut value = String::with_capacity(FIELD_BYTES);
@@ -89,13 +87,13 @@ pub(super) fn field(choice: &mut Choice) -> (String, String) {
     (name, value)
 }
 
-/// Adds a field's value: letters that nothing can compress to less than three quarters.
+/// Appends a field value of random letters, which compress to three quarters at best.
 fn push_value(text: &mut String, choice: &mut Choice) {
     const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     const OF_A_NUMBER: usize = 10;
     for _ in 0..FIELD_BYTES / OF_A_NUMBER {
         let number = choice.number();
-        // Six bits each; the lowest byte of what is left has them.
+        // Each letter takes six bits of the number.
         let bytes = (0..OF_A_NUMBER).map(|place| (number >> (6 * place)).to_le_bytes()[0]);
         text.extend(bytes.map(|byte| char::from(LETTERS[usize::from(byte % 64)])));
     }

@@ -1,4 +1,4 @@
-//! What was seen of each workload, operation by operation.
+//! Tabulates each workload's results by operation.
 
 use std::time::Duration;
 
@@ -12,11 +12,11 @@ use crate::report::{self, Table, median, per_second, quotient};
 /// One run of a workload.
 #[derive(Debug)]
 pub(super) struct Turn {
-    /// The times of each operation, by their places in [`Operation::ALL`], in nanoseconds.
+    /// The latencies of each operation, indexed like [`Operation::ALL`].
     pub(super) times_ns: Times,
-    /// How long was measured.
+    /// The measured time.
     pub(super) measured: Duration,
-    /// From the last answer until all regions showed the same.
+    /// The time from the last response to convergence.
     pub(super) level: Duration,
 }
 
@@ -39,7 +39,7 @@ impl Turn {
 }
 
 impl Seen {
-    /// The times of all rounds, one curve an operation.
+    /// Merges all rounds into a latency curve per operation.
     pub(super) fn times(&self) -> anyhow::Result<Vec<report::Times>> {
         let all = |(operation, _): &(Operation, u32)| {
             let ns = self.turns.iter().try_fold(load::histogram()?, |mut all, turn| {
@@ -52,7 +52,7 @@ impl Seen {
     }
 }
 
-/// A row for each workload, and one for each of its operations.
+/// Builds a row for each workload and each of its operations.
 pub(super) fn table(seen: &[Seen]) -> Table {
     let columns = [("/s", 0), ("p50 ms", 3), ("p99 ms", 3), ("p99.9 ms", 3), ("level after s", 2)];
     let mut table = Table::new("", columns);

@@ -1,4 +1,4 @@
-//! The turns of both sides under one load, and the table that is made of them.
+//! Tabulates the trials of the store and the floor.
 
 use serde_json::{Value, json};
 
@@ -6,27 +6,26 @@ use crate::load::Work;
 use crate::report::{Percentiles, Report, Table, Times, Wanted, median};
 use crate::turn::{self, Turn};
 
-/// The turns of both sides under one load; those at the same place were taken one after the other.
+/// The trials of both sides under one load, paired by index.
 #[derive(Debug)]
 pub(super) struct Comparison {
     pub(super) work: Work,
     pub(super) connections: u32,
     pub(super) tombolo: Vec<Turn>,
     pub(super) floor: Vec<Turn>,
-    /// The disk's write and fdatasync of a page, directly before and after the store's turn.
+    /// The latency of a page write with fdatasync, just before and after the store's trial.
     pub(super) disk: Vec<Percentiles>,
-    /// A byte's way to another thread and back, at the same moments.
+    /// The loopback round trip at the same moments.
     loopback: Vec<Percentiles>,
 }
 
 impl Comparison {
-    /// One without turns.
     pub(super) fn new(work: Work, connections: u32) -> Self {
         let (tombolo, floor, disk, loopback) = Default::default();
         Self { work, connections, tombolo, floor, disk, loopback }
     }
 
-    /// Adds what one round has shown.
+    /// Adds one round's results.
     pub(super) fn push(
         &mut self,
         tombolo: Turn,
@@ -40,18 +39,18 @@ impl Comparison {
         self.loopback.push(loopback);
     }
 
-    /// What is compared, for people.
+    /// Returns the label in tables.
     pub(super) fn title(&self) -> String {
         let plural = if self.connections == 1 { "" } else { "s" };
         format!("{}, {} connection{plural}", name(self.work), self.connections)
     }
 
-    /// The times of all rounds, one curve a side.
+    /// Merges all rounds into a latency curve per side.
     pub(super) fn times(&self) -> anyhow::Result<Vec<Times>> {
         Ok(vec![turn::times("Tombolo", &self.tombolo)?, turn::times("floor", &self.floor)?])
     }
 
-    /// Every turn by itself.
+    /// Returns every trial as JSON.
     pub(super) fn rounds(&self) -> Value {
         let turns = |turns: &[Turn]| {
             let turn = |turn: &Turn| {
@@ -72,7 +71,7 @@ impl Comparison {
         })
     }
 
-    /// Says what is wanted of it, where it is what a goal is about.
+    /// Adds this load's goal, if it has one.
     pub(super) fn want(&self, report: &mut Report) {
         let least = match (self.work, self.connections) {
             (Work::Put, 64) => 0.8,
@@ -83,14 +82,14 @@ impl Comparison {
         report.want_of_rounds(&name, Wanted::AtLeast(least), &self.ratios());
     }
 
-    /// Each round's own.
+    /// Returns each round's throughput relative to the floor's.
     fn ratios(&self) -> Vec<f64> {
         let pairs = self.tombolo.iter().zip(&self.floor);
         pairs.map(|(ours, floor)| ours.per_second / floor.per_second.max(f64::EPSILON)).collect()
     }
 }
 
-/// All comparisons that have been made, one a row.
+/// Builds a row per measured comparison.
 pub(super) fn table(comparisons: &[Comparison]) -> Table {
     let side = [("p50 ms", 3), ("p99 ms", 3), ("cpu µs", 1)];
     let (ours, floor) = ([("/s", 0)].into_iter().chain(side), [("floor: /s", 0)].into_iter());
@@ -127,7 +126,7 @@ pub(super) mod tests {
     use super::*;
     use crate::load;
 
-    /// A turn in which half of the answers took `p50_us` and the others twice as long.
+    /// Builds a trial in which half of the requests took `p50_us` and the others twice as long.
     pub(crate) fn turn(per_second: f64, p50_us: u64) -> Turn {
         let mut latency_ns = load::histogram().unwrap();
         for us in [p50_us, 2 * p50_us] {

@@ -1,8 +1,7 @@
-//! Whether what was measured was durable: acknowledged writes are read back, also after a SIGKILL,
-//! and no lone write was answered sooner than the disk can be.
+//! Checks that the measured writes were durable. They must read back, also after SIGKILL, and a single
+//! client's writes must not be faster than the disk.
 //!
-//! A killed process shows that writes have left it; that they have reached the disk is shown only
-//! by the time that they took.
+//! SIGKILL proves only that writes left the process. Their latency is the evidence that they were synced.
 
 use std::fmt;
 
@@ -14,32 +13,30 @@ use crate::cluster::Region;
 use crate::load::{Client, Key, Language, Stamp, Work};
 use crate::report::{median, milliseconds};
 
-/// What was checked.
+/// The results of the checks.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Checks {
-    /// Writes read back after their turns; one that was not there has ended the run.
+    /// Writes read back after their trials. A missing one ends the run.
     read_back: usize,
-    /// Writes of the last turn read back once more after a SIGKILL and a start.
+    /// Writes of the last trial read back again after SIGKILL.
     read_back_after_crash: usize,
-    /// Where a lone client was measured, its PUT beside the disk.
+    /// The comparison with the disk, if a single client was measured.
     lone_put: Option<LonePut>,
     #[serde(skip)]
     last_written: Vec<(Key, Stamp)>,
 }
 
-/// A lone client's PUT beside the disk's write and fdatasync.
+/// A single client's PUT latency and the disk's sync latency.
 #[derive(Debug, Clone, Copy, Serialize)]
 struct LonePut {
     put_p50_us: f64,
     sync_p50_us: f64,
-    /// The median of each round's own ratio: a disk that is slow in one round and fast in another
-    /// says nothing about the store.
+    /// The median of the rounds' ratios, which cancels changes in disk speed between rounds.
     put_over_sync: f64,
 }
 
 impl Checks {
-    /// Reads the writes of a turn from `region`, and fails where one is not as it was
-    /// acknowledged.
+    /// Fails unless a trial's writes read back as acknowledged.
     pub(super) async fn read_back(
         &mut self,
         region: &Region,
@@ -53,7 +50,7 @@ impl Checks {
         Ok(())
     }
 
-    /// Kills `region`, starts it again and reads the writes of the last turn from it.
+    /// Kills and restarts `region`, then reads back the last trial's writes.
     pub(super) async fn survive_crash(&mut self, region: &mut Region) -> anyhow::Result<()> {
         region.crash_and_start().await.context("after a SIGKILL")?;
         let written = std::mem::take(&mut self.last_written);
@@ -62,7 +59,7 @@ impl Checks {
         Ok(())
     }
 
-    /// Takes down a lone client's PUT beside what the disk did at the time.
+    /// Compares a single client's PUT latency with the disk's at the time.
     pub(super) fn compare_with_disk(&mut self, comparisons: &[Comparison]) {
         let is_lone = |one: &&Comparison| one.work == Work::Put && one.connections == 1;
         self.lone_put = comparisons.iter().find(is_lone).map(|lone| {
@@ -77,7 +74,7 @@ impl Checks {
         });
     }
 
-    /// Whether all that was checked holds.
+    /// Returns true if all checks passed.
     pub(super) fn hold(&self) -> bool {
         self.lone_put.is_none_or(|lone| lone.put_over_sync >= 1.0)
     }
@@ -119,7 +116,7 @@ mod tests {
     use super::super::comparison::tests::turn;
     use super::*;
 
-    /// The checks of rounds in which a lone PUT and the disk took so long.
+    /// Runs the checks on pairs of PUT and disk latencies.
     fn checked(rounds_us: &[(u64, u64)]) -> Checks {
         let mut lone = Comparison::new(Work::Put, 1);
         for (put_p50_us, sync_p50_us) in rounds_us {

@@ -1,4 +1,4 @@
-//! What the findings look like in a report.
+//! Renders the latency results as report sections.
 
 use hdrhistogram::Histogram;
 
@@ -8,14 +8,13 @@ use crate::latency::subject::SUBJECTS;
 use crate::report::chart::{HeatCell, HeatMap};
 use crate::report::{Cell, Percentiles, Report, Table, Times, Wanted, quotient};
 
-/// What a write may take beyond the one-way delay until another region shows it, in ms.
+/// The goal for remote visibility beyond the one-way delay.
 const WANTED_P50_MS: f64 = 3.0;
 const WANTED_P99_MS: f64 = 10.0;
-/// So many regions, so that others can be added without being held to it on the same processors.
+/// The goal applies only to this cluster size, since more regions share the same processors.
 const WANTED_REGIONS: usize = 3;
 
 impl Findings {
-    /// Adds all of it to `report`.
     pub(in crate::latency) fn tell(&self, report: &mut Report) {
         self.tell_links(report);
         if self.regions.len() == WANTED_REGIONS {
@@ -36,7 +35,7 @@ impl Findings {
         let title = "Readable elsewhere by level, beyond the one-way delay";
         report.push(title, "", levels.map(times).collect::<Vec<_>>());
         for (from, name) in self.regions.iter().enumerate() {
-            // The region itself has its place and no times, so that each has one colour throughout.
+            // The region itself gets an empty curve, so that each region keeps its colour.
             let nothing = Histogram::new_from(&self.at_once);
             let links = self.regions.iter().enumerate().map(|(to, name)| {
                 let link = self.links.iter().find(|link| (link.from, link.to) == (from, to));
@@ -190,7 +189,7 @@ impl Link {
         self.one_way.as_secs_f64() * 1e3
     }
 
-    /// p50 and p99 of some of its times, less the one-way delay.
+    /// Returns p50 and p99 of `times`, less the one-way delay.
     pub(super) fn beyond_ms(&self, times: &Histogram<u64>) -> [f64; 2] {
         let [p50, _, p99, ..] = in_ms(times);
         [p50, p99].map(|ms| ms - self.one_way_ms())
@@ -202,7 +201,7 @@ impl Link {
     }
 }
 
-/// A row each, by their percentiles.
+/// Builds a table of percentiles with a row per histogram.
 fn table<'a>(rows: impl Iterator<Item = (String, &'a Histogram<u64>)>) -> Table {
     let columns = ["p50", "p90", "p99", "p99.9", "max"].map(|name| (name, 2));
     let mut table = Table::new("ms", columns.into_iter().chain([("writes", 0)]));
@@ -213,7 +212,7 @@ fn table<'a>(rows: impl Iterator<Item = (String, &'a Histogram<u64>)>) -> Table 
     table
 }
 
-/// The cells of a row about `times`, or none where nothing was measured.
+/// Returns a row's cells, or none if `times` is empty.
 fn if_any(times: &Histogram<u64>, figures: impl IntoIterator<Item = f64>) -> Vec<Cell> {
     let figures = figures.into_iter().map(Cell::from);
     figures.filter(|_| !times.is_empty()).collect()
@@ -223,7 +222,7 @@ fn times((name, ns): (String, &Histogram<u64>)) -> Times {
     Times { name, ns: ns.clone() }
 }
 
-/// p50, p90, p99, p99.9 and the longest.
+/// Returns p50, p90, p99, p99.9 and the maximum.
 fn in_ms(times: &Histogram<u64>) -> [f64; 5] {
     let Percentiles { p50_us, p90_us, p99_us, p999_us, max_us, .. } = Percentiles::of_ns(times);
     [p50_us, p90_us, p99_us, p999_us, max_us].map(|us| us / 1e3)

@@ -1,4 +1,4 @@
-//! Against a server that stalls.
+//! Tests the writer against a server that stalls.
 
 use std::cell::{Cell, RefCell};
 
@@ -12,7 +12,7 @@ use crate::load::histogram;
 
 const STALL: Duration = Duration::from_millis(500);
 
-/// A server that answers at once, but for a stall in which it answers nobody.
+/// A server that responds at once, except during one stall.
 #[derive(Debug)]
 struct Stub {
     stalls_at: Instant,

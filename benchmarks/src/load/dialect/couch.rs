@@ -1,5 +1,5 @@
-//! `CouchDB`'s REST API. Who replaces a document names the revision that he replaces; here he has
-//! it from his last write, and need not read it first as most applications must.
+//! Speaks `CouchDB`'s REST API. A write must name the revision that it replaces. The client remembers it from
+//! the last write, which saves the read that most applications need.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -21,18 +21,18 @@ pub(crate) const DATABASE_PATH: &str = "/bench";
 pub(crate) struct Revisions(Rc<RefCell<Vec<String>>>);
 
 impl Revisions {
-    /// Those of documents that were written once, in the order of their keys.
+    /// Takes the initial revisions in key order.
     pub(crate) fn new(revisions: Vec<String>) -> Self {
         Self(Rc::new(RefCell::new(revisions)))
     }
 }
 
-/// See the module.
+/// The state of one `CouchDB` connection.
 #[derive(Debug)]
 pub(super) struct Couch {
     server: SocketAddr,
     revisions: Revisions,
-    /// The document that is being written, or none while one is read.
+    /// The document being written, or `None` during a read.
     written: Option<Key>,
     sent: String,
 }

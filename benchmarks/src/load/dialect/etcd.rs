@@ -1,7 +1,6 @@
-//! etcd's gRPC API, version 3: `KV/Put`, and `KV/Range` of one key.
+//! Speaks etcd's gRPC API, version 3: `KV/Put`, and `KV/Range` of one key.
 //!
-//! Reads are `serializable`: answered by the member that is asked from what it has, as every other
-//! store here answers, and not by agreement of most.
+//! Reads are `serializable`: the contacted member answers without a quorum, like every other store here.
 
 use std::net::SocketAddr;
 
@@ -13,12 +12,12 @@ use super::{Answer, Dialect};
 use crate::load::request::Template;
 use crate::load::{Key, Stamp, value};
 
-/// What stands before each message: not compressed, and its length in four bytes.
+/// The gRPC message prefix: a compression flag and a four-byte length.
 const PREFIX_BYTES: usize = 5;
-/// The field of an answer to `Range` that holds an item; there is none where there is no item.
+/// The field of a `Range` response that holds the item, if it exists.
 const ITEM: u64 = 2;
 
-/// See the module.
+/// The state of one etcd connection.
 #[derive(Debug)]
 pub(super) struct Etcd {
     put: Call,
@@ -26,7 +25,7 @@ pub(super) struct Etcd {
     /// The stream of the last request; 0 before the first. Clients' streams are odd.
     stream: u32,
     is_reading: bool,
-    /// What has to be confirmed to the server goes out before the next request.
+    /// Acknowledgements to send before the next request.
     confirmations: Vec<u8>,
     sent: Vec<u8>,
 }
@@ -62,7 +61,7 @@ impl Etcd {
     }
 }
 
-/// The whole request in `sent`.
+/// Encodes a complete request into `sent`.
 fn request<'a>(
     call: &mut Call,
     (key, stamp): (Key, Stamp),
@@ -148,13 +147,13 @@ fn prefixed(message: &[u8]) -> Vec<u8> {
     [&[0][..], &length, message].concat()
 }
 
-/// Field `number` of a message. Its text is shorter than 128 bytes, so that its length is one.
+/// Encodes a string field. The text must be under 128 bytes, so that its length fits one byte.
 fn text_field(number: u8, text: &str) -> Vec<u8> {
     let length = u8::try_from(text.len()).unwrap_or(u8::MAX);
     [&[number << 3 | 2, length][..], text.as_bytes()].concat()
 }
 
-/// The first field `number` of `message` that has a length.
+/// Finds the first length-delimited field `number` in `message`.
 fn field(mut message: &[u8], number: u64) -> Option<&[u8]> {
     loop {
         let (tag, rest) = varint(message)?;
@@ -171,7 +170,7 @@ fn field(mut message: &[u8], number: u64) -> Option<&[u8]> {
     }
 }
 
-/// A number in groups of seven bits, the lowest first.
+/// Decodes a varint and returns it with the remaining bytes.
 fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
     let length = 1 + bytes.iter().take(10).position(|byte| byte & 0x80 == 0)?;
     let groups = bytes[..length].iter().rev();

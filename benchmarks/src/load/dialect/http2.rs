@@ -1,10 +1,10 @@
-//! The little of HTTP/2 that a unary gRPC call takes (RFC 9113): frames, and one stream at a time.
+//! Implements enough HTTP/2 (RFC 9113) for unary gRPC calls, one stream at a time.
 //!
-//! Headers are sent as literals and never decoded: the server is told to remember none. Windows are
-//! not counted. The server is granted 2 GiB of answers, which are millions; what it grants is
-//! never used up, since a request is answered before the next is sent.
+//! Headers are sent as literals and never decoded; the dynamic table is disabled. Flow control is not
+//! tracked. The server gets a 2 GiB window, enough for millions of responses. Its own window never runs out,
+//! because only one request is in flight.
 
-/// What opens a connection: the preface, settings and a wide window.
+/// Returns the connection preface, the settings and a large window update.
 pub(super) fn opening() -> Vec<u8> {
     const HEADER_TABLE_SIZE: [u8; 6] = [0, 1, 0, 0, 0, 0];
     const ENABLE_PUSH: [u8; 6] = [0, 2, 0, 0, 0, 0];
@@ -29,9 +29,8 @@ pub(super) enum Kind {
     Other = 0xff,
 }
 
-/// The flag of what answers settings or a ping, and of what ends a stream.
+/// The `ACK` flag of settings and pings, which is also the `END_STREAM` flag.
 pub(super) const ACK_OR_END: u8 = 1;
-/// The flag of headers that are whole.
 const END_HEADERS: u8 = 4;
 
 /// A whole frame.
@@ -44,13 +43,12 @@ pub(super) struct Frame<'a> {
 }
 
 impl Frame<'_> {
-    /// Whether it ends its stream, or answers what was sent.
     pub(super) fn is_ack_or_end(&self) -> bool {
         self.flags & ACK_OR_END != 0
     }
 }
 
-/// The whole frames that a text begins with, and after them what is left.
+/// Iterates over the complete frames of a buffer, leaving the remainder.
 #[derive(Debug)]
 pub(super) struct Frames<'a>(pub(super) &'a [u8]);
 
@@ -86,22 +84,22 @@ pub(super) fn push(out: &mut Vec<u8>, kind: Kind, flags: u8, stream: u32, conten
     out.extend(content);
 }
 
-/// Adds a request with its body to `out`, as the whole of a stream.
+/// Appends a request's headers and body to `out`, ending the stream.
 pub(super) fn push_request(out: &mut Vec<u8>, stream: u32, headers: &[u8], body: &[u8]) {
     push(out, Kind::Headers, END_HEADERS, stream, headers);
     push(out, Kind::Data, ACK_OR_END, stream, body);
 }
 
-/// The headers of a gRPC call, in the encoding of RFC 7541 without tables or Huffman's code.
+/// Encodes the headers of a gRPC call (RFC 7541), without a dynamic table or Huffman coding.
 pub(super) fn grpc_headers(authority: &str, path: &str) -> Vec<u8> {
-    /// `:method: POST` and `:scheme: http`, which are in everybody's table.
+    /// `:method: POST` and `:scheme: http` in the static table.
     const POST_HTTP: [u8; 2] = [0x83, 0x86];
-    /// Names in everybody's table: `:authority`, `:path`, and `content-type` in two bytes.
+    /// Names in the static table. The index of `content-type` takes two bytes.
     const AUTHORITY: [u8; 1] = [0x01];
     const PATH: [u8; 1] = [0x04];
     const CONTENT_TYPE: [u8; 2] = [0x0f, 0x10];
     let text = |text: &str| {
-        // Below 127 a length is one byte, and all these are.
+        // All lengths here are below 127, so each takes one byte.
         let length = u8::try_from(text.len()).unwrap_or(u8::MAX);
         [&[length][..], text.as_bytes()].concat()
     };

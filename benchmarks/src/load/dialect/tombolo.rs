@@ -1,4 +1,4 @@
-//! Tombolo's REST API.
+//! Speaks Tombolo's REST API.
 
 use std::net::SocketAddr;
 
@@ -10,7 +10,7 @@ use crate::http;
 use crate::load::request::Template;
 use crate::load::{ITEMS_PATH, Key, Stamp, value};
 
-/// See the module.
+/// The request templates of one Tombolo connection.
 #[derive(Debug)]
 pub(super) struct Tombolo {
     put: Template,
@@ -45,7 +45,7 @@ impl Dialect for Tombolo {
     }
 }
 
-/// The answer that is all of `received`, over HTTP.
+/// Parses `received` as one HTTP response.
 pub(super) fn http_answer(received: &[u8]) -> anyhow::Result<Option<Answer>> {
     let Some(answer) = http::Answer::parse(received)? else { return Ok(None) };
     let is_done = answer.status() != 404;
@@ -55,7 +55,7 @@ pub(super) fn http_answer(received: &[u8]) -> anyhow::Result<Option<Answer>> {
     Ok(Some(Answer { bytes: received.len(), is_done }))
 }
 
-/// The JSON in an answer over HTTP.
+/// Parses the JSON body of an HTTP response.
 pub(super) fn http_json(answer: &[u8]) -> anyhow::Result<Value> {
     let answer = http::Answer::parse(answer)?.context("half an answer")?;
     serde_json::from_slice(answer.body()).context("the answer is not JSON")

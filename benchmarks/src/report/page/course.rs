@@ -1,4 +1,4 @@
-//! Figures over time, with what happened meanwhile behind them.
+//! Draws a time chart, with its events shaded behind the lines.
 
 use std::fmt;
 
@@ -7,7 +7,6 @@ use super::plot::Plot;
 use super::scale::Scale;
 use crate::report::chart::Course;
 
-/// A line each.
 pub(super) fn draw(page: &mut String, course: &Course) -> fmt::Result {
     let points = || course.lines.iter().flat_map(|line| &line.points);
     let last_s = points().map(|(s, _)| *s).fold(0.0, f64::max);

@@ -1,5 +1,4 @@
-//! Times by percentile: as many nines to the right as were measured, since that is where the
-//! interesting times are.
+//! Draws latency by percentile. The axis counts nines, to show the tail as far as it was measured.
 
 use std::fmt::{self, Write as _};
 
@@ -11,12 +10,12 @@ use super::scale::Scale;
 use crate::report::figures::{quotient, shown};
 use crate::report::times::Times;
 
-/// What is written along the axis, and marked on each curve.
+/// The percentiles that are labelled on the axis and marked on each curve.
 const PERCENTILES: [&str; 6] = ["0", "50", "90", "99", "99.9", "99.99"];
 /// Points of a curve for each nine.
 const POINTS_A_NINE: u32 = 24;
 
-/// One curve each, of those that were measured; the others keep their colours free.
+/// Draws a curve per histogram. An empty histogram is skipped but keeps its colour.
 pub(super) fn draw(page: &mut String, times: &[Times]) -> fmt::Result {
     let measured = times.iter().enumerate().filter(|(_, times)| !times.ns.is_empty());
     let measured: Vec<(usize, &Times)> = measured.collect();
@@ -49,7 +48,7 @@ pub(super) fn draw(page: &mut String, times: &[Times]) -> fmt::Result {
     plot.end()
 }
 
-/// How many nines the share of times below the longest has: 2 of 100 times, 3 of 1,000.
+/// Returns the nines that the sample count resolves: 2 for 100 samples, 3 for 1,000.
 fn nines(ns: &Histogram<u64>) -> f64 {
     quotient(ns.len(), 1).log10().max(0.1)
 }
@@ -58,7 +57,7 @@ fn nines_of(quantile: f64) -> f64 {
     -(1.0 - quantile).log10()
 }
 
-/// The time in milliseconds that all but so many nines take at most.
+/// Returns the latency in milliseconds at the percentile with this many nines.
 fn at(ns: &Histogram<u64>, nines: f64) -> f64 {
     ms(ns.value_at_quantile(1.0 - 10_f64.powf(-nines)))
 }

@@ -1,11 +1,11 @@
-//! A heat map as a table, so that its figures can be read and copied.
+//! Draws a heat map as an HTML table, so that its figures can be copied.
 
 use std::fmt::{self, Write as _};
 
 use super::Escaped;
 use crate::report::chart::{HeatCell, HeatMap};
 
-/// The colours of two maps are the same where their figures are.
+/// Draws `map` on a fixed scale, so that equal figures have equal colours across maps.
 pub(super) fn draw(page: &mut String, map: &HeatMap) -> fmt::Result {
     write!(page, "<table class=\"heat\">\n<tr><th>")?;
     write!(page, "{} ↓ {} →", Escaped(&map.down), Escaped(&map.across))?;

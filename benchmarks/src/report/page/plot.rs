@@ -1,21 +1,20 @@
-//! Lines over two axes, as SVG.
+//! Draws line charts as SVG.
 
 use std::fmt::{self, Write as _};
 
 use super::scale::Scale;
 use super::{COLOURS, Escaped};
 
-/// The height of a plot in its own units; the page stretches it to its place, so that it has to be as
-/// wide as that to be as high as others.
+/// The height in SVG units. The page scales plots to fit, so a wider slot needs a wider plot.
 const HEIGHT: f64 = 300.0;
-/// What is around the axes.
+/// The horizontal margins.
 const LEFT: f64 = 48.0;
 const RIGHT: f64 = 14.0;
-/// Where the axes begin and end.
+/// The ends of the vertical axis.
 const TOP: f64 = 22.0;
 const BOTTOM: f64 = HEIGHT - 38.0;
 
-/// One being drawn onto a page.
+/// A plot that is being written to a page.
 #[derive(Debug)]
 pub(super) struct Plot<'a> {
     x: Scale,
@@ -27,10 +26,10 @@ pub(super) struct Plot<'a> {
 impl<'a> Plot<'a> {
     /// The width of a plot that has another beside it.
     pub(super) const HALF: f64 = 640.0;
-    /// That of one that has none.
+    /// The width of a full-width plot.
     pub(super) const WHOLE: f64 = 2.0 * Self::HALF;
 
-    /// Both axes, with their names.
+    /// Starts a plot and draws its labelled axes.
     pub(super) fn begin(
         page: &'a mut String,
         width: f64,
@@ -55,7 +54,7 @@ impl<'a> Plot<'a> {
         Ok(plot)
     }
 
-    /// The `nth` line; pointing at it shows its name.
+    /// Draws the `nth` line, with `name` as its tooltip.
     pub(super) fn line(&mut self, nth: usize, name: &str, points: &[(f64, f64)]) -> fmt::Result {
         write!(self.page, "<path class=\"line colour-{}\" d=\"", nth % COLOURS)?;
         for (place, (x, y)) in points.iter().enumerate() {
@@ -65,7 +64,7 @@ impl<'a> Plot<'a> {
         writeln!(self.page, "\"><title>{}</title></path>", Escaped(name))
     }
 
-    /// A point of the `nth` line; pointing at it shows `what`.
+    /// Draws a point of the `nth` line, with `what` as its tooltip.
     pub(super) fn point(&mut self, nth: usize, (x, y): (f64, f64), what: &str) -> fmt::Result {
         let (x, y, colour) = (self.x_of(x), self.y_of(y), nth % COLOURS);
         write!(
@@ -75,7 +74,7 @@ impl<'a> Plot<'a> {
         writeln!(self.page, "<title>{}</title></circle>", Escaped(what))
     }
 
-    /// A stretch of the horizontal axis, named above.
+    /// Shades and labels a range of the horizontal axis.
     pub(super) fn stretch(&mut self, from: f64, to: f64, name: &str) -> fmt::Result {
         let (left, right) = (self.x_of(from), self.x_of(to));
         let (width, height) = (right - left, BOTTOM - TOP);

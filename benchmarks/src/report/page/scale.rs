@@ -1,12 +1,12 @@
-//! From figures to places along an axis, and which figures are written beside it.
+//! Maps figures to positions on an axis and chooses its ticks.
 
 use crate::report::figures::shown;
 
-/// About how many figures stand along an axis.
+/// The approximate number of ticks.
 const TICKS: f64 = 5.0;
-/// Where the largest figure is so many times the smallest, steps are by factors and not by sums.
+/// The ratio of largest to smallest figure from which the axis is logarithmic.
 const SPREAD_MAX: f64 = 20.0;
-/// By factors, what is shorter than the longest by more than this is shown at the low end.
+/// The widest ratio on a logarithmic axis. Smaller figures are clamped.
 const FACTOR_MAX: f64 = 10_000.0;
 
 /// One axis.
@@ -15,17 +15,17 @@ pub(super) struct Scale {
     low: f64,
     high: f64,
     is_logarithmic: bool,
-    /// The figures that are written, with what is written.
+    /// The ticks' values and labels.
     pub(super) ticks: Vec<(f64, String)>,
 }
 
 impl Scale {
-    /// From `low` to `high`, with these figures written.
+    /// Creates a linear axis with the given ticks.
     pub(super) fn with_ticks(low: f64, high: f64, ticks: Vec<(f64, String)>) -> Self {
         Self { low, high, is_logarithmic: false, ticks }
     }
 
-    /// From `low` to `high` or a little more, in even steps.
+    /// Creates a linear axis with round ticks that covers `low` to `high`.
     pub(super) fn linear(low: f64, high: f64) -> Self {
         let step = step(((high - low) / TICKS).max(1e-9));
         let first = (low / step).floor();
@@ -36,8 +36,7 @@ impl Scale {
         Self { low: first * step, high: (first + steps) * step, is_logarithmic: false, ticks }
     }
 
-    /// For times, all of them positive: from 0 in even steps where they are of one size, from the
-    /// smallest by factors where they are not.
+    /// Creates an axis for times: linear from 0 if they are similar, and logarithmic otherwise.
     pub(super) fn for_times(low: f64, high: f64) -> Self {
         if high < SPREAD_MAX * low {
             return Self::linear(0.0, high);
@@ -53,7 +52,7 @@ impl Scale {
         Self { low, high, is_logarithmic: true, ticks }
     }
 
-    /// Where `figure` is: 0 at the low end, 1 at the high one.
+    /// Returns the position of `figure`, from 0 to 1.
     pub(super) fn place(&self, figure: f64) -> f64 {
         let (low, high, figure) = if self.is_logarithmic {
             (self.low.ln(), self.high.ln(), figure.max(self.low).ln())
@@ -64,13 +63,13 @@ impl Scale {
     }
 }
 
-/// 0, 1, 2, … up to `last`.
+/// Counts from 0 to `last`.
 fn numbers(last: f64) -> impl Iterator<Item = f64> {
     std::iter::successors(Some(0.0), |number| Some(number + 1.0))
         .take_while(move |number| *number <= last)
 }
 
-/// The smallest of 1, 2, 5, 10, … that is at least `least`.
+/// Rounds `least` up to 1, 2 or 5 times a power of ten.
 fn step(least: f64) -> f64 {
     let power = 10_f64.powf(least.log10().floor());
     let digit = [1.0, 2.0, 5.0].into_iter().find(|digit| digit * power >= least * 0.999);
@@ -109,7 +108,7 @@ mod tests {
         assert_eq!(labels(&scale), ["0.5", "1", "2", "5", "10", "20"]);
         assert!(scale.place(0.0) < 1e-9 && (scale.place(21.0) - 1.0).abs() < 1e-9);
         assert_eq!(labels(&Scale::for_times(35.0, 48.0)), ["0", "10", "20", "30", "40", "50"]);
-        // One that took no time at all is at the low end.
+        // A time of zero is clamped to the low end.
         assert_eq!(labels(&Scale::for_times(0.0, 100.0))[..3], ["0.01", "0.02", "0.05"]);
     }
 }
