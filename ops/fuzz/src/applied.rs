@@ -1,7 +1,6 @@
-//! Whatever change arrives, the region that takes it in can write down what came of it.
+//! Checks that every change leaves a state that can be encoded.
 //!
-//! A state that cannot be encoded would stop the region where it is materialized, and again at
-//! every start.
+//! An unencodable state would stop the region during materialization, and again at every start.
 
 use core::convert::Infallible;
 
@@ -16,7 +15,7 @@ use tombolo_resolvers::ResolverKind;
 
 use crate::property::check_comes_back;
 
-/// Applies `change` where all that it depends on is, under every resolver that its tables may have.
+/// Applies `change` with its dependencies met, under every resolver that its tables may have.
 pub(crate) fn check_applied(change: &Change) {
     let resolvers = match &change.body {
         Body::Items(items) => {
@@ -54,7 +53,7 @@ fn check_under(change: &Change, resolver: usize) {
     assert!(encode_exceptions(&exceptions).is_ok(), "an exception that cannot be written");
 }
 
-/// The tables that `change` writes to, each of the type of the first delta for it, or redefines.
+/// Defines the tables that `change` writes or redefines. A written table gets its first delta's type.
 fn tables(change: &Change, resolver: usize) -> Catalog {
     let mut catalog = Catalog::default();
     if let Body::Redefine(table) = &change.body {

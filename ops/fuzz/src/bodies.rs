@@ -1,4 +1,4 @@
-//! What a client may send: JSON values, and the bodies that are read further.
+//! Fuzzes request bodies: JSON values, patches and table definitions.
 
 use core::cmp::Ordering;
 
@@ -10,13 +10,14 @@ use tombolo_resolvers::ResolverKind;
 
 use crate::property::check_clear;
 
-/// How far a counter can be moved: from one end of its range to the other.
+/// The width of a counter's range.
 const MOVE_MAX: i64 = 2 * ((1 << 53) - 1);
 
-/// Reads `bytes` as a value, as a patch of every data type, and as a table's definition.
+/// Parses `bytes` as a value, a patch of every data type and a table definition.
 ///
 /// # Panics
-/// Where a property is violated.
+///
+/// Panics if a property is violated.
 pub fn bodies(bytes: &[u8]) {
     value(bytes);
     for data_type in DataType::ALL {
@@ -38,7 +39,7 @@ pub fn bodies(bytes: &[u8]) {
     }
 }
 
-/// What is taken means what an established parser says, and is stricter only where it says so.
+/// Checks our JSON parser against `serde_json`. Ours may also refuse duplicate names and deep nesting.
 fn value(bytes: &[u8]) {
     let oracle = serde_json::from_slice::<Value>(bytes);
     match (JsonText::parse(bytes), oracle) {
@@ -50,7 +51,7 @@ fn value(bytes: &[u8]) {
                     let ours = serde_json::from_str::<Value>(text.as_str());
                     assert_eq!(ours.ok(), Some(oracle), "compacting changes what is meant");
                 }
-                // It keeps numbers as doubles.
+                // `serde_json` stores numbers as doubles.
                 Err(error) => {
                     let said = error.to_string();
                     assert!(said.contains("number out of range"), "taken here alone: {said}");

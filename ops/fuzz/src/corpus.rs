@@ -1,7 +1,6 @@
-//! The seeds: golden vectors, files of the repository, and the corpus.
+//! Loads the seeds: golden vectors, repository files and the corpus.
 //!
-//! Bytes are written as hexadecimal digits with `#` comments, in files that end in `.hex`; any
-//! other file is its own content.
+//! A `.hex` file holds hexadecimal digits with `#` comments. Any other file is used as it is.
 
 use std::fs;
 use std::io;
@@ -20,7 +19,7 @@ pub struct Seed {
     pub bytes: Vec<u8>,
 }
 
-/// Why the seeds cannot be read.
+/// An error in loading the seeds.
 #[derive(Debug, thiserror::Error)]
 pub enum CorpusError {
     /// A file or folder cannot be read.
@@ -28,7 +27,7 @@ pub enum CorpusError {
     Unreadable {
         /// The file or folder.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// A file that ends in `.hex` holds something else.
@@ -39,7 +38,7 @@ pub enum CorpusError {
     },
 }
 
-/// The seeds of `target` in the repository at `root`, sorted by name.
+/// Loads the seeds of `target` from the repository at `root`, sorted by name.
 pub fn seeds(target: &Target, root: &Path) -> Result<Vec<Seed>, CorpusError> {
     let golden = "shared/protocol/golden";
     let mut names = files(root, &format!("ops/fuzz/corpus/{}", target.name))?;
@@ -77,7 +76,7 @@ fn read(root: &Path, name: String) -> Result<Seed, CorpusError> {
     }
 }
 
-/// The bytes that `text` writes; space and `#` comments aside.
+/// Decodes hexadecimal text, ignoring whitespace and `#` comments.
 pub fn of_hex(text: &str) -> Option<Vec<u8>> {
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
     let digits = lines.flat_map(str::chars).filter(|c| !c.is_whitespace());
@@ -89,7 +88,7 @@ pub fn of_hex(text: &str) -> Option<Vec<u8>> {
     pairs.collect()
 }
 
-/// `bytes` as a file of the corpus holds them.
+/// Encodes `bytes` as a `.hex` corpus file.
 pub fn to_hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2 + bytes.len() / 32 + 1);
     for (at, byte) in bytes.iter().enumerate() {

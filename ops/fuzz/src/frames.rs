@@ -1,4 +1,4 @@
-//! What a peer may send: frames on a connection, batches, the changes in them, and probes.
+//! Fuzzes input from peers: frames, batches, changes and probes.
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
@@ -13,8 +13,8 @@ use crate::property::{check_clear, check_comes_back};
 const FRAME_BYTES_MAX: usize = 1 << 20;
 const UNPACKED_BYTES_MAX: usize = 1 << 20;
 
-/// Reads `bytes` as a connection would, then as the content of a frame whose header fits, then as a
-/// change that a peer has packed: what a checksum keeps out by chance it does not keep out by will.
+/// Decodes `bytes` as a connection's stream, as a frame with a valid header, as a packed change and as a
+/// probe. Checksums are recomputed, since a hostile peer can do so too.
 pub fn frames(bytes: &[u8]) {
     connection(bytes);
     connection(&framed(bytes));
@@ -38,7 +38,7 @@ fn probe(bytes: &[u8]) {
     }
 }
 
-/// All frames that `bytes` hold, until one is refused or is not all there.
+/// Decodes frames until one is refused or incomplete.
 fn connection(mut bytes: &[u8]) {
     while let Some((header, rest)) = bytes.split_first_chunk::<FRAME_HEADER_BYTES>() {
         let header = match FrameHeader::decode(*header, FRAME_BYTES_MAX) {
@@ -93,7 +93,7 @@ fn check_batch(batch: &BatchFrame) {
     assert_eq!(again, Ok(Ok(unpacked)), "a batch does not come back");
 }
 
-/// `bytes` as the one change of a batch: taken exactly where they are a change.
+/// Checks that a batch of `bytes` unpacks exactly if they are a valid change.
 fn packed(bytes: &[u8]) {
     let Ok(region) = RegionId::new("a") else { unreachable!("a name") };
     let origin = ReplicaId::new(region, Incarnation(1));
@@ -107,7 +107,7 @@ fn packed(bytes: &[u8]) {
     }
 }
 
-/// `payload` with the header that fits it.
+/// Prepends a valid header to `payload`.
 fn framed(payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap_or(u32::MAX).to_le_bytes();
     let checksum = crc32c::crc32c(payload).to_le_bytes();

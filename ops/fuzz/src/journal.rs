@@ -1,8 +1,7 @@
-//! What lies on a disk: the journal's files and their records, and what the state file holds.
+//! Fuzzes stored data: journal segments, their records and the state file's values.
 //!
-//! No attacker is meant here but a disk, another program, and a version that wrote otherwise. The
-//! files are opened once as they are, and once with checksums that fit, so that what is behind the
-//! checksums is tried too.
+//! The threats are bad disks, other programs and other versions. Each file is opened as it is and with
+//! repaired checksums, to reach the code behind them.
 
 use std::sync::Arc;
 
@@ -18,15 +17,15 @@ use tombolo_storage::journal::{Frame, Journal, JournalOptions, OpenError, SEGMEN
 
 use crate::property::{check_clear, check_comes_back};
 
-/// A file is written no larger than this, so that zeros do not take the time.
+/// Inputs are truncated to this length, to keep the runs fast.
 const FILE_BYTES_MAX: usize = 8 << 10;
 
-/// Where a frame's fields are (see the journal's format).
+/// The layout of a journal frame's header.
 const HEADER_BYTES: usize = 40;
 const LENGTH_AT: usize = 8;
 const CRC_AT: usize = 12;
 
-/// Reads `bytes` as everything that a region keeps.
+/// Decodes `bytes` in every stored format.
 pub fn journal(bytes: &[u8]) {
     stored(bytes);
     voter_record(bytes);
@@ -47,7 +46,7 @@ fn voter_record(bytes: &[u8]) {
     }
 }
 
-/// What the state file and the heads of segments hold.
+/// Decodes the values of the state file and of segment heads.
 fn stored(bytes: &[u8]) {
     match decode_position(bytes) {
         Ok(position) => {
@@ -78,7 +77,7 @@ fn stored(bytes: &[u8]) {
     }
 }
 
-/// The payload of one frame of the journal.
+/// Decodes the payload of one journal frame.
 fn payload(bytes: &[u8]) {
     let frame = match JournalFrame::decode(bytes) {
         Ok(frame) => frame,
@@ -104,7 +103,7 @@ fn payload(bytes: &[u8]) {
                 }
                 record
             }
-            // What is in these is read wherever it lies; see above.
+            // `stored` covers the contents of these records.
             Ok(
                 Record::Catalog(bytes)
                 | Record::Request(bytes)
@@ -119,7 +118,7 @@ fn payload(bytes: &[u8]) {
     assert!(told <= bytes.len(), "more records than bytes");
 }
 
-/// A journal whose first segment holds `bytes`. What it shows when it is opened, it shows for ever.
+/// Opens a journal whose first segment is `bytes`. Recovered frames must survive an append and a reopening.
 fn file(bytes: &[u8]) {
     let disk = SimulatedDisk::new(0);
     write_segment(&disk, bytes);
@@ -169,7 +168,7 @@ fn write_segment(disk: &SimulatedDisk, bytes: &[u8]) {
     assert!(written.is_ok(), "a sound disk does not write");
 }
 
-/// `bytes` with a checksum that fits behind each header, as far as the lengths lead.
+/// Repairs the checksum of every frame that the lengths lead to.
 fn mended(bytes: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let mut at = 0;

@@ -1,16 +1,13 @@
-//! What must hold of every reader of bytes from outside, and a mutator that tries it.
+//! This crate fuzzes every decoder of outside input.
 //!
-//! A target is a plain function of bytes that panics where a property is violated. What is read
-//! without complaint must come back from what it is written as; what is refused must be refused in
-//! words that a log can hold. Two things drive the same functions:
+//! A target is a function of bytes that panics if a property is violated. Accepted input must round-trip, and
+//! errors must be fit for a log. Two drivers run the targets:
 //!
-//! - `tests/smoke.rs`, with every other test: the corpus, and a seeded number of its mutations
-//!   ([`Smoke`]), which also holds the memory that each input costs against its length.
-//! - libFuzzer, with coverage, for as long as somebody lets it run: `ops/fuzz/run TARGET`.
+//! - `tests/smoke.rs` runs the corpus and seeded mutations of it ([`Smoke`]), and limits memory use.
+//! - `ops/fuzz/run TARGET` runs libFuzzer with coverage until it is stopped.
 //!
-//! The corpus is the golden vectors of the formats and what lies in `corpus/`, where whatever is
-//! found is put. Deliberately absent: time. What is slow shows as a slow test, and in libFuzzer as
-//! a timeout.
+//! The seeds are the golden vectors and `corpus/`, which keeps every failing input. Time is not checked: a
+//! slow input shows as a slow test or a libFuzzer timeout.
 
 mod applied;
 mod bodies;

@@ -10,10 +10,9 @@ use tombolo_fuzz::{CorpusError, Seed, Smoke, Target, seeds, target};
 
 const USAGE: &str = "usage: tombolo-fuzz seeds TARGET FOLDER | try TARGET FILE";
 
-/// Why nothing was done, or what failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    /// Other words than there are.
+    /// The arguments are invalid.
     #[error("{USAGE}; targets: {}", Target::ALL.map(|target| target.name).join(", "))]
     Usage,
     /// The seeds cannot be read.
@@ -22,9 +21,7 @@ enum Failure {
     /// A file or folder cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// Which.
         path: String,
-        /// Why.
         source: io::Error,
     },
     /// The input fails.
@@ -43,7 +40,7 @@ fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            // Where nobody listens, the exit code still tells.
+            // The exit code reports the failure even if standard error is closed.
             writeln!(io::stderr(), "{failure}").ok();
             ExitCode::FAILURE
         }

@@ -1,22 +1,19 @@
-//! Makes of seeds what nobody wrote: the accidents and malice that formats meet.
-//!
-//! Blind to formats and to coverage, which is libFuzzer's to follow. The same generator makes the
-//! same inputs.
+//! The mutator derives corrupt inputs from seeds, deterministically. It knows neither formats nor coverage.
 
 use tombolo_simulation::Random;
 
 use crate::Seed;
 
-/// No input is longer: what a length can do, the fields that claim it do.
+/// The longest input. Mutated length fields cover the larger sizes.
 const INPUT_BYTES_MAX: usize = 4 << 10;
 
-/// How many mutations one input is given at most.
+/// The most mutations per input.
 const MUTATIONS_MAX: u64 = 4;
 
-/// Values at which comparisons and widths turn.
+/// Boundary values of comparisons and integer widths.
 const TURNING_BYTES: [u8; 10] = [0x00, 0x01, 0x02, 0x0f, 0x10, 0x3f, 0x7f, 0x80, 0xfe, 0xff];
 
-/// Pieces in which texts and varints go wrong.
+/// Fragments that often break text and varint decoders.
 const PIECES: [&[u8]; 20] = [
     &[0xff, 0xff, 0xff, 0xff, 0x0f],
     &[0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10],
@@ -48,12 +45,12 @@ pub struct Mutator<'a> {
 }
 
 impl<'a> Mutator<'a> {
-    /// Inputs made of `seeds`, as `random` has it.
+    /// Creates a mutator that draws from `random`.
     pub fn new(seeds: &'a [Seed], random: Random) -> Self {
         Self { seeds, random }
     }
 
-    /// The next input, and the seed that it is made of.
+    /// Returns a seed's name and a mutation of that seed.
     pub fn next_input(&mut self) -> (&'a str, Vec<u8>) {
         let Some(seed) = self.seeds.get(self.below(self.seeds.len())) else {
             return ("nothing", Vec::new());
@@ -80,7 +77,7 @@ impl<'a> Mutator<'a> {
         }
     }
 
-    /// One bit.
+    /// Flips one bit.
     fn flip(&mut self, bytes: &mut [u8]) {
         let (at, bit) = (self.below(bytes.len()), self.random.below(8));
         if let Some(byte) = bytes.get_mut(at) {
@@ -88,7 +85,7 @@ impl<'a> Mutator<'a> {
         }
     }
 
-    /// One byte, to where something turns.
+    /// Sets one byte to a boundary value.
     fn turn(&mut self, bytes: &mut [u8]) {
         let (at, to) = (self.below(bytes.len()), self.below(TURNING_BYTES.len()));
         if let (Some(byte), Some(to)) = (bytes.get_mut(at), TURNING_BYTES.get(to)) {
@@ -101,7 +98,7 @@ impl<'a> Mutator<'a> {
         bytes.drain(from..to);
     }
 
-    /// A part again behind itself, sometimes many times.
+    /// Repeats a range, sometimes many times.
     fn duplicate(&mut self, bytes: &mut Vec<u8>) {
         let (from, to) = self.range(bytes.len());
         let times = if self.random.one_in(4) { 1 + self.below(80) } else { 1 };
@@ -109,7 +106,7 @@ impl<'a> Mutator<'a> {
         insert(bytes, to, &part);
     }
 
-    /// Its beginning with the end of another seed.
+    /// Replaces the tail with that of another seed.
     fn splice(&mut self, bytes: &mut Vec<u8>) {
         let Some(other) = self.seeds.get(self.below(self.seeds.len())) else { return };
         let from = self.below(other.bytes.len() + 1);
@@ -117,7 +114,7 @@ impl<'a> Mutator<'a> {
         bytes.extend_from_slice(&other.bytes[from..]);
     }
 
-    /// A field of four bytes that says how much follows, right, wrong by one, or huge.
+    /// Writes a four-byte length that is correct, off by one, tiny or huge.
     fn lengthen(&mut self, bytes: &mut [u8]) {
         let at = self.below(bytes.len());
         let follows = u32::try_from(bytes.len().saturating_sub(at + 4)).unwrap_or(u32::MAX);
@@ -128,7 +125,7 @@ impl<'a> Mutator<'a> {
         }
     }
 
-    /// A byte that counts or measures, by one more or less.
+    /// Increments or decrements one byte.
     fn count(&mut self, bytes: &mut [u8]) {
         let (at, up) = (self.below(bytes.len()), self.random.one_in(2));
         if let Some(byte) = bytes.get_mut(at) {
@@ -152,7 +149,7 @@ impl<'a> Mutator<'a> {
     }
 }
 
-/// Puts as much of `part` at `at` as there is room for.
+/// Inserts as much of `part` as fits.
 fn insert(bytes: &mut Vec<u8>, at: usize, part: &[u8]) {
     let room = INPUT_BYTES_MAX.saturating_sub(bytes.len());
     bytes.splice(at..at, part.iter().take(room).copied());

@@ -1,11 +1,11 @@
-//! What holds whatever is read.
+//! Checks the properties that all decoders share.
 
 use core::fmt::{Debug, Display};
 
-/// The longest error, in characters: a log line and an answer hold it.
+/// The longest error that fits a log line or a response.
 const ERROR_CHARS_MAX: usize = 1_500;
 
-/// An error says something, in bounded words that cannot drive a terminal.
+/// Asserts that an error is not empty, is short, and has no control characters except newlines.
 #[track_caller]
 pub(crate) fn check_clear(error: &impl Display) {
     let said = error.to_string();
@@ -15,7 +15,7 @@ pub(crate) fn check_clear(error: &impl Display) {
     assert!(said.chars().all(is_shown), "an error with control characters: {said:?}");
 }
 
-/// What was read can be written, and is read back as the same from what it is written as.
+/// Asserts that a decoded value can be encoded and decodes to the same value.
 #[track_caller]
 pub(crate) fn check_comes_back<Value, Encoded, Unwritable, Unreadable>(
     value: &Value,

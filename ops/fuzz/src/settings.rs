@@ -1,6 +1,6 @@
-//! What an operator may write: a settings file, and variables that go before it.
+//! Fuzzes a settings file and the environment variables that override it.
 //!
-//! One input holds both: a line `#env NAME=VALUE`, a comment to TOML, sets a variable.
+//! One input holds both: the TOML comment `#env NAME=VALUE` sets a variable.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -11,12 +11,13 @@ use crate::property::check_clear;
 
 const MARK: &str = "#env ";
 
-/// Reads `bytes` as a settings file with its variables.
+/// Parses `bytes` as a settings file with its variables.
 ///
 /// # Panics
-/// Where a property is violated.
+///
+/// Panics if a property is violated.
 pub fn settings(bytes: &[u8]) {
-    // What is not UTF-8 is refused before it is looked at.
+    // Invalid UTF-8 never reaches the parser.
     let Ok(text) = core::str::from_utf8(bytes) else { return };
     let path = Path::new("tombolo.toml");
     let settings = match Settings::parse(text, path, variables(text)) {

@@ -1,9 +1,9 @@
-//! Makes a failing input shorter while it fails the same way: what is left is what matters.
+//! Shortens a failing input for as long as it still fails.
 
-/// How often it tries; most inputs are short.
+/// The most attempts. Most inputs are short.
 const TRIES_MAX: usize = 2_000;
 
-/// The shortest that was found of what `fails`, by leaving out ever smaller parts of `input`.
+/// Removes ever smaller chunks of `input` while `fails` holds.
 pub(crate) fn shrink(input: Vec<u8>, fails: impl Fn(&[u8]) -> bool) -> Vec<u8> {
     let mut shortest = input;
     let mut part = shortest.len().div_ceil(2);

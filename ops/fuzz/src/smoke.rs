@@ -1,7 +1,7 @@
-//! Tries a target on its seeds and on a number of their mutations, always the same.
+//! Runs a target on its seeds and on deterministic mutations of them.
 //!
-//! Three ways to fail: a property is violated, the code panics, an input takes more memory than its
-//! length allows. What fails is made as short as it can be and told in full.
+//! An input fails if it violates a property, panics or exceeds its memory limit. It is then shrunk and
+//! printed.
 
 use core::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,21 +12,21 @@ use crate::mutator::Mutator;
 use crate::shrink::shrink;
 use crate::{Seed, Target, to_hex};
 
-/// How a target is tried.
+/// The options of a smoke run.
 #[derive(Debug, Clone, Copy)]
 pub struct Smoke {
-    /// What the mutations follow.
+    /// The random seed.
     pub seed: u64,
-    /// How many there are.
+    /// The number of mutated inputs.
     pub mutations: u64,
 }
 
-/// What was tried.
+/// The totals of a successful run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tally {
-    /// Inputs.
+    /// The number of inputs.
     pub inputs: u64,
-    /// The most memory that one of them took at one time, in bytes.
+    /// The highest peak memory of any input.
     pub memory_bytes: u64,
 }
 
@@ -35,13 +35,13 @@ pub struct Tally {
 pub struct Found {
     /// The target.
     pub target: &'static str,
-    /// The seed that the input is, or is made of.
+    /// The name of the original seed.
     pub from: String,
-    /// Which mutation, counted from 0; nothing where it is the seed itself.
+    /// The mutation's index, or `None` if the seed itself fails.
     pub mutation: Option<u64>,
-    /// The input, made as short as it could be.
+    /// The shrunk input.
     pub input: Vec<u8>,
-    /// How it fails.
+    /// The failure message.
     pub said: String,
 }
 
@@ -67,7 +67,7 @@ impl Smoke {
             tally.add(tried(target, (&seed.name, None), &seed.bytes)?);
         }
         for mutation in 0..self.mutations {
-            // Each has a generator of its own, so that it is the same whatever came before it.
+            // Each mutation has its own generator, so earlier mutations do not affect it.
             let mut mutator = Mutator::new(seeds, Random::new(random.next_u64()));
             let (from, input) = mutator.next_input();
             tally.add(tried(target, (from, Some(mutation)), &input)?);
@@ -83,7 +83,7 @@ impl Tally {
     }
 }
 
-/// The memory that `input` took at one time; where it fails, the shortest that fails so.
+/// Returns the peak memory of `input`, or the shrunk failure.
 fn tried(
     target: &Target,
     (from, mutation): (&str, Option<u64>),
@@ -96,7 +96,7 @@ fn tried(
     })
 }
 
-/// The memory that `input` took at one time, or how it fails.
+/// Returns the peak memory of `input`, or the failure message.
 fn attempt(target: &Target, input: &[u8]) -> Result<u64, String> {
     let mut caught = Ok(());
     let taken = allocation_counter::measure(|| {

@@ -1,21 +1,21 @@
-//! The targets by name, with where their seeds are and what memory an input may cost.
+//! Lists the fuzz targets with their seeds and memory limits.
 
 use crate::{bodies, frames, journal, settings, tokens};
 
-/// One family of readers.
+/// One family of decoders.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// Its name, which is that of its folder in the corpus and of its libFuzzer target.
+    /// The name of its corpus folder and of its libFuzzer target.
     pub name: &'static str,
-    /// Tries one input. Panics where a property is violated.
+    /// Runs one input. Panics if a property is violated.
     pub run: fn(&[u8]),
-    /// Golden vectors that are seeds of it, by the beginnings of their names.
+    /// The name prefixes of the golden vectors that seed it.
     pub golden: &'static [&'static str],
-    /// Other files of the repository that are seeds of it.
+    /// Other repository files that seed it.
     pub files: &'static [&'static str],
-    /// The most memory that trying an empty input may take at one time, in bytes.
+    /// The peak memory allowed for an empty input.
     pub memory_base_bytes_max: u64,
-    /// How much more for each byte of an input.
+    /// The extra memory allowed per input byte.
     pub memory_bytes_per_byte_max: u64,
 }
 
@@ -27,7 +27,7 @@ impl Target {
             run: frames,
             golden: &["frame-", "change-", "probe"],
             files: &[],
-            // What a batch may claim to unpack to, and the window that packing it takes.
+            // This covers a batch's declared size and the compression window.
             memory_base_bytes_max: 3 << 20,
             memory_bytes_per_byte_max: 512,
         },
@@ -62,7 +62,7 @@ impl Target {
             run: settings,
             golden: &[],
             files: &["regions/topology/tombolo.example.toml"],
-            // The layers are merged level by level of a dotted key, of which there are 80 at most.
+            // Layers are merged at each level of a dotted key, which has at most 80 levels.
             memory_base_bytes_max: 4 << 20,
             memory_bytes_per_byte_max: 1 << 10,
         },
@@ -76,7 +76,7 @@ impl Target {
         },
     ];
 
-    /// The most memory that trying an input of this length may take at one time.
+    /// Returns the peak memory allowed for an input of this length.
     pub fn memory_bytes_max(&self, input_bytes: usize) -> u64 {
         let input_bytes = u64::try_from(input_bytes).unwrap_or(u64::MAX);
         self.memory_base_bytes_max
@@ -84,7 +84,7 @@ impl Target {
     }
 }
 
-/// The target of that name.
+/// Finds a target by name.
 pub fn target(name: &str) -> Option<Target> {
     Target::ALL.into_iter().find(|target| target.name == name)
 }

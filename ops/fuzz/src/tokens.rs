@@ -1,7 +1,7 @@
-//! What a client hands back: session tokens, cursors of scans and of conflicts, versions.
+//! Fuzzes the tokens that clients return: session tokens, cursors and versions.
 //!
-//! Each is read as it is, and as the content of one that somebody has forged: a checksum can be
-//! made by anybody, and a session's tag by whoever knows the cluster's secret.
+//! Each input is decoded as it is and as the content of a forged token. Anybody can compute a checksum, and
+//! anybody with the cluster's secret can compute a session's tag.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -17,7 +17,7 @@ use crate::property::{check_clear, check_comes_back};
 const CLUSTER: &str = "prod";
 const SECRET: &str = "secret";
 
-/// Reads `bytes` as everything that a client hands back.
+/// Decodes `bytes` as every kind of token.
 pub fn tokens(bytes: &[u8]) {
     let key = SessionKey::derive(CLUSTER, SECRET);
     session(&key, bytes);
@@ -68,7 +68,7 @@ fn check_conflict_cursor(cursor: &ConflictCursor) {
     check_comes_back(cursor, encode_conflict_cursor, |text| decode_conflict_cursor(text));
 }
 
-/// What the cluster's own key makes of `plain`: a keyed hash of 16 bytes behind it.
+/// Signs `plain` with the cluster's key by appending a 16-byte keyed hash.
 fn forged_session(plain: &[u8]) -> String {
     let material = [CLUSTER.as_bytes(), &[0], SECRET.as_bytes()].concat();
     let key = blake3::derive_key("tombolo session token 1", &material);
@@ -76,7 +76,7 @@ fn forged_session(plain: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode([plain, &tag.as_bytes()[..16]].concat())
 }
 
-/// `content` as a version, as a scan's cursor, and as one of conflicts.
+/// Wraps `content` as a version, a scan cursor and a conflict cursor.
 fn forged_texts(content: &[u8]) -> [String; 3] {
     let (version, rest) = content.split_at(content.len().min(1));
     let checksum = |bytes: &[u8]| crc32c::crc32c(bytes).to_le_bytes();

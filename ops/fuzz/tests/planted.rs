@@ -1,9 +1,9 @@
-//! The smoke run would find something: decoders with a bug planted in each, and what is said.
+//! Checks that the smoke run finds and reports planted bugs.
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
 use tombolo_fuzz::{Found, Seed, Smoke, Target, of_hex};
 
-/// Enough for every bug here, and far from what every target is given.
+/// Enough mutations for every bug here.
 const SMOKE: Smoke = Smoke { seed: 1, mutations: 20_000 };
 
 fn target(run: fn(&[u8])) -> Target {
@@ -17,14 +17,14 @@ fn target(run: fn(&[u8])) -> Target {
     }
 }
 
-/// Seeds that none of the decoders here stumbles over.
+/// Returns seeds that trigger none of the bugs.
 fn seeds() -> Vec<Seed> {
     let bytes = [&[1, 3, b'a', b'b', b'c'][..], &[1, 0], &[1, 5, 2, 2, 9, 9, 9], &[2, 1, b'x']];
     let named = |(at, bytes): (usize, &&[u8])| Seed { name: at.to_string(), bytes: bytes.to_vec() };
     bytes.iter().enumerate().map(named).collect()
 }
 
-/// What is found, once it is known that it fails by itself and that a second run finds the same.
+/// Returns the failure, after checking that it reproduces alone and in a second run.
 #[track_caller]
 fn found(run: fn(&[u8])) -> Found {
     let found = SMOKE.run(&target(run), &seeds()).unwrap_err();
@@ -36,21 +36,21 @@ fn found(run: fn(&[u8])) -> Found {
     found
 }
 
-/// `1 │ length │ that many bytes`, with nothing wrong.
+/// Decodes `1 │ length │ that many bytes` correctly.
 fn sound(bytes: &[u8]) {
     let [1, length, rest @ ..] = bytes else { return };
     let content = rest.get(..usize::from(*length));
     assert!(content.is_none_or(|content| content.len() <= bytes.len()));
 }
 
-/// The length is believed.
+/// Trusts the declared length.
 fn believes_lengths(bytes: &[u8]) {
     if let [1, length, rest @ ..] = bytes {
         assert_eq!(rest[..usize::from(*length)].len(), usize::from(*length));
     }
 }
 
-/// One structure of three conditions, none of which a seed meets beside another.
+/// Panics on a combination of three conditions that no seed meets.
 fn trips_over_one_structure(bytes: &[u8]) {
     if let [1, 3, content @ ..] = bytes
         && content.len() == 4
@@ -60,14 +60,14 @@ fn trips_over_one_structure(bytes: &[u8]) {
     }
 }
 
-/// What is read does not come back: a length is written without its upper bit.
+/// Loses a length's top bit, which breaks the round trip.
 fn loses_a_bit(bytes: &[u8]) {
     if let [1, length, ..] = bytes {
         assert_eq!(length & 0x7f, *length, "another value comes back");
     }
 }
 
-/// Room is made for what is claimed.
+/// Allocates memory for the declared length.
 fn makes_room(bytes: &[u8]) {
     if let [1, length, ..] = bytes {
         let room = Vec::<u8>::with_capacity(usize::from(*length) << 8);

@@ -1,6 +1,6 @@
-//! Every target holds on its corpus and on a fixed number of its mutations.
+//! Runs every target on its corpus and a fixed number of mutations.
 //!
-//! `TOMBOLO_SEED` takes other mutations, `TOMBOLO_FUZZ_MUTATIONS` another number of them.
+//! `TOMBOLO_SEED` selects other mutations, and `TOMBOLO_FUZZ_MUTATIONS` sets their number.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "what fails fails the test, and says where")]
 
 use std::env;
@@ -26,7 +26,7 @@ fn holds(name: &str) {
     };
     let tally = smoke.run(&target, &seeds);
     let tally = tally.unwrap_or_else(|found| {
-        // Shown as it is: a file of the corpus is cut out of it.
+        // Print it unescaped, so that the corpus file can be copied from it.
         panic!("{found}\nTOMBOLO_SEED={} repeats it", smoke.seed)
     });
     assert_eq!(tally.inputs, u64::try_from(seeds.len()).unwrap() + smoke.mutations);

@@ -1,19 +1,18 @@
-//! Rust source with all that does not run blanked out.
+//! Blanks comments and literals in Rust source, so that prose cannot break a rule about code.
 //!
-//! Comments and the contents of literals become spaces, line for line, so that a rule about code is
-//! not broken by prose. [`without_tests`] further blanks what stands under `#[cfg(test)]`. Balanced
-//! braces are assumed: the compiler sees to that.
+//! Line numbers are preserved. [`without_tests`] also blanks `#[cfg(test)]` items. Braces must be balanced,
+//! which the compiler ensures.
 
 mod blank;
 
 use blank::Blanker;
 
-/// `source` with comments and the contents of string and character literals blanked.
+/// Blanks comments and the contents of string and character literals.
 pub(crate) fn code(source: &str) -> String {
     Blanker::new(source).run()
 }
 
-/// `code`, as [`code`] returns it, with every item under `#[cfg(test)]` blanked.
+/// Blanks every `#[cfg(test)]` item in the output of [`code`].
 pub(crate) fn without_tests(code: &str) -> String {
     const MARK: &str = "#[cfg(test)]";
     let mut out = String::with_capacity(code.len());
@@ -29,7 +28,7 @@ pub(crate) fn without_tests(code: &str) -> String {
     out
 }
 
-/// Where the item ends that starts at 0: after the first `;` or balanced `{…}` outside brackets.
+/// Returns the item's end: after the first `;` or balanced `{…}` outside brackets.
 fn item_end(item: &str) -> usize {
     let mut depth = 0_usize;
     for (at, c) in item.char_indices() {
@@ -48,19 +47,19 @@ fn item_end(item: &str) -> usize {
     item.len()
 }
 
-/// The identifiers and keywords of `code`, each with its line, from 1.
+/// Lists the identifiers and keywords of `code` with their line numbers.
 pub(crate) fn words(code: &str) -> impl Iterator<Item = (usize, &str)> {
     code.lines().zip(1..).flat_map(|(line, number)| {
         line.split(|c: char| !is_word(c)).filter(|word| !word.is_empty()).map(move |w| (number, w))
     })
 }
 
-/// Whether `c` may stand in an identifier.
+/// Returns true if `c` may be part of an identifier.
 pub(crate) fn is_word(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-/// The line on which byte `at` of `text` stands, from 1.
+/// Returns the line number of byte `at`, from 1.
 pub(crate) fn line_of(text: &str, at: usize) -> usize {
     text.bytes().take(at).filter(|byte| *byte == b'\n').count() + 1
 }

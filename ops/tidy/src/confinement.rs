@@ -1,20 +1,18 @@
-//! Which crates from elsewhere may be used where.
+//! Confines external crates to certain folders, so that frameworks stay replaceable.
 //!
-//! A framework that is everywhere cannot be replaced anywhere. Only what a manifest names is seen:
-//! what comes along with a dependency is not.
+//! Only direct dependencies are checked.
 
 use crate::manifest::{Kind, manifests};
 use crate::{Finding, Tree};
 
 /// A family of crates and the folders it may be used in.
 struct Confined {
-    /// The crate of this name, and those whose name goes on with a hyphen.
+    /// A crate name, which also matches as a prefix before `-` or `_`.
     family: &'static str,
-    /// Where the code may use it; `name/` stands for all below it.
+    /// The folders that may use it. `name/` includes all subfolders.
     homes: &'static [&'static str],
-    /// Where tests may use it besides.
+    /// Further folders whose tests may use it.
     homes_of_tests: &'static [&'static str],
-    /// Why.
     reason: &'static str,
 }
 
@@ -71,7 +69,7 @@ const CONFINED: [Confined; 8] = [
 
 const OUTSIDE_SHARED: &str = "shared has no I/O, no clock, no randomness and no async";
 
-/// Every dependency on a crate from elsewhere is where that crate may be used.
+/// Checks that external crates are used only in their allowed folders.
 pub fn foreign_crates_stay_where_they_belong(tree: &Tree) -> Vec<Finding> {
     let (manifests, mut findings) = manifests(tree);
     for manifest in &manifests {

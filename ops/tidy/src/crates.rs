@@ -1,9 +1,9 @@
-//! What every crate of the workspace has in common.
+//! Checks the rules that all crates of the workspace share.
 
 use crate::manifest::{manifests, members};
 use crate::{Finding, Tree};
 
-/// Every crate is under the workspace's lints and says what it is.
+/// Checks that every crate uses the workspace's lints and has a description.
 pub fn crates_obey_the_workspace(tree: &Tree) -> Vec<Finding> {
     let (manifests, mut findings) = manifests(tree);
     for manifest in &manifests {
@@ -18,7 +18,7 @@ pub fn crates_obey_the_workspace(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Every crate is a member of the workspace: what is not is never built, linted or tested.
+/// Checks that every crate is a workspace member, since others are not built, linted or tested.
 pub fn crates_are_members(tree: &Tree) -> Vec<Finding> {
     let (manifests, mut findings) = manifests(tree);
     let members = members(tree);

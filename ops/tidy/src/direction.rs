@@ -1,13 +1,12 @@
-//! Which crate of this repository may know which.
+//! Checks the direction of dependencies between this repository's crates.
 //!
-//! services → regions → shared, and within shared an order of its own. The rule holds for tests as
-//! well, with one opening: tests may stand on the simulation, which stands on regions. Of programs
-//! only the binary may, for `tombolo simulate`: what serves knows nothing of being simulated.
+//! The order is services → regions → shared, and shared has its own order. Tests of services and regions may
+//! also use the simulation. In the product only the binary may, for `tombolo simulate`.
 
 use crate::manifest::{Dependency, Kind, Manifest, manifests};
 use crate::{Finding, Tree};
 
-/// Within shared: a crate may know those before it.
+/// A crate in shared may depend on those before it.
 const SHARED_ORDER: [&str; 6] = [
     "shared/causality",
     "shared/datatypes",
@@ -42,7 +41,7 @@ fn refusal(from: &Manifest, to: &Manifest, dependency: &Dependency) -> Option<&'
     let (from, to) = (from.folder.as_str(), to.folder.as_str());
     match (top(from), top(to)) {
         _ if from == WAN => Some("the relay knows no crate of this repository"),
-        // Tools that stand on all of it and that nothing stands on.
+        // Tools may depend on everything, and nothing depends on them.
         (_, "shared" | "regions" | "services") if from == FUZZ => None,
         ("benchmarks", "shared" | "regions" | "services")
         | ("services", "shared" | "services")
@@ -79,7 +78,7 @@ fn top(folder: &str) -> &str {
 mod tests {
     use super::*;
 
-    /// What is found when the crate in `from` has a dependency on the one in `to`.
+    /// Counts the findings if the crate in `from` depends on the one in `to`.
     fn found(from: &str, to: &str, section: &str) -> usize {
         let (from_path, to_path) = (format!("{from}/Cargo.toml"), format!("{to}/Cargo.toml"));
         let from_text = format!("[package]\nname = \"from\"\n[{section}]\nto.workspace = true");

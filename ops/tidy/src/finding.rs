@@ -1,15 +1,15 @@
-//! One place that breaks a rule.
+//! A finding names one place that breaks a rule.
 
 use std::fmt;
 
-/// Where a rule is broken, and how.
+/// The location and description of a broken rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     /// The file or folder, from the root of the repository.
     pub path: String,
-    /// The line, from 1; `None` where the whole file is meant.
+    /// The line, from 1, or `None` for the whole file.
     pub line: Option<usize>,
-    /// What is wrong, and where it is not plain, what to do.
+    /// The problem, and the remedy if it is not obvious.
     pub what: String,
 }
 
@@ -34,7 +34,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// All findings, one a line, as a failing test shows them.
+/// Formats the findings for a failing test, one per line.
 pub fn report(findings: &[Finding]) -> String {
     findings.iter().fold(String::new(), |report, finding| report + "\n  " + &finding.to_string())
 }

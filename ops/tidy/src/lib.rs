@@ -1,9 +1,8 @@
-//! Checks that hold the structure of the repository.
+//! This crate checks the structure of the repository.
 //!
-//! A check is a function from a [`Tree`] to [`Finding`]s. The tests in `tests/` run every check on
-//! the repository itself; the tests beside each check run it on a bad sample, so that a check which
-//! can no longer fail is noticed. Text is read as text: there is no compiler here, and whoever sets
-//! out to deceive a check can. They are for mistakes.
+//! A check maps a [`Tree`] to [`Finding`]s. The tests in `tests/` run every check on the repository. Unit
+//! tests run each on a bad sample, to prove that it can fail. The checks read plain text, so they catch
+//! mistakes but not deliberate evasion.
 
 mod code;
 mod confinement;

@@ -12,14 +12,14 @@ use crate::{Finding, Tree};
 const PAGES: &str = "docs/limits/";
 const SETTINGS: &str = "regions/topology/tombolo.example.toml";
 
-/// What the product is made of: tools, tests and stand-ins for the world have limits of their own.
+/// The product's folders. Limits of tools, tests and the simulation are not listed.
 const PRODUCT: [&str; 5] =
     ["shared/", "regions/topology/", "regions/storage/", "regions/actors/", "services/"];
 
-/// Written where nothing reaches a bound, with the reason.
+/// The prefix of the reason why no test reaches a bound.
 const UNREACHED: &str = "none: ";
 
-/// Every limit in the settings and in the code is in the table, which names what there is.
+/// Checks that every limit is documented, and that every documented bound and test exists.
 pub fn limits_are_told(tree: &Tree) -> Vec<Finding> {
     let pages: Vec<_> =
         tree.texts_ending(".md").filter(|(path, _)| path.starts_with(PAGES)).collect();
@@ -76,7 +76,7 @@ fn bound(key: &str, value: &str) -> String {
     format!("`{key}` = `{value}`")
 }
 
-/// The settings of a file, with their sections, and their values as they are written.
+/// Lists a file's settings as `section.name` with their literal values.
 fn values(toml: &str) -> Vec<(String, &str)> {
     let mut section = "";
     let mut values = Vec::new();
@@ -92,7 +92,7 @@ fn values(toml: &str) -> Vec<(String, &str)> {
     values
 }
 
-/// The constants whose names say that they are the most of something.
+/// Lists the product's constants that end in `_MAX`.
 fn constants(tree: &Tree) -> Vec<(&str, usize, String)> {
     let mut found = Vec::new();
     let is_product =
@@ -116,12 +116,12 @@ fn functions(tree: &Tree) -> BTreeSet<&str> {
     named.filter(|((_, word), _)| *word == "fn").map(|(_, (_, name))| name).collect()
 }
 
-/// What stands between backticks.
+/// Lists the code spans in `cell`.
 fn spans(cell: &str) -> impl Iterator<Item = &str> {
     cell.split('`').skip(1).step_by(2)
 }
 
-/// The bounds in `cell` that are not, or no longer, as it says.
+/// Reports the bounds in `cell` that do not match the code.
 fn stale(page: &str, cell: &str, settings: &[(String, &str)], tree: &Tree) -> Vec<String> {
     let mut findings = Vec::new();
     let mut found = 0;

@@ -1,7 +1,7 @@
-//! Links between documents lead somewhere.
+//! Checks that links between documents resolve.
 //!
-//! Seen are `[text](target)`, `![text](target)` and `[label]: target`, outside of code. What has a
-//! scheme is not followed, and of `file#heading` only the file is looked for.
+//! It reads `[text](target)`, `![text](target)` and `[label]: target` outside code. It skips URLs with a
+//! scheme, and checks only the file of `file#heading`.
 
 use crate::{Finding, Tree};
 
@@ -52,7 +52,7 @@ fn targets(text: &str) -> Vec<(usize, String)> {
     found
 }
 
-/// `line` without what stands between backticks.
+/// Removes the contents of code spans from `line`.
 fn without_code_spans(line: &str) -> String {
     line.split('`').step_by(2).collect::<Vec<_>>().join("`")
 }
@@ -63,9 +63,9 @@ fn has_scheme(target: &str) -> bool {
     })
 }
 
-/// `target` as seen from the document `from`; `None` where it leaves the repository.
+/// Resolves `target` relative to the document `from`. Returns `None` if it leaves the repository.
 pub(crate) fn resolve(from: &str, target: &str) -> Option<String> {
-    // A leading slash means another place on every host that shows the document.
+    // A leading slash resolves differently on each host that renders the document.
     if target.starts_with('/') {
         return None;
     }

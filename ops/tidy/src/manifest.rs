@@ -1,4 +1,4 @@
-//! What the checks need to know of one `Cargo.toml`.
+//! Reads the parts of each `Cargo.toml` that the checks need.
 
 use toml::{Table, Value};
 
@@ -11,9 +11,8 @@ pub(crate) struct Manifest {
     pub(crate) folder: String,
     /// The name of the package.
     pub(crate) name: String,
-    /// The description, empty where there is none.
+    /// The description, or an empty string.
     pub(crate) description: String,
-    /// Whether the crate is under the workspace's lints.
     pub(crate) has_workspace_lints: bool,
     /// All dependencies, of every kind and target.
     pub(crate) dependencies: Vec<Dependency>,
@@ -22,13 +21,12 @@ pub(crate) struct Manifest {
 /// One dependency.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Dependency {
-    /// The name of the package, also where it is renamed.
+    /// The package's real name, even if the dependency is renamed.
     pub(crate) package: String,
-    /// What it is needed for.
     pub(crate) kind: Kind,
 }
 
-/// What a dependency is needed for.
+/// The user of a dependency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The crate itself, or its build script.
@@ -44,8 +42,8 @@ impl Manifest {
     }
 }
 
-/// The manifests of all crates, sorted by folder, less those that the workspace excludes by name:
-/// what is built with another toolchain. What cannot be read is a finding.
+/// Parses the manifests of all crates that the workspace does not exclude, sorted by folder. An invalid
+/// manifest becomes a finding.
 pub(crate) fn manifests(tree: &Tree) -> (Vec<Manifest>, Vec<Finding>) {
     let mut findings = Vec::new();
     let mut parsed = |path: &str, text: &str| {

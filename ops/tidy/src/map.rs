@@ -1,4 +1,4 @@
-//! `ARCHITECTURE.md` is the map: every part of the house is on it.
+//! Checks that the code map in `ARCHITECTURE.md` is complete.
 
 use crate::code::is_word;
 use crate::tree::Entry;
@@ -23,7 +23,7 @@ pub fn folders_are_on_the_map(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Whether `map` has `parent/name`, or `name/`, as words of their own.
+/// Returns true if `map` contains `parent/name` or `name/` as a whole word.
 fn names_folder(map: &str, parent: &str, name: &str) -> bool {
     let is_part = |c: char| is_word(c) || c == '-' || c == '/';
     let with_parent = format!("{parent}/{name}");

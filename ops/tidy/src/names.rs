@@ -1,14 +1,14 @@
-//! Names that say what is inside, and a root where everything has its place.
+//! Checks for vague names and for unknown entries at the root.
 
 use crate::code::{code, words};
 use crate::tree::Entry;
 use crate::{Finding, Tree};
 
-/// Names that fit anything, and so tell nothing. `mod` is here for `mod.rs`: a module is `foo.rs`.
+/// Names that could mean anything. `mod` bans `mod.rs`: a module is `foo.rs`.
 const EMPTY_NAMES: [&str; 9] =
     ["common", "helper", "helpers", "misc", "mod", "types", "util", "utils", "utilities"];
 
-/// What may stand at the root; besides, any file or folder whose name starts with a dot.
+/// The entries allowed at the root, besides those that start with a dot.
 const TOP_LEVEL: [(&str, Entry); 17] = [
     ("ARCHITECTURE.md", Entry::File),
     ("CHANGELOG.md", Entry::File),
@@ -29,7 +29,7 @@ const TOP_LEVEL: [(&str, Entry); 17] = [
     ("shared", Entry::Folder),
 ];
 
-/// No crate, folder, file or module has a name that fits anything.
+/// Checks that no crate, folder, file or module has a vague name.
 pub fn names_say_what_is_inside(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs") {
@@ -56,7 +56,7 @@ pub fn names_say_what_is_inside(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// At the root stands only what is known to.
+/// Checks that the root holds only known entries.
 pub fn top_level_is_known(tree: &Tree) -> Vec<Finding> {
     tree.names_in("")
         .into_iter()

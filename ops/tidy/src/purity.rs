@@ -1,12 +1,11 @@
-//! What shared may not reach for: time, chance, disks, sockets, threads, tasks.
+//! Checks that shared uses no clock, randomness, disk, socket, thread or task outside its tests.
 //!
-//! The words are looked for in code outside tests. Lints say some of this to whoever writes a call;
-//! this says all of it, for types and imports too.
+//! Lints catch some of these calls. This check also covers types and imports.
 
 use crate::code::{code, is_word, line_of, without_tests, words};
 use crate::{Finding, Tree};
 
-/// Words that are impure wherever they stand.
+/// Words that are always impure.
 const WORDS: [(&str, &str); 9] = [
     ("Instant", "time is handed in"),
     ("SystemTime", "time is handed in"),
@@ -19,10 +18,10 @@ const WORDS: [(&str, &str); 9] = [
     ("async", "the core is called, it does not run"),
 ];
 
-/// Modules of std that are impure; `std::io` is not, its traits are implemented on memory.
+/// The impure modules of std. `std::io` is allowed, since its traits also work on memory.
 const STD_MODULES: [&str; 5] = ["env", "fs", "net", "process", "thread"];
 
-/// The code of shared is a function of what it is given.
+/// Checks that the code of shared depends only on its inputs.
 pub fn shared_is_pure(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs").filter(|(path, _)| is_core(path)) {
@@ -42,13 +41,13 @@ pub fn shared_is_pure(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Whether `path` is code of shared rather than its tests, which may read files and the like.
+/// Returns true if `path` is non-test code of shared.
 fn is_core(path: &str) -> bool {
     let is_test = path.contains("/tests/") || path.ends_with("/tests.rs");
     path.starts_with("shared/") && path.contains("/src/") && !is_test
 }
 
-/// The modules named after `std::`, also in braces: `std::fs`, `std::{fmt, fs::File}`.
+/// Lists the modules named after `std::`, also in braces: `std::fs`, `std::{fmt, fs::File}`.
 fn std_modules(code: &str) -> Vec<(usize, &str)> {
     const STD: &str = "std::";
     let mut found = Vec::new();
@@ -68,7 +67,7 @@ fn std_modules(code: &str) -> Vec<(usize, &str)> {
     found
 }
 
-/// The first word of each element of a braced list whose opening brace is already past.
+/// Returns the first word of each element of a braced list. `list` starts after the opening brace.
 fn heads(list: &str) -> Vec<(usize, &str)> {
     let (mut depth, mut is_expected) = (0_usize, true);
     let mut heads = Vec::new();

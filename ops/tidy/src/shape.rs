@@ -1,4 +1,4 @@
-//! The shape of a source file: a head that says what it is, and an end in sight.
+//! Checks that every source file opens with a summary and stays short.
 
 use crate::{Finding, Tree};
 

@@ -1,7 +1,6 @@
-//! The files of a repository, as the checks see them.
+//! Holds a repository's files in memory, so that checks do no I/O and can run on samples.
 //!
-//! Read once, then held in memory: the checks do no I/O, and a sample is as good as a disk. What
-//! version control ignores is not seen, symbolic links are not followed.
+//! Ignored files are skipped, and symbolic links are not followed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +9,7 @@ use std::{env, fs, io};
 /// Files past this size are known by name only.
 const TEXT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
-/// Paths from the root, with `/` between folders, and the text of those that are text.
+/// The files by their `/`-separated path from the root, with the contents of text files.
 #[derive(Debug, Clone, Default)]
 pub struct Tree {
     files: BTreeMap<String, Option<String>>,
@@ -25,18 +24,16 @@ impl Tree {
 
     /// Reads the repository whose tests are running.
     ///
-    /// The folder is asked for now, not when compiling: clones that share a target directory share
-    /// the binary too, and each is to see itself.
+    /// The folder is resolved at run time, because clones that share a target directory share this binary.
     pub fn of_this_repository() -> io::Result<Self> {
         let crate_folder =
             env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
         Self::read(&Path::new(&crate_folder).join("../.."))
     }
 
-    /// Reads all below `root`, less what the `.gitignore` there names.
+    /// Reads all files below `root`, except those in its `.gitignore`.
     ///
-    /// Of that file's language two forms are known, those this repository uses: `/name` at the root
-    /// and `*.ending` anywhere.
+    /// Only the patterns `/name` and `*.ending` are supported.
     pub fn read(root: &Path) -> io::Result<Self> {
         let ignored = fs::read_to_string(root.join(".gitignore")).unwrap_or_default();
         let is_ignored = |path: &str| {
@@ -78,7 +75,7 @@ impl Tree {
         self.files.iter().filter_map(|(path, text)| Some((path.as_str(), text.as_deref()?)))
     }
 
-    /// The text files whose name ends so, sorted by path.
+    /// Lists the text files with this ending, sorted by path.
     pub fn texts_ending(&self, ending: &str) -> impl Iterator<Item = (&str, &str)> {
         self.texts().filter(move |(path, _)| path.ends_with(ending))
     }
@@ -88,7 +85,7 @@ impl Tree {
         self.files.get(path)?.as_deref()
     }
 
-    /// Whether there is such a file or folder; the root is the empty path.
+    /// Returns true if the file or folder exists. The root is the empty path.
     pub fn has(&self, path: &str) -> bool {
         path.is_empty() || self.files.contains_key(path) || self.has_below(path)
     }
@@ -115,7 +112,7 @@ impl Tree {
     }
 }
 
-/// What a name stands for.
+/// The kind of a directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Entry {
     /// A file, or anything else that is not a folder.

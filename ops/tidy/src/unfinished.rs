@@ -1,9 +1,9 @@
-//! Nothing is left for later, and no test waits for time to pass.
+//! Checks for unfinished work and sleeping threads.
 
 use crate::code::code;
 use crate::{Finding, Tree};
 
-/// What must not stand in code; prose and literals may name it.
+/// Patterns banned in code. Comments and literals may contain them.
 const IN_CODE: [(&str, &str); 5] = [
     ("todo!", "is a stub"),
     ("unimplemented!", "is a stub"),
@@ -12,10 +12,10 @@ const IN_CODE: [(&str, &str); 5] = [
     ("thread::sleep", "wait for an event, not for a time"),
 ];
 
-/// What must not stand anywhere; taken apart so as not to be found here.
+/// Markers banned in all text. They are split so that this file passes.
 const IN_TEXT: [&str; 3] = [concat!("FIX", "ME"), concat!("TO", "DO"), concat!("X", "XX")];
 
-/// No stubs, no ignored tests, no sleeping threads, no notes to oneself.
+/// Checks for stubs, ignored tests, sleeping threads and reminder notes.
 pub fn nothing_is_unfinished(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs") {

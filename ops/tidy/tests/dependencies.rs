@@ -1,4 +1,4 @@
-//! The crates of this repository: who knows whom, and what comes from elsewhere.
+//! Checks this repository's crates and their dependencies.
 
 use tombolo_tidy::{
     Tree, crates_are_members, crates_obey_the_workspace, dependencies_point_down,

@@ -1,4 +1,4 @@
-//! The documents of this repository, and the root they lie in.
+//! Checks this repository's documents and root folder.
 
 use tombolo_tidy::{
     Tree, folders_are_on_the_map, limits_are_told, links_lead_somewhere, report, top_level_is_known,

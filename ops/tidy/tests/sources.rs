@@ -1,4 +1,4 @@
-//! The sources of this repository: what they may hold, how they are named and shaped.
+//! Checks the content, names and length of this repository's sources.
 
 use tombolo_tidy::{
     Tree, files_open_with_a_summary, files_stay_short, names_say_what_is_inside,

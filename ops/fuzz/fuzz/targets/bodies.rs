@@ -1,4 +1,4 @@
-//! libFuzzer on the target `bodies`.
+//! Runs the target `bodies` under libFuzzer.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tombolo_fuzz::bodies(bytes));

@@ -1,4 +1,4 @@
-//! libFuzzer on the target `frames`.
+//! Runs the target `frames` under libFuzzer.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tombolo_fuzz::frames(bytes));

@@ -1,4 +1,4 @@
-//! libFuzzer on the target `journal`.
+//! Runs the target `journal` under libFuzzer.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tombolo_fuzz::journal(bytes));

@@ -1,4 +1,4 @@
-//! libFuzzer on the target `settings`.
+//! Runs the target `settings` under libFuzzer.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tombolo_fuzz::settings(bytes));

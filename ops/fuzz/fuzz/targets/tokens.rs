@@ -1,4 +1,4 @@
-//! libFuzzer on the target `tokens`.
+//! Runs the target `tokens` under libFuzzer.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tombolo_fuzz::tokens(bytes));

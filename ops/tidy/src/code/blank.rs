@@ -1,9 +1,8 @@
-//! The scanner that tells code from comments and literals.
+//! The scanner separates code from comments and literals.
 //!
-//! It knows what the lexer of Rust knows of the two: nested block comments, raw strings with any
-//! number of `#`, escapes, and lifetimes, which are not characters. Delimiters stay, contents go.
+//! It handles nested block comments, raw strings, escapes and lifetimes. Plain literals keep their quotes.
 
-/// One pass over a source; `out` is as many lines as what was read.
+/// One pass over a source. `out` has as many lines as the consumed input.
 pub(super) struct Blanker<'a> {
     rest: &'a str,
     out: String,
@@ -46,7 +45,7 @@ impl<'a> Blanker<'a> {
         self.rest = rest;
     }
 
-    /// Blanks what stands between the one-byte delimiters of a literal of `bytes` bytes.
+    /// Blanks a literal of length `bytes`, except for its one-byte delimiters.
     fn literal(&mut self, bytes: usize) {
         let contents = bytes.saturating_sub(2);
         self.keep(1);
@@ -54,7 +53,7 @@ impl<'a> Blanker<'a> {
         self.keep((bytes - 1 - contents).min(self.rest.len()));
     }
 
-    /// The length of the raw string that starts here, if one does: `r"…"`, `br#"…"#`, `cr"…"`.
+    /// Returns the length of the raw string that starts here, if any: `r"…"`, `br#"…"#`, `cr"…"`.
     fn raw_string_end(&self) -> Option<usize> {
         if self.out.ends_with(super::is_word) {
             return None;
@@ -101,7 +100,7 @@ fn string_end(text: &str) -> usize {
     text.len()
 }
 
-/// The length of the character literal that starts here, if one does and not a lifetime.
+/// Returns the length of the character literal that starts here, if any. A lifetime is not one.
 fn character_end(text: &str) -> Option<usize> {
     let contents = text.strip_prefix('\'')?;
     let first = contents.chars().next()?;
