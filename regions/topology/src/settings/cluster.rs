@@ -114,7 +114,27 @@ pub struct Member {
 pub struct Cluster {
     /// The id that separates clusters on one network.
     pub id: ClusterId,
-    /// The secret that signs session tokens. All regions use the same. Without it, anyone \
+    /// The secret that prevents forged session tokens.
+    pub session_secret: SessionSecret,
+    /// True if this region joins an existing cluster.
+    pub joins: bool,
+    /// The regions that vote and hold no data.
+    pub witnesses: Vec<Member>,
+    /// All regions that hold data. The first founds the agreement.
+    pub regions: Vec<Member>,
+}
+
+const ID: Fact = Fact {
+    key: "cluster.id",
+    unit: Unit::None,
+    allowed: Allowed::Form("1 to 64 of a-z, 0-9 and -"),
+    meaning: "The name that separates this cluster from others. All regions use the same.",
+};
+pub(super) const SESSION_SECRET: Fact = Fact {
+    key: "cluster.session_secret",
+    unit: Unit::None,
+    allowed: Allowed::Form("text of at most 256 bytes"),
+    meaning: "The secret that signs session tokens. All regions use the same. Without it, anyone \
               who knows the cluster's id can forge a token, which grants no access and can only \
               make a region wait. Changing it ends all sessions.",
 };
