@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::report::quotient;
 
 /// More permits than the clients can use.
-const FOR_ALL: usize = Semaphore::MAX_PERMITS / 4;
+const UNLIMITED_PERMITS: usize = Semaphore::MAX_PERMITS / 4;
 
 /// The request schedule that all clients of one load share.
 #[derive(Debug)]
@@ -29,12 +29,12 @@ pub(crate) struct Arrivals {
     taken: Cell<u64>,
     due: Arc<Semaphore>,
     /// Dropping this sender ends the thread.
-    _goes_on: Sender<Infallible>,
+    _keep_alive: Sender<Infallible>,
 }
 
 /// A request that is due.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Arrival {
+pub(crate) struct DueRequest {
     /// Its number, from 0.
     pub(crate) nth: u64,
     /// The intended send time.
@@ -46,10 +46,11 @@ impl Arrivals {
     pub(crate) fn start(interval: Duration, offset: Duration, count: u64) -> io::Result<Self> {
         let first = Instant::now() + interval + offset;
         let due = Arc::new(Semaphore::new(0));
-        let (goes_on, ended) = mpsc::channel();
+        let (keep_alive, ended) = mpsc::channel();
         let (taken, all) = (Cell::new(0), Arc::clone(&due));
         let known = Cell::new(count);
-        let arrivals = Self { first, interval, count: known, taken, due: all, _goes_on: goes_on };
+        let arrivals =
+            Self { first, interval, count: known, taken, due: all, _keep_alive: keep_alive };
         // The runtime's timers have a resolution of 1 ms, which is longer than a write.
         thread::Builder::new().name("arrivals".to_owned()).spawn(move || {
             let mut next = first;
@@ -62,7 +63,7 @@ impl Arrivals {
                 next += interval;
             }
             // Wake all clients, so that they see the end of the schedule.
-            due.add_permits(FOR_ALL);
+            due.add_permits(UNLIMITED_PERMITS);
         })?;
         Ok(arrivals)
     }
@@ -75,11 +76,11 @@ impl Arrivals {
         };
         let due = u64::try_from(due).unwrap_or(u64::MAX);
         self.count.set(self.count.get().min(due));
-        self.due.add_permits(FOR_ALL);
+        self.due.add_permits(UNLIMITED_PERMITS);
     }
 
     /// Waits until the next request is due. Returns `None` after the last.
-    pub(crate) async fn next(&self) -> Option<Arrival> {
+    pub(crate) async fn next(&self) -> Option<DueRequest> {
         self.due.acquire().await.ok()?.forget();
         let nth = self.taken.get();
         if nth >= self.count.get() {
@@ -87,7 +88,7 @@ impl Arrivals {
         }
         self.taken.set(nth + 1);
         let since_first = self.interval.mul_f64(quotient(nth, 1));
-        Some(Arrival { nth, intended: self.first + since_first })
+        Some(DueRequest { nth, intended: self.first + since_first })
     }
 }
 
@@ -96,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_due_at_the_end_is_handed_out_and_nothing_after_it() {
+    fn only_due_requests_are_handed_out_after_the_end() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let interval = Duration::from_millis(1);

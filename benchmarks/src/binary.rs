@@ -78,6 +78,6 @@ fn build() -> anyhow::Result<()> {
 
 /// Returns a placeholder that tests never run.
 #[cfg(test)]
-pub(crate) fn of_tests() -> Binary {
+pub(crate) fn for_tests() -> Binary {
     Binary { path: "tombolo".into(), built: SystemTime::UNIX_EPOCH }
 }

@@ -18,31 +18,31 @@ use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
 use tombolo_topology::Settings;
-use tombolo_topology::settings::{Listen, Member};
+use tombolo_topology::settings::{Listen, MemberSettings};
 
 use crate::binary::Binary;
-use crate::tether::Session;
+use crate::tether::ProcessSession;
 use crate::{http, load};
-pub(crate) use distance::{Distance, Way, one_way, one_way_min};
-pub(crate) use process::Process;
-pub(crate) use region::Region;
+pub(crate) use distance::{EmulatedWan, NetworkOptions, one_way, one_way_min};
+pub(crate) use process::ServerProcess;
+pub(crate) use region::BenchRegion;
 pub(crate) use tree::own_cpu;
 
 /// The timeout for all links to come up.
-const MEETING_TIME_MAX: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const LINK_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The last applied sequence of each replica.
-pub(crate) type VersionVector = BTreeMap<String, u64>;
+pub(crate) type ReportedVector = BTreeMap<String, u64>;
 
 /// One or more regions that know one another.
 #[derive(Debug)]
-pub(crate) struct Cluster {
+pub(crate) struct BenchCluster {
     /// The regions, in the order of the given names.
-    pub(crate) regions: Vec<Region>,
+    pub(crate) regions: Vec<BenchRegion>,
 }
 
-impl Cluster {
+impl BenchCluster {
     /// Starts one region per name in `folder`, waits for all links and creates the benchmark table.
     pub(crate) async fn start(
         binary: &Binary,
@@ -52,7 +52,7 @@ impl Cluster {
     ) -> anyhow::Result<Self> {
         let mut settings = settings_of(names, folder, &hold_addresses(3 * names.len())?)?;
         settings.iter_mut().for_each(adjust);
-        let cluster = Self::run(binary, folder, settings, Session::Shared).await?;
+        let cluster = Self::run(binary, folder, settings, ProcessSession::Shared).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         Ok(cluster)
     }
@@ -62,9 +62,9 @@ impl Cluster {
         binary: &Binary,
         folder: &Path,
         name: &str,
-    ) -> anyhow::Result<Region> {
+    ) -> anyhow::Result<BenchRegion> {
         let settings = settings_of(&[name], folder, &hold_addresses(3)?)?;
-        let cluster = Self::run(binary, folder, settings, Session::Own).await?;
+        let cluster = Self::run(binary, folder, settings, ProcessSession::Own).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         cluster.regions.into_iter().next().context("a cluster has regions")
     }
@@ -74,14 +74,14 @@ impl Cluster {
         binary: &Binary,
         folder: &Path,
         names: &[&str],
-        way: Way,
-    ) -> anyhow::Result<(Self, Distance)> {
+        network: NetworkOptions,
+    ) -> anyhow::Result<(Self, EmulatedWan)> {
         // Hold the ports until the relay listens, or it might be given the same ones.
         let held = hold_addresses(3 * names.len())?;
         let mut settings = settings_of(names, folder, &held)?;
-        let distance = Distance::between(&mut settings, way)?;
+        let distance = EmulatedWan::between(&mut settings, network)?;
         drop(held);
-        Ok((Self::run(binary, folder, settings, Session::Shared).await?, distance))
+        Ok((Self::run(binary, folder, settings, ProcessSession::Shared).await?, distance))
     }
 
     /// Creates the table at `path` with the data type's default resolver.
@@ -95,11 +95,11 @@ impl Cluster {
         binary: &Binary,
         folder: &Path,
         settings: Vec<Settings>,
-        session: Session,
+        session: ProcessSession,
     ) -> anyhow::Result<Self> {
         let mut regions = Vec::new();
         for settings in settings {
-            regions.push(Region::start(binary, folder, settings, session)?);
+            regions.push(BenchRegion::start(binary, folder, settings, session)?);
         }
         for region in &mut regions {
             region.wait_ready().await?;
@@ -110,7 +110,7 @@ impl Cluster {
     }
 
     /// Returns true if all regions have applied the same changes.
-    pub(crate) async fn is_level(&self) -> anyhow::Result<bool> {
+    pub(crate) async fn is_converged(&self) -> anyhow::Result<bool> {
         let mut vectors = Vec::new();
         for region in &self.regions {
             vectors.push(region.vector().await?);
@@ -119,21 +119,21 @@ impl Cluster {
     }
 
     /// Waits until the regions converge. Fails after `time_max`.
-    pub(crate) async fn wait_level(&self, time_max: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn wait_converged(&self, time_max: Duration) -> anyhow::Result<()> {
         let started = Instant::now();
-        while !self.is_level().await? {
+        while !self.is_converged().await? {
             if started.elapsed() > time_max {
                 bail!("the regions do not show the same changes after {time_max:?}");
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     /// Waits until all regions have finished their background work.
-    pub(crate) async fn wait_rest(&self) -> anyhow::Result<()> {
+    pub(crate) async fn wait_idle(&self) -> anyhow::Result<()> {
         for region in &self.regions {
-            region.process.wait_rest().await?;
+            region.process.wait_idle().await?;
         }
         Ok(())
     }
@@ -160,11 +160,11 @@ impl Cluster {
         let started = Instant::now();
         for region in &self.regions {
             while !region.links().await?.iter().all(|link| link.state == "up") {
-                if started.elapsed() > MEETING_TIME_MAX {
+                if started.elapsed() > LINK_TIMEOUT {
                     let links = region.links().await?;
-                    bail!("after {MEETING_TIME_MAX:?}, {} has {links:?}", region.name());
+                    bail!("after {LINK_TIMEOUT:?}, {} has {links:?}", region.name());
                 }
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
@@ -184,7 +184,7 @@ fn settings_of(
         let (api, admin) = (api.local_addr()?, admin.local_addr()?);
         let replication = replication.local_addr()?;
         let name = RegionId::new(name)?;
-        members.push(Member { name, replication: replication.into() });
+        members.push(MemberSettings { name, replication: replication.into() });
         places.push((name, Listen { api, admin, replication }));
     }
     let settings = places.into_iter().map(|(name, listen)| {
@@ -224,12 +224,10 @@ mod tests {
             assert_eq!(settings.cluster, all[0].cluster);
             let Listen { api, admin, replication } = settings.listen;
             ports.extend([api, admin, replication].map(|address| address.port()));
-            assert!(
-                settings.cluster.regions.contains(&Member {
-                    name: settings.region.name,
-                    replication: replication.into()
-                })
-            );
+            assert!(settings.cluster.regions.contains(&MemberSettings {
+                name: settings.region.name,
+                replication: replication.into()
+            }));
         }
         assert_eq!(ports.len(), 6);
         assert_eq!(all[1].region.data_dir, Path::new("/x/eu-west"));

@@ -12,11 +12,11 @@ use anyhow::bail;
 use clap::Args;
 use serde::Serialize;
 
-use crate::cluster::{Cluster, Region};
-use crate::load::{Extent, KEYS, Load, Work};
-use crate::report::{self, Times};
-use crate::run::{Benchmark, Run};
-use steps::{Counted, Steps};
+use crate::cluster::{BenchCluster, BenchRegion};
+use crate::load::{KEYS, Load, LoadLength, Work};
+use crate::report::{self, LatencyCurve};
+use crate::run::{BenchRun, Benchmark};
+use steps::{StepMetrics, Steps};
 
 /// The number of connections that fill the table.
 const FILL_CONNECTIONS: u32 = 64;
@@ -47,18 +47,18 @@ impl Benchmark for Options {
         "Tombolo, where the time of a PUT goes".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
-        let cluster = Cluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        let cluster = BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
         let [region] = cluster.regions.as_slice() else { bail!("not one region") };
         report::progress("filling the table");
-        let (server, mut turn) = (region.api, 0);
+        let (server, mut trial) = (region.api, 0);
         let fill = Load {
             server,
             connections: FILL_CONNECTIONS,
             keys: KEYS,
-            turn,
+            trial,
             work: Work::Fill { written: 0 },
-            extent: Extent::Requests(KEYS.into()),
+            extent: LoadLength::Requests(KEYS.into()),
         };
         fill.run().await?;
 
@@ -67,19 +67,19 @@ impl Benchmark for Options {
             let plural = if *connections == 1 { "" } else { "s" };
             let title = format!("PUT, {connections} connection{plural}");
             report::progress(&title);
-            region.process.wait_rest().await?;
-            run.report.surroundings.look().await?;
-            let load = |turn, seconds| {
+            region.process.wait_idle().await?;
+            run.report.surroundings.sample().await?;
+            let load = |trial, seconds| {
                 let measured = Duration::from_secs(seconds);
-                let extent = Extent::Time { warm_up: Duration::ZERO, measured };
-                Load { connections: *connections, turn, work: Work::Put, extent, ..fill }
+                let extent = LoadLength::Time { warm_up: Duration::ZERO, measured };
+                Load { connections: *connections, trial, work: Work::Put, extent, ..fill }
             };
             // The warm-up is a separate load, because the region's metrics count every write.
-            load(turn + 1, self.warm_up_seconds).run().await?;
-            let (steps, ns) = measure(region, &load(turn + 2, self.seconds)).await?;
-            turn += 2;
+            load(trial + 1, self.warm_up_seconds).run().await?;
+            let (steps, ns) = measure(region, &load(trial + 2, self.seconds)).await?;
+            trial += 2;
             run.report.push(&title, &steps.text(), steps.table());
-            times.push(Times { name: title, ns });
+            times.push(LatencyCurve { name: title, ns });
         }
         run.report.push("Time to the answer", "As the clients saw it.", times);
         Ok(())
@@ -88,11 +88,11 @@ impl Benchmark for Options {
 
 /// Runs a load. Returns its step times and the clients' latencies.
 async fn measure(
-    region: &Region,
+    region: &BenchRegion,
     load: &Load,
 ) -> anyhow::Result<(Steps, hdrhistogram::Histogram<u64>)> {
-    let before = Counted::now(region).await?;
+    let before = StepMetrics::now(region).await?;
     let outcome = load.run().await?;
-    let counted = Counted::now(region).await?.since(&before);
+    let counted = StepMetrics::now(region).await?.since(&before);
     Ok((Steps::new(counted, &outcome.latency_ns), outcome.latency_ns))
 }

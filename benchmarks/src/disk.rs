@@ -19,7 +19,7 @@ const PROBE_BYTES: u64 = 16 << 20;
 /// The length of a probe round: some thousand pages on a fast disk.
 const PROBE_TIME: Duration = Duration::from_millis(250);
 /// The interval between background writes.
-const BESIDE_INTERVAL: Duration = Duration::from_millis(10);
+const BACKGROUND_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Writes single pages durably, one after the other, as a lone client's writes would.
 #[derive(Debug)]
@@ -58,17 +58,17 @@ impl SyncProbe {
         Ok(Instant::now())
     }
 
-    /// Writes a page every 10 ms in the background, until [`Beside::end`].
-    pub(crate) fn beside(self) -> io::Result<Beside> {
-        let (goes_on, ended) = mpsc::channel();
+    /// Writes a page every 10 ms in the background, until [`BackgroundProbe::end`].
+    pub(crate) fn in_background(self) -> io::Result<BackgroundProbe> {
+        let (keep_alive, ended) = mpsc::channel();
         let thread = thread::Builder::new().name("disk".to_owned());
         let written = thread.spawn(move || self.write_until(&ended))?;
-        Ok(Beside { goes_on, written })
+        Ok(BackgroundProbe { keep_alive, written })
     }
 
     fn write_until(mut self, ended: &Receiver<Infallible>) -> anyhow::Result<Histogram<u64>> {
         let mut latency_ns = load::histogram()?;
-        let mut due = Instant::now() + BESIDE_INTERVAL;
+        let mut due = Instant::now() + BACKGROUND_INTERVAL;
         loop {
             let wait = due.saturating_duration_since(Instant::now());
             if ended.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
@@ -79,7 +79,7 @@ impl SyncProbe {
             let done = self.write()?;
             while due <= begun {
                 record(&mut latency_ns, done - due);
-                due += BESIDE_INTERVAL;
+                due += BACKGROUND_INTERVAL;
             }
         }
     }
@@ -87,15 +87,15 @@ impl SyncProbe {
 
 /// A background probe. Latency counts from a write's due time, so a stall counts in full.
 #[derive(Debug)]
-pub(crate) struct Beside {
-    goes_on: Sender<Infallible>,
+pub(crate) struct BackgroundProbe {
+    keep_alive: Sender<Infallible>,
     written: JoinHandle<anyhow::Result<Histogram<u64>>>,
 }
 
-impl Beside {
+impl BackgroundProbe {
     /// Stops the probe and returns the latencies in nanoseconds.
     pub(crate) fn end(self) -> anyhow::Result<Histogram<u64>> {
-        drop(self.goes_on);
+        drop(self.keep_alive);
         self.written.join().map_err(|_| anyhow!("the probe of the disk has panicked"))?
     }
 }
@@ -176,13 +176,13 @@ mod tests {
     }
 
     #[test]
-    fn beside_others_it_writes_until_it_is_ended() {
+    fn the_background_probe_writes_until_stopped() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a");
-        let beside = SyncProbe::create(&path).unwrap().beside().unwrap();
+        let in_background = SyncProbe::create(&path).unwrap().in_background().unwrap();
         while fs::read(&path).unwrap()[PAGE_BYTES] == 0 {
             thread::yield_now();
         }
-        assert!(beside.end().unwrap().len() >= 2);
+        assert!(in_background.end().unwrap().len() >= 2);
     }
 }

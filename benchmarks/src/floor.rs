@@ -20,10 +20,10 @@ use actix_web::{App, HttpRequest, HttpResponse, HttpServer};
 use clap::Args;
 use serde_json::value::RawValue;
 
-use crate::cluster::{Process, free_address};
+use crate::cluster::{ServerProcess, free_address};
 use crate::load;
-use crate::tether::{Session, Tether};
-use journal::Journal;
+use crate::tether::{ChildOptions, ProcessSession};
+use journal::FloorJournal;
 
 /// The options of the floor's process.
 #[derive(Debug, Args)]
@@ -35,12 +35,12 @@ pub(crate) struct Options {
     #[arg(long)]
     journal: PathBuf,
     #[command(flatten)]
-    answers: Answers,
+    answers: ResponseSizes,
 }
 
 /// The floor's response sizes, which match the store's.
 #[derive(Debug, Clone, Copy, Args)]
-pub(crate) struct Answers {
+pub(crate) struct ResponseSizes {
     /// The body length of a PUT response.
     #[arg(long)]
     pub(crate) put_bytes: usize,
@@ -53,20 +53,21 @@ pub(crate) struct Answers {
 #[derive(Debug)]
 pub(crate) struct Floor {
     pub(crate) address: SocketAddr,
-    pub(crate) process: Process,
+    pub(crate) process: ServerProcess,
 }
 
 impl Floor {
     /// Starts the floor with its files in `folder`, and waits until it responds.
-    pub(crate) async fn start(folder: &Path, answers: Answers) -> anyhow::Result<Self> {
+    pub(crate) async fn start(folder: &Path, answers: ResponseSizes) -> anyhow::Result<Self> {
         let address = free_address()?;
         let mut command: Command =
-            Tether::kill(Session::Shared).command(&std::env::current_exe()?)?;
+            ChildOptions::kill(ProcessSession::Shared).command(&std::env::current_exe()?)?;
         command.args(["floor", "--address", &address.to_string()]);
         command.args(["--put-bytes", &answers.put_bytes.to_string()]);
         command.args(["--get-bytes", &answers.get_bytes.to_string()]);
         command.arg("--journal").arg(folder.join("floor.journal"));
-        let mut process = Process::start("the floor", &mut command, folder.join("floor.log"))?;
+        let mut process =
+            ServerProcess::start("the floor", &mut command, folder.join("floor.log"))?;
         process.wait_ready(address, load::TABLE_PATH).await?;
         Ok(Self { address, process })
     }
@@ -78,7 +79,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 }
 
 fn server(options: &Options) -> anyhow::Result<Server> {
-    let journal = Journal::start(&options.journal)?;
+    let journal = FloorJournal::start(&options.journal)?;
     let answers = options.answers;
     let constant = Bytes::from(padded("{\"value\":\"", answers.get_bytes));
     let server = HttpServer::new(move || {
@@ -101,7 +102,7 @@ fn server(options: &Options) -> anyhow::Result<Server> {
 async fn put(
     request: &HttpRequest,
     body: Bytes,
-    journal: &Journal,
+    journal: &FloorJournal,
     answer_bytes: usize,
 ) -> HttpResponse {
     if serde_json::from_slice::<&RawValue>(&body).is_err() {
@@ -128,7 +129,7 @@ fn padded(start: &str, bytes: usize) -> String {
 mod tests {
     use super::*;
     use crate::http;
-    use crate::load::{Extent, Load, Work};
+    use crate::load::{Load, LoadLength, Work};
 
     #[test]
     fn a_load_on_the_floor_is_answered_to_the_last_request() {
@@ -136,11 +137,11 @@ mod tests {
         let options = Options {
             address: free_address().unwrap(),
             journal: folder.path().join("journal"),
-            answers: Answers { put_bytes: 80, get_bytes: 200 },
+            answers: ResponseSizes { put_bytes: 80, get_bytes: 200 },
         };
-        let load = |turn, work| {
-            let extent = Extent::Requests(1_001);
-            Load { server: options.address, connections: 8, keys: load::KEYS, turn, work, extent }
+        let load = |trial, work| {
+            let extent = LoadLength::Requests(1_001);
+            Load { server: options.address, connections: 8, keys: load::KEYS, trial, work, extent }
         };
         actix_web::rt::System::new().block_on(async {
             let server = server(&options).unwrap();

@@ -16,14 +16,14 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::binary::Binary;
-use crate::cluster::{Cluster, Region};
+use crate::cluster::{BenchCluster, BenchRegion};
 use crate::disk;
-use crate::load::{Extent, KEYS_MAX, Load, Work};
+use crate::load::{KEYS_MAX, Load, LoadLength, Work};
+use crate::noise::MachineNoise;
 use crate::report::{self, whole};
-use crate::run::{Benchmark, Run};
-use crate::surroundings::Surroundings;
-use crate::turn::{self, Turn};
-use size::{ITEMS_OF_ROOM, ITEMS_OF_SPEED, Size};
+use crate::run::{BenchRun, Benchmark};
+use crate::trial::{self, LoadTrial};
+use size::{FOOTPRINT_GOAL_ITEMS, SPEED_GOAL_ITEMS, Size};
 
 /// The number of connections of every load.
 const CONNECTIONS: u32 = 64;
@@ -67,7 +67,7 @@ impl Benchmark for Options {
         "Tombolo, one region with more and more items".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut items = self.items.clone();
         items.sort_unstable();
         items.dedup();
@@ -82,7 +82,7 @@ impl Benchmark for Options {
             Ok(())
         };
         let measured = measured.await;
-        size::tell(&sizes, self, &mut run.report)?;
+        size::add_to_report(&sizes, self, &mut run.report)?;
         measured
     }
 }
@@ -90,19 +90,19 @@ impl Benchmark for Options {
 /// Both regions.
 struct Bench<'a> {
     options: &'a Options,
-    growing: Region,
+    growing: BenchRegion,
     /// The baseline region, which keeps the smallest item count.
-    small: Region,
+    small: BenchRegion,
     items_of_small: u32,
     /// The item count of the growing region.
     items: u32,
     /// The number of loads so far.
-    turns: Cell<u32>,
+    trials: Cell<u32>,
 }
 
 /// Selects one of the two regions.
 #[derive(Debug, Clone, Copy)]
-enum Which {
+enum RegionRole {
     Growing,
     Small,
 }
@@ -117,77 +117,73 @@ impl<'a> Bench<'a> {
         let mut regions = Vec::new();
         // The regions are separate clusters.
         for name in ["us-east", "eu-west"] {
-            regions.extend(Cluster::start(binary, folder, &[name], |_| {}).await?.regions);
+            regions.extend(BenchCluster::start(binary, folder, &[name], |_| {}).await?.regions);
         }
         let (small, growing) = regions.pop().zip(regions.pop()).context("not two regions")?;
-        let turns = Cell::default();
-        let bench = Self { options, growing, small, items_of_small, items: 0, turns };
-        bench.write(Which::Small, items_of_small, 0, |written| Work::Fill { written }).await?;
+        let trials = Cell::default();
+        let bench = Self { options, growing, small, items_of_small, items: 0, trials };
+        bench.write(RegionRole::Small, items_of_small, 0, |written| Work::Fill { written }).await?;
         Ok(bench)
     }
 
     /// Grows the region to `items` and measures it.
-    async fn grow(&mut self, items: u32, surroundings: &mut Surroundings) -> anyhow::Result<Size> {
+    async fn grow(&mut self, items: u32, noise: &mut MachineNoise) -> anyhow::Result<Size> {
         let Options { updates, only_goals, .. } = *self.options;
         let is_asked_for = |goals_are_about| !only_goals || items == goals_are_about;
         let written = self.items - self.items % CONNECTIONS;
-        self.write(Which::Growing, items, written, |written| Work::Fill { written }).await?;
+        self.write(RegionRole::Growing, items, written, |written| Work::Fill { written }).await?;
         self.items = items;
-        if items <= ITEMS_OF_ROOM && is_asked_for(ITEMS_OF_ROOM) {
+        if items <= FOOTPRINT_GOAL_ITEMS && is_asked_for(FOOTPRINT_GOAL_ITEMS) {
             for _ in 0..updates {
-                self.write(Which::Growing, items, 0, |_| Work::Put).await?;
+                self.write(RegionRole::Growing, items, 0, |_| Work::Put).await?;
             }
         }
-        self.growing.process.wait_rest().await?;
+        self.growing.process.wait_idle().await?;
         let mut size = Size::new(items, disk::used_bytes(&self.growing.data_dir)?);
-        size.saw_memory(self.growing.process.resident_bytes()?);
-        if is_asked_for(ITEMS_OF_SPEED) {
-            self.take_turns(&mut size, surroundings).await?;
+        size.record_memory(self.growing.process.resident_bytes()?);
+        if is_asked_for(SPEED_GOAL_ITEMS) {
+            self.run_trials(&mut size, noise).await?;
         }
-        if is_asked_for(ITEMS_OF_ROOM) {
+        if is_asked_for(FOOTPRINT_GOAL_ITEMS) {
             self.crash(&mut size).await?;
         }
         Ok(size)
     }
 
     /// Measures writes in both regions and reads in the growing one.
-    async fn take_turns(
-        &self,
-        size: &mut Size,
-        surroundings: &mut Surroundings,
-    ) -> anyhow::Result<()> {
+    async fn run_trials(&self, size: &mut Size, noise: &mut MachineNoise) -> anyhow::Result<()> {
         let Options { seconds, warm_up_seconds, rounds, only_goals, .. } = *self.options;
         let [warm_up, measured] = [warm_up_seconds, seconds].map(Duration::from_secs);
         // Every trial must begin just after a layer was materialized, the first one too.
-        self.put(Which::Growing, Duration::ZERO).await?;
+        self.put(RegionRole::Growing, Duration::ZERO).await?;
         for round in 1..=rounds {
             let items = whole(self.items.into());
             report::progress(&format!("{items} items: round {round} of {rounds}"));
-            surroundings.look().await?;
-            let taken = surroundings.round(round, 2, async |side| {
-                self.put([Which::Growing, Which::Small][side], measured).await
+            noise.sample().await?;
+            let taken = noise.round(round, 2, async |side| {
+                self.put([RegionRole::Growing, RegionRole::Small][side], measured).await
             });
             let sides = [&mut size.puts, &mut size.puts_of_small];
-            taken.await?.into_iter().zip(sides).for_each(|(turn, turns)| turns.push(turn));
-            size.saw_memory(self.growing.process.resident_bytes()?);
+            taken.await?.into_iter().zip(sides).for_each(|(trial, trials)| trials.push(trial));
+            size.record_memory(self.growing.process.resident_bytes()?);
             if !only_goals {
-                let extent = Extent::Time { warm_up, measured };
-                let get = self.load(Which::Growing, self.items, Work::Get, extent);
-                size.gets.push(turn::take(&self.growing.process, &get).await?.0);
-                size.saw_memory(self.growing.process.resident_bytes()?);
+                let extent = LoadLength::Time { warm_up, measured };
+                let get = self.load(RegionRole::Growing, self.items, Work::Get, extent);
+                size.gets.push(trial::run(&self.growing.process, &get).await?.0);
+                size.record_memory(self.growing.process.resident_bytes()?);
             }
         }
         Ok(())
     }
 
     /// Runs a write trial in one region.
-    async fn put(&self, region: Which, time_min: Duration) -> anyhow::Result<Turn> {
+    async fn put(&self, region: RegionRole, time_min: Duration) -> anyhow::Result<LoadTrial> {
         let items = match region {
-            Which::Growing => self.items,
-            Which::Small => self.items_of_small,
+            RegionRole::Growing => self.items,
+            RegionRole::Small => self.items_of_small,
         };
         let load = |extent| self.load(region, items, Work::Put, extent);
-        sustained::take(self.region(region), time_min, load).await
+        sustained::run(self.region(region), time_min, load).await
     }
 
     /// Kills the growing region under load and restarts it.
@@ -197,8 +193,8 @@ impl<'a> Bench<'a> {
         for round in 1..=rounds {
             let items = whole(self.items.into());
             report::progress(&format!("{items} items: SIGKILL {round} of {rounds}"));
-            let until_killed = Extent::UntilKilled { after };
-            let put = self.load(Which::Growing, self.items, Work::Put, until_killed);
+            let until_killed = LoadLength::UntilKilled { after };
+            let put = self.load(RegionRole::Growing, self.items, Work::Put, until_killed);
             size.restarts.push(crash::restart(&mut self.growing, &put, after).await?);
         }
         Ok(())
@@ -208,7 +204,7 @@ impl<'a> Bench<'a> {
     /// `work` maps the number of earlier writes to the next part's work.
     async fn write(
         &self,
-        region: Which,
+        region: RegionRole,
         items: u32,
         first: u32,
         work: fn(u32) -> Work,
@@ -216,7 +212,7 @@ impl<'a> Bench<'a> {
         for written in (first..items).step_by(WRITES_AT_ONCE as usize) {
             let [done, all] = [written, items].map(|items| whole(items.into()));
             report::progress(&format!("{all} items: {done} written"));
-            let part = Extent::Requests(WRITES_AT_ONCE.min(items - written).into());
+            let part = LoadLength::Requests(WRITES_AT_ONCE.min(items - written).into());
             self.region(region).wait_materialized(1).await?;
             self.load(region, items, work(written), part).run().await?;
         }
@@ -224,16 +220,16 @@ impl<'a> Bench<'a> {
     }
 
     /// Builds the next load for one region.
-    fn load(&self, region: Which, keys: u32, work: Work, extent: Extent) -> Load {
-        self.turns.set(self.turns.get() + 1);
-        let (server, turn) = (self.region(region).api, self.turns.get());
-        Load { server, connections: CONNECTIONS, keys, turn, work, extent }
+    fn load(&self, region: RegionRole, keys: u32, work: Work, extent: LoadLength) -> Load {
+        self.trials.set(self.trials.get() + 1);
+        let (server, trial) = (self.region(region).api, self.trials.get());
+        Load { server, connections: CONNECTIONS, keys, trial, work, extent }
     }
 
-    fn region(&self, region: Which) -> &Region {
+    fn region(&self, region: RegionRole) -> &BenchRegion {
         match region {
-            Which::Growing => &self.growing,
-            Which::Small => &self.small,
+            RegionRole::Growing => &self.growing,
+            RegionRole::Small => &self.small,
         }
     }
 }

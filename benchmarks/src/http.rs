@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use frame::Frame;
+use frame::ResponseOutline;
 
 /// The timeout of a single call. Loads have their own.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -23,19 +23,19 @@ const RECEIVE_BYTES: usize = 4 << 10;
 
 /// A connection that is kept alive.
 #[derive(Debug)]
-pub(crate) struct Connection {
+pub(crate) struct KeepAliveConnection {
     stream: TcpStream,
     received: Vec<u8>,
 }
 
 /// A response, borrowed from the connection until the next exchange.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Answer<'a> {
-    frame: Frame,
+pub(crate) struct BorrowedResponse<'a> {
+    frame: ResponseOutline,
     bytes: &'a [u8],
 }
 
-impl Connection {
+impl KeepAliveConnection {
     /// Connects with `TCP_NODELAY`.
     pub(crate) async fn open(server: SocketAddr) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(server).await;
@@ -47,7 +47,10 @@ impl Connection {
     /// Sends a request and reads its response, of any status.
     ///
     /// The connection is unusable after an error or a cancellation.
-    pub(crate) async fn exchange(&mut self, request: &[u8]) -> anyhow::Result<Answer<'_>> {
+    pub(crate) async fn exchange(
+        &mut self,
+        request: &[u8],
+    ) -> anyhow::Result<BorrowedResponse<'_>> {
         self.received.clear();
         self.stream.write_all(request).await.context("cannot send a request")?;
         loop {
@@ -57,13 +60,13 @@ impl Connection {
                 bail!("the server closed the connection in the middle of an answer: {text:?}");
             }
             if let Some(frame) = frame::parse(&self.received)? {
-                return Ok(Answer { frame, bytes: &self.received });
+                return Ok(BorrowedResponse { frame, bytes: &self.received });
             }
         }
     }
 }
 
-impl<'a> Answer<'a> {
+impl<'a> BorrowedResponse<'a> {
     pub(crate) fn status(&self) -> u16 {
         self.frame.status
     }
@@ -112,7 +115,7 @@ pub(crate) async fn call(
     body: Option<&str>,
 ) -> anyhow::Result<Value> {
     let called = async {
-        let mut connection = Connection::open(server).await?;
+        let mut connection = KeepAliveConnection::open(server).await?;
         let answer = connection.exchange(request(server, method, path, body).as_bytes()).await?;
         answer.check()?;
         match answer.body() {

@@ -3,14 +3,14 @@
 //! Regions run as processes at real distances. All write at a fixed rate, and latency counts from a write's
 //! due time. Readers in all regions follow a sample of the writes. Then links are cut and healed.
 
-mod busy;
-mod bytes;
-mod course;
+mod cpu_usage;
 mod findings;
 mod level;
-mod measuring;
 mod missing;
 mod observers;
+mod partition;
+mod probe;
+mod rounds;
 mod site;
 mod subject;
 mod writer;
@@ -27,10 +27,10 @@ use serde::Serialize;
 use tokio::net::TcpListener;
 
 use crate::binary::Binary;
-use crate::cluster::{Cluster, Distance, Way};
+use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
 use crate::disk::SyncProbe;
 use crate::report;
-use crate::run::{Benchmark, Run};
+use crate::run::{BenchRun, Benchmark};
 use site::Site;
 use subject::SUBJECTS;
 
@@ -45,7 +45,7 @@ const PLACES: [&str; 8] = [
     "ap-northeast",
     "au-southeast",
 ];
-const LEVEL_TIME_MAX: Duration = Duration::from_mins(1);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
@@ -75,13 +75,13 @@ pub(crate) struct Options {
 
 /// The regions, the network between them and the probe listener.
 #[derive(Debug)]
-struct World {
+struct Testbed {
     places: &'static [&'static str],
-    cluster: Cluster,
+    cluster: BenchCluster,
     sites: Vec<Rc<Site>>,
-    distance: Distance,
+    distance: EmulatedWan,
     /// Receives the network probes of all places.
-    bare: TcpListener,
+    probe: TcpListener,
 }
 
 impl Benchmark for Options {
@@ -91,44 +91,47 @@ impl Benchmark for Options {
         format!("Tombolo, latency within and between {} regions", self.regions)
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
-        run.report.surroundings.look().await?;
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        run.report.surroundings.sample().await?;
         report::progress("starting the regions");
-        let world = World::start(self, &run.binary, run.folder()).await?;
+        let testbed = Testbed::start(self, &run.binary, run.folder()).await?;
         let disk = SyncProbe::create(&run.folder().join("sync.probe"))?;
-        let written = measuring::run(self, &world, disk, &mut run.report).await?;
+        let written = rounds::run(self, &testbed, disk, &mut run.report).await?;
         if !self.no_cuts {
             report::progress("cutting links, and healing them");
-            let course = course::run(&world, self.rate, written).await?;
+            let course = partition::run(&testbed, self.rate, written).await?;
             let text = "How old the oldest write is that is not shown yet, and what the region \
                         itself tells of that link.";
             run.report.push("Lag through cuts", text, course);
         }
-        run.report.push("Not measured", &missing::tell(&world.sites[0]).await?, ());
-        world.cluster.wait_level(LEVEL_TIME_MAX).await?;
-        world.cluster.check_digests().await?;
-        drop(world);
-        run.report.surroundings.look().await
+        run.report.push("Not measured", &missing::describe(&testbed.sites[0]).await?, ());
+        testbed.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
+        testbed.cluster.check_digests().await?;
+        drop(testbed);
+        run.report.surroundings.sample().await
     }
 }
 
-impl World {
+impl Testbed {
     /// Starts the regions and creates a table for each subject.
     async fn start(options: &Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let places = &PLACES[..options.regions.into()];
         let bandwidth = NonZeroU64::new(options.megabits * 125_000).context("no bandwidth")?;
-        let bare = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        let way = Way { bandwidth_bytes_per_s: Some(bandwidth), bare: Some(bare.local_addr()?) };
-        let started = Cluster::start_apart(binary, folder, places, way);
+        let probe = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let network = NetworkOptions {
+            bandwidth_bytes_per_s: Some(bandwidth),
+            probe: Some(probe.local_addr()?),
+        };
+        let started = BenchCluster::start_apart(binary, folder, places, network);
         let (cluster, distance) = started.await?;
         let regions = cluster.regions.iter();
         let sites: Vec<_> =
             regions.map(|region| Rc::new(Site::new(region.name(), region.api))).collect();
         for subject in SUBJECTS {
             let definition = subject.definition();
-            let defined = sites[0].ask("PUT", &subject.table(), Some(&definition)).await;
-            defined?.done().with_context(|| subject.name())?;
+            let defined = sites[0].send("PUT", &subject.table(), Some(&definition)).await;
+            defined?.require_success().with_context(|| subject.name())?;
         }
-        Ok(Self { places, cluster, sites, distance, bare })
+        Ok(Self { places, cluster, sites, distance, probe })
     }
 }

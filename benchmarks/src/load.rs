@@ -18,12 +18,13 @@ use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-pub(crate) use client::Client;
-pub(crate) use dialect::{DATABASE_PATH, Language, Revisions, postgres};
+pub(crate) use client::StoreClient;
+pub(crate) use dialect::{DATABASE_PATH, Revisions, StoreProtocol, postgres};
 pub(crate) use request::{
-    ITEMS_PATH, KEY_BYTES, KEYS_MAX, Key, Stamp, TABLE_PATH, VALUE_BYTES, value, value_read,
+    ITEMS_PATH, KEY_BYTES, KEYS_MAX, KeyNumber, TABLE_PATH, VALUE_BYTES, WriteNumber, parsed_value,
+    value,
 };
-use worker::{Span, Worker};
+use worker::{MeasuredWindow, Worker};
 
 /// The default item count.
 pub(crate) const KEYS: u32 = 100_000;
@@ -41,9 +42,9 @@ pub(crate) struct Load {
     /// The number of items that the load spreads over, at least one per connection.
     pub(crate) keys: u32,
     /// The number of this load in the run, so that no two write the same values.
-    pub(crate) turn: u32,
+    pub(crate) trial: u32,
     pub(crate) work: Work,
-    pub(crate) extent: Extent,
+    pub(crate) extent: LoadLength,
 }
 
 /// The kind of requests that a load sends.
@@ -62,12 +63,9 @@ pub(crate) enum Work {
 
 /// The length of a load.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Extent {
+pub(crate) enum LoadLength {
     /// A warm-up, then a measured time.
-    Time {
-        warm_up: Duration,
-        measured: Duration,
-    },
+    Time { warm_up: Duration, measured: Duration },
     /// A number of requests, all measured.
     Requests(u64),
     /// The load lasts until the server is killed. Any other load fails then.
@@ -79,7 +77,7 @@ pub(crate) enum Extent {
 
 /// The results of a load.
 #[derive(Debug)]
-pub(crate) struct Outcome {
+pub(crate) struct LoadResults {
     /// The latency of every measured request.
     pub(crate) latency_ns: Histogram<u64>,
     /// Requests answered, measured or not.
@@ -87,32 +85,32 @@ pub(crate) struct Outcome {
     /// The measured time.
     pub(crate) measured: Duration,
     /// Each connection's last acknowledged writes. None has been overwritten.
-    pub(crate) written: Vec<(Key, Stamp)>,
+    pub(crate) written: Vec<(KeyNumber, WriteNumber)>,
     /// The clients, still connected, so that their cost to the server can be measured.
-    pub(crate) clients: Vec<Client>,
+    pub(crate) clients: Vec<StoreClient>,
 }
 
 impl Load {
     /// Connects, runs to the end and returns once every request is answered.
-    pub(crate) async fn run(&self) -> anyhow::Result<Outcome> {
-        self.run_in(&Language::Tombolo).await
+    pub(crate) async fn run(&self) -> anyhow::Result<LoadResults> {
+        self.run_in(&StoreProtocol::Tombolo).await
     }
 
     /// Runs the load in the given protocol.
-    pub(crate) async fn run_in(&self, language: &Language) -> anyhow::Result<Outcome> {
+    pub(crate) async fn run_in(&self, protocol: &StoreProtocol) -> anyhow::Result<LoadResults> {
         let mut clients = Vec::new();
         for _ in 0..self.connections {
-            clients.push(Client::open(self.server, language).await?);
+            clients.push(StoreClient::open(self.server, protocol).await?);
         }
         let bound = GRACE + self.extent.duration();
         let done = timeout(bound, self.run_with(clients)).await;
         done.unwrap_or_else(|_| Err(anyhow!("the server is stuck: not done within {bound:?}")))
     }
 
-    async fn run_with(&self, clients: Vec<Client>) -> anyhow::Result<Outcome> {
+    async fn run_with(&self, clients: Vec<StoreClient>) -> anyhow::Result<LoadResults> {
         // All workers share a histogram, because one each would not fit the cache.
         let latency_ns = Rc::new(RefCell::new(histogram()?));
-        let span = Span::starting(Instant::now(), self.extent);
+        let span = MeasuredWindow::starting(Instant::now(), self.extent);
         let mut workers = JoinSet::new();
         for (index, client) in (0..).zip(clients) {
             workers.spawn_local(Worker::new(self, index, client, span, &latency_ns).run());
@@ -125,15 +123,17 @@ impl Load {
             clients.push(done.client);
         }
         let measured = match self.extent {
-            Extent::Time { measured, .. } => measured,
-            Extent::Requests(_) | Extent::UntilKilled { .. } => span.measured_from.elapsed(),
+            LoadLength::Time { measured, .. } => measured,
+            LoadLength::Requests(_) | LoadLength::UntilKilled { .. } => {
+                span.measured_from.elapsed()
+            }
         };
         let latency_ns = latency_ns.borrow().clone();
-        Ok(Outcome { latency_ns, answered, measured, written, clients })
+        Ok(LoadResults { latency_ns, answered, measured, written, clients })
     }
 }
 
-impl Extent {
+impl LoadLength {
     /// Returns the planned duration, or its upper bound.
     fn duration(self) -> Duration {
         match self {

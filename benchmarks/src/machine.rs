@@ -14,7 +14,7 @@ use crate::binary::{Binary, workspace};
 
 /// The metadata of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Circumstances {
+pub(crate) struct RunMetadata {
     /// Cores that this process may use.
     cores: usize,
     /// The processor's name.
@@ -39,7 +39,7 @@ pub(crate) struct Circumstances {
     pub(crate) started_at: String,
 }
 
-impl Circumstances {
+impl RunMetadata {
     /// Collects the metadata of a run of `binary` with data in `folder`.
     pub(crate) fn now(binary: &Binary, folder: &Path) -> Self {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
@@ -77,7 +77,7 @@ impl Circumstances {
     }
 }
 
-impl fmt::Display for Circumstances {
+impl fmt::Display for RunMetadata {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.without_paths())?;
         write!(f, "{}, built {}", self.binary, self.built_at)?;

@@ -16,14 +16,14 @@ mod latency;
 mod load;
 mod loopback;
 mod machine;
+mod noise;
 mod peers;
 mod ratios;
 mod report;
 mod run;
 mod strategies;
-mod surroundings;
 mod tether;
-mod turn;
+mod trial;
 mod wire;
 mod workloads;
 mod write;
@@ -35,7 +35,7 @@ use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::LocalSet;
 
-use run::{Command, Done};
+use run::{BenchCommand, FinishedRun};
 
 /// Speed and memory of Tombolo, side by side with floors.
 #[derive(Debug, Parser)]
@@ -63,25 +63,25 @@ enum Action {
 #[derive(Debug, Subcommand)]
 enum Measure {
     /// Durable PUTs and GETs of one region, beside the disk and a bare journal.
-    Write(Command<write::Options>),
+    Write(BenchCommand<write::Options>),
     /// The latency of a PUT, step by step.
-    Cost(Command<cost::Options>),
+    Cost(BenchCommand<cost::Options>),
     /// Speed, memory, disk and restarts of one region with more and more items.
-    Growth(Command<growth::Options>),
+    Growth(BenchCommand<growth::Options>),
     /// The cost of a partition and the recovery from it, under load.
-    Heal(Command<heal::Options>),
+    Heal(BenchCommand<heal::Options>),
     /// Replication bytes per write, and the cost of live peers to writes.
-    Wire(Command<wire::Options>),
+    Wire(BenchCommand<wire::Options>),
     /// Local write latency and remote visibility, at real distances.
-    Latency(Command<latency::Options>),
+    Latency(BenchCommand<latency::Options>),
     /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
-    Peers(Command<peers::Options>),
+    Peers(BenchCommand<peers::Options>),
     /// The core workloads of YCSB, from several regions at once.
-    Workloads(Command<workloads::Options>),
+    Workloads(BenchCommand<workloads::Options>),
     /// Latency, staleness and failures of every strategy; writes docs/strategies-measured.md.
-    Strategies(Command<strategies::Options>),
+    Strategies(BenchCommand<strategies::Options>),
     /// Runs the benchmarks that have goals, and fails unless every goal is met.
-    Ratios(Command<ratios::Options>),
+    Ratios(BenchCommand<ratios::Options>),
 }
 
 /// The floor runs in this executable and must have the same allocator as the store.
@@ -110,12 +110,12 @@ fn measure(benchmark: &Measure) -> anyhow::Result<()> {
         bail!("this is a debug build, whose figures mean nothing: run with --profile dist");
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let measured = unless_ended(async { benchmark.run().await?.measured });
+    let measured = until_signal(async { benchmark.run().await?.measured });
     LocalSet::new().block_on(&runtime, measured)
 }
 
 /// Runs `work` until a terminating signal arrives. Dropping `work` then removes its processes and files.
-async fn unless_ended(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+async fn until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hang_up = signal(SignalKind::hangup())?;
@@ -130,7 +130,7 @@ async fn unless_ended(work: impl Future<Output = anyhow::Result<()>>) -> anyhow:
 }
 
 impl Measure {
-    async fn run(&self) -> anyhow::Result<Done> {
+    async fn run(&self) -> anyhow::Result<FinishedRun> {
         match self {
             Self::Write(command) => command.run().await,
             Self::Cost(command) => command.run().await,
@@ -162,7 +162,7 @@ mod tests {
                 kill_process(getpid(), signal)?;
                 future::pending().await
             };
-            runtime.block_on(unless_ended(work)).unwrap_err();
+            runtime.block_on(until_signal(work)).unwrap_err();
         }
     }
 }

@@ -5,16 +5,16 @@
 //! table names every store that beats Tombolo.
 
 mod column;
-mod copying;
 mod couch;
 mod etcd;
 mod installed;
 mod postgres;
 mod redis;
+mod replication;
 mod running;
 mod store;
 mod tombolo;
-mod turn;
+mod trial;
 
 use std::fs;
 use std::time::Duration;
@@ -24,14 +24,14 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::load::{self, Extent, KEYS, Load, Work};
+use crate::load::{self, KEYS, Load, LoadLength, Work};
 use crate::report;
-use crate::run::{Benchmark, Run};
-use column::{Column, KINDS};
-use copying::Copying;
-use installed::Installed;
-use running::Running;
-use store::{Copies, Store};
+use crate::run::{BenchRun, Benchmark};
+use column::{KINDS, StoreResults};
+use installed::StorePrograms;
+use replication::ReplicationCost;
+use running::RunningStore;
+use store::{ComparedStore, Copies};
 
 /// The number of connections that preload the items.
 const FILL_CONNECTIONS: u32 = 64;
@@ -54,7 +54,7 @@ pub(crate) struct Options {
         value_delimiter = ',',
         default_values = ["redis", "redis-everysec", "postgres", "etcd", "pouchdb"]
     )]
-    stores: Vec<Store>,
+    stores: Vec<ComparedStore>,
     /// Skips reads and replication, which have no goals.
     #[arg(long)]
     only_goals: bool,
@@ -67,12 +67,12 @@ impl Benchmark for Options {
         "Tombolo and other stores, the same work in turns".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
-        let installed = Installed::fetch()?;
-        let mut bench = Bench { options: self, run, installed, turn: 0, terms: Vec::new() };
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        let installed = StorePrograms::fetch()?;
+        let mut bench = Bench { options: self, run, installed, trial: 0, terms: Vec::new() };
         let mut columns = Vec::new();
         let measured = bench.measure(&mut columns).await;
-        bench.tell(&columns)?;
+        bench.add_to_report(&columns)?;
         measured
     }
 }
@@ -80,16 +80,16 @@ impl Benchmark for Options {
 /// The state of a comparison.
 struct Bench<'a> {
     options: &'a Options,
-    run: &'a mut Run,
-    installed: Installed,
-    turn: u32,
+    run: &'a mut BenchRun,
+    installed: StorePrograms,
+    trial: u32,
     /// Each store's guarantees, or the reason for its absence.
     terms: Vec<String>,
 }
 
 impl Bench<'_> {
     /// Runs all trials. Results from before an error are kept.
-    async fn measure(&mut self, columns: &mut Vec<Column>) -> anyhow::Result<()> {
+    async fn measure(&mut self, columns: &mut Vec<StoreResults>) -> anyhow::Result<()> {
         self.alone(columns).await?;
         if self.options.only_goals {
             return Ok(());
@@ -97,8 +97,8 @@ impl Bench<'_> {
         for column in columns {
             let title = column.store.title();
             report::progress(&format!("{title} with a copy"));
-            match self.with_copy(column.store).await {
-                Ok(copying) => column.copying = Some(copying),
+            match self.with_replica(column.store).await {
+                Ok(copying) => column.replication = Some(copying),
                 Err(error) if column.store.is_required() => return Err(error),
                 Err(error) => self.explain(column.store, &format!("NO COPY MEASURED: {error:#}")),
             }
@@ -107,9 +107,10 @@ impl Bench<'_> {
     }
 
     /// Starts every store and runs the rounds. A store that fails to start gets no column.
-    async fn alone(&mut self, columns: &mut Vec<Column>) -> anyhow::Result<()> {
+    async fn alone(&mut self, columns: &mut Vec<StoreResults>) -> anyhow::Result<()> {
         let mut stores = Vec::new();
-        for store in [Store::Tombolo].into_iter().chain(self.options.stores.iter().copied()) {
+        for store in [ComparedStore::Tombolo].into_iter().chain(self.options.stores.iter().copied())
+        {
             if columns.iter().any(|column| column.store == store) {
                 continue;
             }
@@ -118,7 +119,7 @@ impl Bench<'_> {
                     let version = store.version(&self.installed)?;
                     self.explain(store, &format!("{version}: {}", store.terms()));
                     stores.push(running);
-                    columns.push(Column::new(store));
+                    columns.push(StoreResults::new(store));
                 }
                 Err(error) if store.is_required() => return Err(error),
                 Err(error) => self.explain(store, &format!("LEFT OUT: {error:#}")),
@@ -129,29 +130,29 @@ impl Bench<'_> {
                 if self.options.only_goals && kind.work == Work::Get {
                     continue;
                 }
-                let Self { options, run, turn: last_turn, .. } = self;
-                let surroundings = &mut run.report.surroundings;
-                surroundings.look().await?;
-                let taken = surroundings.round(round, stores.len(), async |place| {
+                let Self { options, run, trial: last_trial, .. } = self;
+                let noise = &mut run.report.surroundings;
+                noise.sample().await?;
+                let taken = noise.round(round, stores.len(), async |place| {
                     let (store, running) = (columns[place].store, &stores[place]);
                     let title = format!("{}, {}", store.title(), kind.title());
                     report::progress(&format!("round {round}: {title}"));
-                    *last_turn += 1;
+                    *last_trial += 1;
                     let load = Load {
                         server: running.server,
                         connections: kind.connections,
                         keys: store.keys(),
-                        turn: *last_turn,
+                        trial: *last_trial,
                         work: kind.work,
-                        extent: Extent::Time {
+                        extent: LoadLength::Time {
                             warm_up: Duration::from_secs(options.warm_up_seconds),
                             measured: Duration::from_secs(options.seconds),
                         },
                     };
-                    turn::take(running, &load).await.context(title)
+                    trial::run(running, &load).await.context(title)
                 });
                 for (turn, column) in taken.await?.into_iter().zip(&mut *columns) {
-                    column.turns[index].push(turn);
+                    column.trials[index].push(turn);
                 }
             }
         }
@@ -159,49 +160,53 @@ impl Bench<'_> {
     }
 
     /// Starts a store with a replica and measures replication.
-    async fn with_copy(&mut self, store: Store) -> anyhow::Result<Copying> {
+    async fn with_replica(&mut self, store: ComparedStore) -> anyhow::Result<ReplicationCost> {
         let running = self.start(store, Copies::Some).await?;
         let time = Duration::from_secs(self.options.seconds);
-        let turn = self.next_turn();
-        self.next_turn();
-        let copying = copying::measure(&running, store.keys(), time, turn).await;
+        let turn = self.next_trial();
+        self.next_trial();
+        let copying = replication::measure(&running, store.keys(), time, turn).await;
         copying.with_context(|| format!("{} with a copy", store.title()))
     }
 
     /// Starts a store in its own folder and preloads all items, or a tenth if it has a replica.
-    async fn start(&mut self, store: Store, copies: Copies) -> anyhow::Result<Running> {
+    async fn start(
+        &mut self,
+        store: ComparedStore,
+        copies: Copies,
+    ) -> anyhow::Result<RunningStore> {
         let folder = self.run.folder().join(format!("{store:?}-{copies:?}"));
         fs::create_dir(&folder)?;
         report::progress(&format!("starting {}", store.title()));
         let running = store.start(&self.run.binary, &self.installed, &folder, copies).await;
         let running = running.with_context(|| format!("cannot start {}", store.title()))?;
-        if store != Store::Pouchdb {
+        if store != ComparedStore::Pouchdb {
             let load = Load {
                 server: running.server,
                 connections: FILL_CONNECTIONS,
                 keys: store.keys(),
-                turn: self.next_turn(),
+                trial: self.next_trial(),
                 work: Work::Fill { written: 0 },
-                extent: Extent::Requests(match copies {
+                extent: LoadLength::Requests(match copies {
                     Copies::None => store.keys().into(),
                     Copies::Some => u64::from(store.keys()) / 10,
                 }),
             };
-            load.run_in(&running.language).await.context("the first writes")?;
+            load.run_in(&running.protocol).await.context("the first writes")?;
         }
         Ok(running)
     }
 
-    fn explain(&mut self, store: Store, what: &str) {
+    fn explain(&mut self, store: ComparedStore, what: &str) {
         self.terms.push(format!("{} {what}", store.title()));
     }
 
-    fn next_turn(&mut self) -> u32 {
-        self.turn += 1;
-        self.turn
+    fn next_trial(&mut self) -> u32 {
+        self.trial += 1;
+        self.trial
     }
 
-    fn tell(self, columns: &[Column]) -> anyhow::Result<()> {
+    fn add_to_report(self, columns: &[StoreResults]) -> anyhow::Result<()> {
         let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
         let (bytes, report) = (load::VALUE_BYTES, &mut self.run.report);
         let text = format!(
@@ -214,8 +219,8 @@ impl Bench<'_> {
             let text = "Time to the answer, all rounds.";
             report.push(&kind.title(), text, column::times(columns, index)?);
         }
-        column::want(&self.options.stores, columns, report);
-        report.push("Every round", "", columns.iter().map(Column::rounds).collect::<Value>());
+        column::add_goals(&self.options.stores, columns, report);
+        report.push("Every round", "", columns.iter().map(StoreResults::rounds).collect::<Value>());
         Ok(())
     }
 }

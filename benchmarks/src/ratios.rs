@@ -10,10 +10,10 @@ use clap::{Args, Parser as _};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::http::{self, Connection};
-use crate::report::{self, Goal, Wanted};
-use crate::run::{Benchmark, Done, Run};
+use crate::cluster::BenchCluster;
+use crate::http::{self, KeepAliveConnection};
+use crate::report::{self, GoalThreshold, PerformanceGoal};
+use crate::run::{BenchRun, Benchmark, FinishedRun};
 use crate::{Action, Cli};
 
 /// These runs depend most on the machine's speed, which varies within minutes.
@@ -40,9 +40,9 @@ const RUNS: [&str; 14] = [
 ];
 
 /// Goals without a benchmark, each with the table definition that it needs.
-const UNMEASURED: [(&str, Wanted, &str); 1] = [(
+const UNMEASURED: [(&str, GoalThreshold, &str); 1] = [(
     "text: an editing trace of 259,778 edits applied and read back, s",
-    Wanted::AtMost(3.0),
+    GoalThreshold::AtMost(3.0),
     r#"{"type":"text"}"#,
 )];
 
@@ -61,14 +61,14 @@ impl Benchmark for Options {
         "Tombolo, what is wanted of it".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let lines = lines(&self.only)?;
         let mut failures = Vec::new();
         for line in lines {
-            run.report.surroundings.look().await?;
+            run.report.surroundings.sample().await?;
             report::progress(&format!("== {line}"));
             let measured = match measure(line, run).await {
-                Ok(Done { report, measured }) => {
+                Ok(FinishedRun { report, measured }) => {
                     gather(&mut run.report.goals, report.goals);
                     run.report.surroundings.add(report.surroundings);
                     measured
@@ -96,7 +96,7 @@ fn lines(only: &str) -> anyhow::Result<Vec<&'static str>> {
 }
 
 /// Merges new results into `goals` by name.
-fn gather(goals: &mut Vec<Goal>, found: Vec<Goal>) {
+fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoal>) {
     for found in found {
         match goals.iter_mut().find(|goal| goal.name == found.name) {
             Some(goal) => goal.join(&found),
@@ -106,7 +106,7 @@ fn gather(goals: &mut Vec<Goal>, found: Vec<Goal>) {
 }
 
 /// Runs a benchmark on the same binary.
-async fn measure(line: &str, run: &Run) -> anyhow::Result<Done> {
+async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
     let binary = run.binary.path.to_str().context("the binary's path is no text")?;
     let words = ["ratios"].into_iter().chain(line.split(' ')).chain(["--binary", binary]);
     let Action::Measure(benchmark) = Cli::try_parse_from(words)?.action else {
@@ -117,10 +117,10 @@ async fn measure(line: &str, run: &Run) -> anyhow::Result<Done> {
 }
 
 /// Returns the goals of [`UNMEASURED`], each exempt if a region does not support its table.
-async fn unmeasured(run: &Run) -> anyhow::Result<Vec<Goal>> {
-    let cluster = Cluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
+async fn unmeasured(run: &BenchRun) -> anyhow::Result<Vec<PerformanceGoal>> {
+    let cluster = BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
     let server = cluster.regions.first().context("a cluster has regions")?.api;
-    let mut connection = Connection::open(server).await?;
+    let mut connection = KeepAliveConnection::open(server).await?;
     let mut goals = Vec::new();
     for (name, wanted, definition) in UNMEASURED {
         let request = http::request(server, "PUT", "/v1/tables/asked", Some(definition));
@@ -128,14 +128,14 @@ async fn unmeasured(run: &Run) -> anyhow::Result<Vec<Goal>> {
         let problem: Value = serde_json::from_slice(answer.body())?;
         let is_missing = problem["code"] == "not_supported_yet";
         let exempt = is_missing.then(|| "this version does not have it".to_owned());
-        goals.push(Goal { exempt, ..Goal::new(name, wanted, None) });
+        goals.push(PerformanceGoal { exempt, ..PerformanceGoal::new(name, wanted, None) });
     }
     Ok(goals)
 }
 
 /// Fails if a benchmark failed or a goal is not met.
-fn conclude(goals: &[Goal], failures: &[String]) -> anyhow::Result<()> {
-    let open = goals.iter().filter(|goal| !goal.is_settled()).count();
+fn conclude(goals: &[PerformanceGoal], failures: &[String]) -> anyhow::Result<()> {
+    let open = goals.iter().filter(|goal| !goal.is_satisfied()).count();
     let open = (open > 0).then(|| format!("goals that are not met: {open}"));
     let reasons: Vec<String> = failures.iter().cloned().chain(open).collect();
     if !reasons.is_empty() {
@@ -169,8 +169,9 @@ mod tests {
     }
 
     #[test]
-    fn a_goal_that_is_measured_again_is_told_once() {
-        let goal = |name, figure| Goal::new(name, Wanted::AtMost(3.0), Some(figure));
+    fn a_repeated_goal_is_reported_once() {
+        let goal =
+            |name, figure| PerformanceGoal::new(name, GoalThreshold::AtMost(3.0), Some(figure));
         let mut goals = vec![goal("p50", 2.0), goal("p99", 9.0)];
         gather(&mut goals, vec![goal("drain", 1.0), goal("p50", 4.0)]);
         let told: Vec<_> = goals.iter().map(|goal| (&*goal.name, goal.figure)).collect();
@@ -179,10 +180,10 @@ mod tests {
 
     #[test]
     fn it_ends_well_only_where_every_goal_that_applies_was_measured_and_is_met() {
-        let goal = |figure| Goal::new("p50 ms", Wanted::AtMost(3.0), figure);
-        let exempt = Goal { exempt: Some("not built".to_owned()), ..goal(None) };
+        let goal = |figure| PerformanceGoal::new("p50 ms", GoalThreshold::AtMost(3.0), figure);
+        let exempt = PerformanceGoal { exempt: Some("not built".to_owned()), ..goal(None) };
         conclude(&[goal(Some(3.0)), exempt], &[]).unwrap();
-        let failed = |goals: &[Goal], failures: &[&str]| {
+        let failed = |goals: &[PerformanceGoal], failures: &[&str]| {
             let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
             conclude(goals, &failures).unwrap_err().to_string()
         };

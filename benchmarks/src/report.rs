@@ -1,6 +1,6 @@
 //! A report renders a run as terminal tables, an HTML page with charts, and JSON for later comparison.
 //!
-//! A [`Report`] lists [`Section`]s of plain data. The terminal shows the tables, the page adds the charts,
+//! A [`BenchReport`] lists [`ReportSection`]s of plain data. The terminal shows the tables, the page adds the charts,
 //! and the JSON holds every figure and histogram. Pages need no scripts and no network.
 
 pub(crate) mod chart;
@@ -21,72 +21,72 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::binary;
-use crate::machine::Circumstances;
-use crate::surroundings::Surroundings;
-use chart::{Course, HeatMap};
+use crate::machine::RunMetadata;
+use crate::noise::MachineNoise;
+use chart::{HeatMap, TimeChart};
 pub(crate) use compare::Options as CompareOptions;
 pub(crate) use compare::run as compare;
 pub(crate) use figures::{mebibytes, median, milliseconds, per_second, quotient, whole};
-pub(crate) use goal::{Goal, Wanted};
-pub(crate) use table::{Cell, Table};
-pub(crate) use times::{Percentiles, Times};
+pub(crate) use goal::{GoalThreshold, PerformanceGoal};
+pub(crate) use table::{ReportCell, ReportTable};
+pub(crate) use times::{LatencyCurve, Percentiles};
 
 /// The default folder for reports, in cargo's target directory.
 const FOLDER: &str = "benchmarks";
 
 /// Everything about one run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Report {
+pub(crate) struct BenchReport {
     /// The benchmark's name on the command line.
     pub(crate) benchmark: String,
     /// A one-line description.
     pub(crate) title: String,
     /// The machine, the commit, the binary, the time.
-    pub(crate) circumstances: Circumstances,
+    pub(crate) circumstances: RunMetadata,
     /// The options that it was run with.
     pub(crate) settings: Value,
     /// The machine's background load.
-    pub(crate) surroundings: Surroundings,
-    pub(crate) sections: Vec<Section>,
+    pub(crate) surroundings: MachineNoise,
+    pub(crate) sections: Vec<ReportSection>,
     #[serde(default)]
-    pub(crate) goals: Vec<Goal>,
+    pub(crate) goals: Vec<PerformanceGoal>,
 }
 
 /// One result under a heading.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Section {
+pub(crate) struct ReportSection {
     /// The heading, by which `compare` matches sections.
     pub(crate) title: String,
     /// The caption, which may be empty.
     pub(crate) text: String,
     /// The figures.
-    pub(crate) content: Content,
+    pub(crate) content: SectionContent,
 }
 
 /// The figures of a section.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Content {
+pub(crate) enum SectionContent {
     /// Nothing but the section's text.
     Text,
     /// Data for the JSON only.
     Data(Value),
     /// Figures in rows and columns.
-    Table(Table),
+    Table(ReportTable),
     /// Times by their percentiles, as curves.
-    Times(Vec<Times>),
+    Times(Vec<LatencyCurve>),
     /// Figures in two dimensions, as colours.
     HeatMap(HeatMap),
     /// Figures over time.
-    Course(Course),
+    Course(TimeChart),
 }
 
-impl Report {
+impl BenchReport {
     /// Creates an empty report.
     pub(crate) fn new(
         benchmark: &str,
         title: &str,
-        circumstances: Circumstances,
+        circumstances: RunMetadata,
         options: &impl Serialize,
     ) -> anyhow::Result<Self> {
         Ok(Self {
@@ -94,26 +94,31 @@ impl Report {
             title: title.to_owned(),
             circumstances,
             settings: serde_json::to_value(options)?,
-            surroundings: Surroundings::default(),
+            surroundings: MachineNoise::default(),
             sections: Vec::new(),
             goals: Vec::new(),
         })
     }
 
     /// Adds a section.
-    pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<Content>) {
+    pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<SectionContent>) {
         let (title, text) = (title.to_owned(), text.to_owned());
-        self.sections.push(Section { title, text, content: content.into() });
+        self.sections.push(ReportSection { title, text, content: content.into() });
     }
 
     /// Adds a goal with its figure, or `None` if it was not measured.
-    pub(crate) fn want(&mut self, name: &str, wanted: Wanted, figure: impl Into<Option<f64>>) {
-        self.goals.push(Goal::new(name, wanted, figure.into()));
+    pub(crate) fn add_goal(
+        &mut self,
+        name: &str,
+        wanted: GoalThreshold,
+        figure: impl Into<Option<f64>>,
+    ) {
+        self.goals.push(PerformanceGoal::new(name, wanted, figure.into()));
     }
 
     /// Adds a goal whose figure is the median of `rounds`.
-    pub(crate) fn want_of_rounds(&mut self, name: &str, wanted: Wanted, rounds: &[f64]) {
-        self.goals.push(Goal::of_rounds(name, wanted, rounds));
+    pub(crate) fn add_median_goal(&mut self, name: &str, wanted: GoalThreshold, rounds: &[f64]) {
+        self.goals.push(PerformanceGoal::of_rounds(name, wanted, rounds));
     }
 
     /// Returns the title and the run's metadata.
@@ -125,7 +130,8 @@ impl Report {
     pub(crate) fn write(&self, json: Option<&Path>, html: Option<&Path>) -> anyhow::Result<()> {
         let mut text = serde_json::to_string_pretty(self)?;
         text.push('\n');
-        for (named, extension, text) in [(json, "json", text), (html, "html", page::of(self)?)] {
+        for (named, extension, text) in [(json, "json", text), (html, "html", page::render(self)?)]
+        {
             let file = match named {
                 Some(file) => file.to_owned(),
                 None => self.own_file(extension)?,
@@ -153,13 +159,13 @@ impl Report {
 }
 
 /// Renders the texts, tables and verdicts for the terminal.
-impl fmt::Display for Report {
+impl fmt::Display for BenchReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for section in &self.sections {
-            let Section { title, text, content } = section;
+            let ReportSection { title, text, content } = section;
             match content {
-                Content::Text => writeln!(f, "\n{title}\n{text}")?,
-                Content::Table(table) => {
+                SectionContent::Text => writeln!(f, "\n{title}\n{text}")?,
+                SectionContent::Table(table) => {
                     writeln!(f, "\n{title}")?;
                     if !text.is_empty() {
                         writeln!(f, "{text}")?;
@@ -176,38 +182,38 @@ impl fmt::Display for Report {
     }
 }
 
-impl From<()> for Content {
+impl From<()> for SectionContent {
     fn from((): ()) -> Self {
         Self::Text
     }
 }
 
-impl From<Value> for Content {
+impl From<Value> for SectionContent {
     fn from(data: Value) -> Self {
         Self::Data(data)
     }
 }
 
-impl From<Table> for Content {
-    fn from(table: Table) -> Self {
+impl From<ReportTable> for SectionContent {
+    fn from(table: ReportTable) -> Self {
         Self::Table(table)
     }
 }
 
-impl From<Vec<Times>> for Content {
-    fn from(times: Vec<Times>) -> Self {
+impl From<Vec<LatencyCurve>> for SectionContent {
+    fn from(times: Vec<LatencyCurve>) -> Self {
         Self::Times(times)
     }
 }
 
-impl From<HeatMap> for Content {
+impl From<HeatMap> for SectionContent {
     fn from(map: HeatMap) -> Self {
         Self::HeatMap(map)
     }
 }
 
-impl From<Course> for Content {
-    fn from(course: Course) -> Self {
+impl From<TimeChart> for SectionContent {
+    fn from(course: TimeChart) -> Self {
         Self::Course(course)
     }
 }
@@ -237,7 +243,7 @@ mod tests {
 
     use serde_json::json;
 
-    use super::chart::{Line, Mark};
+    use super::chart::{ChartAnnotation, Line};
     use super::*;
 
     /// Returns a pipe without a reader.
@@ -246,25 +252,25 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_read_enough_is_no_failure_and_a_full_disk_is() {
+    fn a_closed_pipe_is_ignored_and_a_full_disk_fails() {
         show_on(closed(), &"more").unwrap();
         let full = fs::File::options().write(true).open("/dev/full").unwrap();
         assert!(show_on(full, &"more").unwrap_err().to_string().contains("standard output"));
     }
 
-    fn report() -> Report {
-        let circumstances = Circumstances::now(&binary::of_tests(), Path::new("/"));
+    fn report() -> BenchReport {
+        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
         let options = json!({"rate": 1_000});
-        let mut report = Report::new("latency", "How long", circumstances, &options).unwrap();
-        let mut table = Table::new("ms", [("p50", 1)]);
+        let mut report = BenchReport::new("latency", "How long", circumstances, &options).unwrap();
+        let mut table = ReportTable::new("ms", [("p50", 1)]);
         table.push("PUT", [0.5]);
         report.push("Writes", "Durable.", table);
         let lines = vec![Line { name: "lag".to_owned(), points: vec![(0.0, 1.5)] }];
-        let marks = vec![Mark { name: "cut".to_owned(), from_s: 0.0, to_s: 1.0 }];
-        report.push("Lag", "", Course { height: "ms".to_owned(), lines, marks });
+        let marks = vec![ChartAnnotation { name: "cut".to_owned(), from_s: 0.0, to_s: 1.0 }];
+        report.push("Lag", "", TimeChart { height: "ms".to_owned(), lines, marks });
         report.push("Rounds", "", json!([1, 2]));
         report.push("Checks", "all hold", ());
-        report.want("p50 ms", Wanted::AtMost(3.0), 0.5);
+        report.add_goal("p50 ms", GoalThreshold::AtMost(3.0), 0.5);
         report
     }
 
@@ -274,9 +280,9 @@ mod tests {
         let [json, html] = ["a.json", "a.html"].map(|file| folder.path().join(file));
         let report = report();
         report.write(Some(&json), Some(&html)).unwrap();
-        let read = Report::read(&json).unwrap();
+        let read = BenchReport::read(&json).unwrap();
         assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(&report).unwrap());
-        let refused = Report::read(&html).unwrap_err().to_string();
+        let refused = BenchReport::read(&html).unwrap_err().to_string();
         assert!(refused.ends_with("a.html is not the JSON of a benchmark"), "{refused}");
     }
 
@@ -292,7 +298,7 @@ mod tests {
 
     #[test]
     fn a_page_needs_nothing_from_elsewhere_and_runs_nothing() {
-        let page = page::of(&report()).unwrap();
+        let page = page::render(&report()).unwrap();
         for outside in ["<script", "src=", "href=", "url(", "@import"] {
             assert!(!page.contains(outside), "{outside}");
         }

@@ -10,8 +10,8 @@ use serde::Serialize;
 use tempfile::TempDir;
 
 use crate::binary::{self, Binary};
-use crate::machine::Circumstances;
-use crate::report::{self, Report};
+use crate::machine::RunMetadata;
+use crate::report::{self, BenchReport};
 
 /// Each benchmark implements this trait on its options.
 pub(crate) trait Benchmark: Args + Serialize {
@@ -22,12 +22,12 @@ pub(crate) trait Benchmark: Args + Serialize {
     fn title(&self) -> String;
 
     /// Measures and adds the results to the report. Results from before an error are kept.
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()>;
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()>;
 }
 
 /// A benchmark on the command line.
 #[derive(Debug, Args)]
-pub(crate) struct Command<B: Args> {
+pub(crate) struct BenchCommand<B: Args> {
     #[command(flatten)]
     benchmark: B,
     /// Writes all figures to this file, as JSON, and not to one in target/benchmarks.
@@ -43,42 +43,43 @@ pub(crate) struct Command<B: Args> {
 
 /// One run of a benchmark.
 #[derive(Debug)]
-pub(crate) struct Run {
+pub(crate) struct BenchRun {
     /// The program under test.
     pub(crate) binary: Binary,
     /// The results so far.
-    pub(crate) report: Report,
+    pub(crate) report: BenchReport,
     folder: TempDir,
 }
 
 /// A finished run.
 #[derive(Debug)]
-pub(crate) struct Done {
+pub(crate) struct FinishedRun {
     /// The results, including any failure.
-    pub(crate) report: Report,
+    pub(crate) report: BenchReport,
     /// The error that ended the measurement, if any.
     pub(crate) measured: anyhow::Result<()>,
 }
 
-impl Run {
+impl BenchRun {
     /// Returns the temporary data folder, which is on the measured disk.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
 }
 
-impl<B: Benchmark> Command<B> {
+impl<B: Benchmark> BenchCommand<B> {
     /// Runs the benchmark, then prints and writes its report. Fails only in setup or output; the returned
     /// value holds any measurement error.
-    pub(crate) async fn run(&self) -> anyhow::Result<Done> {
+    pub(crate) async fn run(&self) -> anyhow::Result<FinishedRun> {
         self.check_files()?;
         let binary = Binary::find(self.binary.as_deref())?;
         let prefix = format!("tombolo-{}-", B::NAME);
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir_in(binary::target_dir()?)?;
-        let circumstances = Circumstances::now(&binary, folder.path());
-        let report = Report::new(B::NAME, &self.benchmark.title(), circumstances, &self.benchmark)?;
+        let circumstances = RunMetadata::now(&binary, folder.path());
+        let report =
+            BenchReport::new(B::NAME, &self.benchmark.title(), circumstances, &self.benchmark)?;
         report::show(&report.head())?;
-        let mut run = Run { binary, report, folder };
+        let mut run = BenchRun { binary, report, folder };
         let measured = self.benchmark.measure(&mut run).await;
         if let Err(error) = &measured {
             run.report.push("Failed", &format!("{error:#}"), ());
@@ -86,7 +87,7 @@ impl<B: Benchmark> Command<B> {
         let shown = report::show(&run.report);
         run.report.write(self.json.as_deref(), self.html.as_deref())?;
         shown?;
-        Ok(Done { report: run.report, measured })
+        Ok(FinishedRun { report: run.report, measured })
     }
 
     /// Refuses unwritable output files before the measurement starts.
@@ -116,7 +117,7 @@ pub(crate) fn check_file(file: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Wanted;
+    use crate::report::GoalThreshold;
 
     #[derive(Debug, Args, Serialize)]
     struct BreaksOff {}
@@ -128,8 +129,8 @@ mod tests {
             "One that ends half way".to_owned()
         }
 
-        async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
-            run.report.want("p50 ms", Wanted::AtMost(3.0), 0.5);
+        async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+            run.report.add_goal("p50 ms", GoalThreshold::AtMost(3.0), 0.5);
             bail!("the disk is gone")
         }
     }
@@ -141,7 +142,7 @@ mod tests {
         let refused = |json: &Path, html: &Path| {
             let files = [json, html].map(|file| Some(file.to_owned()));
             let [json, html] = files;
-            let command = Command { benchmark: BreaksOff {}, json, html, binary: None };
+            let command = BenchCommand { benchmark: BreaksOff {}, json, html, binary: None };
             command.check_files().map_err(|error| error.to_string())
         };
         assert!(refused(&there, &absent).unwrap_err().contains("absent/a"));
@@ -153,11 +154,11 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_fails_is_written_down_with_what_it_found_and_why() {
+    fn a_failed_run_reports_its_results_and_error() {
         let folder = tempfile::tempdir().unwrap();
         let [json, html] = ["a.json", "a.html"].map(|file| folder.path().join(file));
         let binary = std::env::current_exe().unwrap();
-        let command = Command {
+        let command = BenchCommand {
             benchmark: BreaksOff {},
             json: Some(json.clone()),
             html: Some(html.clone()),
@@ -166,7 +167,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let done = runtime.block_on(command.run()).unwrap();
         assert_eq!(done.measured.unwrap_err().to_string(), "the disk is gone");
-        let written = Report::read(&json).unwrap();
+        let written = BenchReport::read(&json).unwrap();
         assert_eq!(written.goals, done.report.goals);
         assert_eq!(written.goals.len(), 1);
         assert!(written.to_string().contains("\nFailed\nthe disk is gone\n"), "{written}");

@@ -22,12 +22,12 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 
 use self::configuration::{ASYNC, CONFIGURATIONS, REGIONS};
-use self::failures::{Failure, Outcome};
+use self::failures::{FailureImpact, FailureScenario};
 use crate::binary::workspace;
-use crate::cluster::{Cluster, Distance, Way};
+use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
 use crate::http;
-use crate::report::{Goal, Wanted, progress};
-use crate::run::{Benchmark, Run, check_file};
+use crate::report::{GoalThreshold, PerformanceGoal, progress};
+use crate::run::{BenchRun, Benchmark, check_file};
 
 /// The options of `strategies`.
 #[derive(Debug, Args, Serialize)]
@@ -50,7 +50,7 @@ impl Benchmark for Options {
         "Latency, staleness and failures of every strategy, at real distances".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let docs = self.docs.clone().unwrap_or_else(|| workspace().join("docs"));
         let page = docs.join(document::FILE);
         check_file(&page).with_context(|| format!("cannot write {}", page.display()))?;
@@ -66,12 +66,12 @@ impl Benchmark for Options {
         }
         let mut broken: Vec<_> = healthy.iter().flat_map(healthy::Measured::broken).collect();
         let mut outcomes = Vec::new();
-        for failure in Failure::ALL {
+        for failure in FailureScenario::ALL {
             progress(failure.title());
             let (mut cluster, distance) = start(run, &format!("{failure:?}")).await?;
             let found = Box::pin(failure.measure(&mut cluster, &distance)).await?;
             broken.extend(found.iter().filter_map(|outcome| outcome.broken(failure)));
-            if failure == Failure::Home {
+            if failure == FailureScenario::Home {
                 run.report.goals.push(failover_goal(&found));
             }
             let section = tables::failure(failure, &found);
@@ -89,23 +89,24 @@ impl Benchmark for Options {
 }
 
 /// The longest time for which a surviving region could not write to a table with automatic failover.
-fn failover_goal(outcomes: &[Outcome]) -> Goal {
+fn failover_goal(outcomes: &[FailureImpact]) -> PerformanceGoal {
     let automatic =
         outcomes.iter().filter(|it| it.configuration.has_home() && it.configuration != ASYNC);
     // The first region is the lost home.
     let pauses: Option<Vec<_>> =
         automatic.flat_map(|it| &it.writes[1..]).map(|it| it.as_ref().ok()).collect();
     let longest = pauses.into_iter().flatten().max().map(Duration::as_secs_f64);
-    Goal::new("home failover, unplanned, s", Wanted::AtMost(5.0), longest)
+    PerformanceGoal::new("home failover, unplanned, s", GoalThreshold::AtMost(5.0), longest)
 }
 
 /// Starts a cluster in the subfolder `name`, with a table for each configuration.
-async fn start(run: &mut Run, name: &str) -> anyhow::Result<(Cluster, Distance)> {
-    run.report.surroundings.look().await?;
+async fn start(run: &mut BenchRun, name: &str) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
+    run.report.surroundings.sample().await?;
     let folder = run.folder().join(name);
     fs::create_dir(&folder)?;
     let (cluster, distance) =
-        Cluster::start_apart(&run.binary, &folder, &REGIONS, Way::default()).await?;
+        BenchCluster::start_apart(&run.binary, &folder, &REGIONS, NetworkOptions::default())
+            .await?;
     for configuration in &CONFIGURATIONS {
         let definition = configuration.definition().to_string();
         http::call(cluster.regions[0].api, "PUT", &configuration.path(), Some(&definition)).await?;

@@ -39,7 +39,7 @@ pub(crate) struct Options {
 /// A child's process session. Under contention, Linux gives each session an equal share of CPU time, whatever
 /// its thread count (`sched_autogroup_enabled`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Session {
+pub(crate) enum ProcessSession {
     /// A new session, as a service has.
     Own,
     /// The benchmark's session. Otherwise busy servers would starve the load and the relay.
@@ -48,17 +48,17 @@ pub(crate) enum Session {
 
 /// The options for starting a child.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Tether {
+pub(crate) struct ChildOptions {
     /// The signal that the child gets when the calling thread ends.
     pub(crate) signal: Signal,
     /// The user and group id to run as, if not this process's.
     pub(crate) user: Option<u32>,
-    pub(crate) session: Session,
+    pub(crate) session: ProcessSession,
 }
 
-impl Tether {
+impl ChildOptions {
     /// Returns options that kill the child with its parent.
-    pub(crate) const fn kill(session: Session) -> Self {
+    pub(crate) const fn kill(session: ProcessSession) -> Self {
         Self { signal: Signal::KILL, user: None, session }
     }
 
@@ -70,7 +70,7 @@ impl Tether {
         if let Some(user) = self.user {
             command.args(["--user", &user.to_string()]);
         }
-        if self.session == Session::Own {
+        if self.session == ProcessSession::Own {
             command.arg("--own-session");
         }
         command.arg("--").arg(program);

@@ -17,16 +17,16 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use crate::binary::Binary;
-use crate::cluster::{Cluster, Distance, Way};
-use crate::report::{self, Report, Table, Wanted, per_second, quotient, whole};
-use crate::run::{Benchmark, Run};
-use workload::Workload;
-use writers::{Writers, Written};
+use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
+use crate::report::{self, BenchReport, GoalThreshold, ReportTable, per_second, quotient, whole};
+use crate::run::{BenchRun, Benchmark};
+use workload::WireWorkload;
+use writers::{WriteTotals, Writers};
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
 /// The client counts to measure.
 const CLIENTS: [u32; 2] = [1, 64];
-const LEVEL_TIME_MAX: Duration = Duration::from_mins(2);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
@@ -46,14 +46,14 @@ impl Benchmark for Options {
         "Tombolo, bytes between regions, and writes with live peers".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
-        run.report.surroundings.look().await?;
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        run.report.surroundings.sample().await?;
         let folder = tempfile::tempdir_in(run.folder())?;
         self.count(&run.binary, folder.path(), &mut run.report).await?;
-        run.report.surroundings.look().await?;
+        run.report.surroundings.sample().await?;
         let folder = tempfile::tempdir_in(run.folder())?;
         peers::measure(self, &run.binary, folder.path(), &mut run.report).await?;
-        run.report.surroundings.look().await
+        run.report.surroundings.sample().await
     }
 }
 
@@ -63,31 +63,32 @@ impl Options {
         &self,
         binary: &Binary,
         folder: &Path,
-        report: &mut Report,
+        report: &mut BenchReport,
     ) -> anyhow::Result<()> {
-        let started = Cluster::start_apart(binary, folder, &REGIONS, Way::default());
+        let started =
+            BenchCluster::start_apart(binary, folder, &REGIONS, NetworkOptions::default());
         let (cluster, distance) = started.await?;
-        for workload in Workload::ALL {
+        for workload in WireWorkload::ALL {
             cluster.define(workload.table(), workload.data_type()).await?;
         }
         let time = Duration::from_secs(self.seconds);
-        let wire = Wire::listen(&cluster, &distance, time).await?;
+        let wire = Wire::calibrate(&cluster, &distance, time).await?;
         let columns = ["one by one: payload", "bytes", "÷ payload", "at once: payload", "bytes"];
         let columns = columns.into_iter().chain(["÷ payload"]).zip([0, 0, 2, 0, 0, 2]);
-        let mut table = Table::new("a change", columns);
-        for workload in Workload::ALL {
+        let mut table = ReportTable::new("a change", columns);
+        for workload in WireWorkload::ALL {
             let mut row = Vec::new();
             for clients in CLIENTS {
                 report::progress(&format!("{}, clients: {clients}", workload.title()));
-                let (written, bytes) = wire.carry(workload, clients, time).await?;
-                let Written { changes, payload_bytes } = written;
+                let (written, bytes) = wire.run(workload, clients, time).await?;
+                let WriteTotals { changes, payload_bytes } = written;
                 let [changes, payload_bytes] =
                     [changes, payload_bytes].map(|count| quotient(count, 1));
                 let ratio = bytes / payload_bytes;
                 row.extend([payload_bytes / changes, bytes / changes, ratio]);
-                if workload == Workload::Records && clients > 1 {
+                if workload == WireWorkload::Records && clients > 1 {
                     let name = "bytes between regions ÷ payload, JSON records at once";
-                    report.want(name, Wanted::AtMost(0.6), ratio);
+                    report.add_goal(name, GoalThreshold::AtMost(0.6), ratio);
                 }
             }
             table.push(workload.title(), row);
@@ -107,8 +108,8 @@ impl Options {
 
 /// The measured link and its writers.
 struct Wire<'a> {
-    cluster: &'a Cluster,
-    distance: &'a Distance,
+    cluster: &'a BenchCluster,
+    distance: &'a EmulatedWan,
     writers: Writers,
     /// The traffic without writes.
     idle_bytes_per_s: f64,
@@ -116,15 +117,15 @@ struct Wire<'a> {
 
 impl<'a> Wire<'a> {
     /// Measures the idle traffic for `time`.
-    async fn listen(
-        cluster: &'a Cluster,
-        distance: &'a Distance,
+    async fn calibrate(
+        cluster: &'a BenchCluster,
+        distance: &'a EmulatedWan,
         time: Duration,
     ) -> anyhow::Result<Self> {
         let server = cluster.regions.first().context("a cluster has regions")?.api;
         let writers = Writers::new(server);
         let mut wire = Self { cluster, distance, writers, idle_bytes_per_s: 0.0 };
-        cluster.wait_rest().await?;
+        cluster.wait_idle().await?;
         let (began, before) = (Instant::now(), wire.carried_bytes()?);
         sleep(time).await;
         wire.idle_bytes_per_s = per_second(wire.carried_bytes()? - before, began.elapsed());
@@ -132,17 +133,17 @@ impl<'a> Wire<'a> {
     }
 
     /// Runs a workload. Returns its totals and the bytes exchanged until convergence, without heartbeats.
-    async fn carry(
+    async fn run(
         &self,
-        workload: Workload,
+        workload: WireWorkload,
         clients: u32,
         time: Duration,
-    ) -> anyhow::Result<(Written, f64)> {
+    ) -> anyhow::Result<(WriteTotals, f64)> {
         let (began, before) = (Instant::now(), self.carried_bytes()?);
         let written = self.writers.write(workload, clients, time).await;
         let written = written.with_context(|| workload.title())?;
-        self.cluster.wait_level(LEVEL_TIME_MAX).await?;
-        self.cluster.wait_rest().await?;
+        self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
+        self.cluster.wait_idle().await?;
         let heartbeats = self.idle_bytes_per_s * began.elapsed().as_secs_f64();
         let bytes = quotient(self.carried_bytes()? - before, 1) - heartbeats;
         Ok((written, bytes))

@@ -21,15 +21,15 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use crate::binary::Binary;
-use crate::cluster::Cluster;
-use crate::http::Connection;
+use crate::cluster::BenchCluster;
+use crate::http::KeepAliveConnection;
 use crate::report::{self, per_second, whole};
-use crate::run::{Benchmark, Run};
-use choice::{Choice, Popularity};
-use client::Client;
-use mix::Workload;
-use records::Records;
-use table::{Seen, Turn};
+use crate::run::{BenchRun, Benchmark};
+use choice::{KeyChooser, Popularity};
+use client::YcsbClient;
+use mix::YcsbWorkload;
+use records::ReadableRecords;
+use table::{WorkloadResults, WorkloadTrial};
 
 const REGIONS: [&str; 9] = [
     "us-east",
@@ -42,7 +42,7 @@ const REGIONS: [&str; 9] = [
     "au-southeast",
     "ap-south",
 ];
-const LEVEL_TIME_MAX: Duration = Duration::from_mins(30);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(30);
 /// The overrun after which a region counts as stuck.
 const GRACE: Duration = Duration::from_mins(1);
 
@@ -69,7 +69,7 @@ pub(crate) struct Options {
     rounds: u32,
     /// The workloads, in their order.
     #[arg(long, value_delimiter = ',', default_values = ["a", "b", "c", "f", "d", "e"])]
-    workloads: Vec<Workload>,
+    workloads: Vec<YcsbWorkload>,
     /// Overrides the workloads' key distribution.
     #[arg(long)]
     popularity: Option<Popularity>,
@@ -83,25 +83,27 @@ impl Benchmark for Options {
     }
 
     /// Fails if the regions end with different items.
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
-        run.report.surroundings.look().await?;
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        run.report.surroundings.sample().await?;
         let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
-        let mut seen: Vec<Seen> = Vec::new();
+        let mut results: Vec<WorkloadResults> = Vec::new();
         for round in 1..=self.rounds {
             for (place, workload) in self.workloads.iter().enumerate() {
-                run.report.surroundings.look().await?;
+                run.report.surroundings.sample().await?;
                 report::progress(&format!("round {round}, {}", workload.title()));
-                let turn = bench.work(*workload).await.with_context(|| workload.title())?;
-                match seen.get_mut(place) {
-                    Some(seen) => seen.turns.push(turn),
-                    None => seen.push(Seen { workload: *workload, turns: vec![turn] }),
+                let trial = bench.work(*workload).await.with_context(|| workload.title())?;
+                match results.get_mut(place) {
+                    Some(results) => results.trials.push(trial),
+                    None => {
+                        results.push(WorkloadResults { workload: *workload, trials: vec![trial] });
+                    }
                 }
             }
         }
-        run.report.push("Workloads", &bench.text(), table::table(&seen));
-        for seen in &seen {
+        run.report.push("Workloads", &bench.text(), table::table(&results));
+        for results in &results {
             let text = "Time to the answer, all regions and rounds.";
-            run.report.push(seen.workload.title(), text, seen.times()?);
+            run.report.push(results.workload.title(), text, results.times()?);
         }
         bench.cluster.check_digests().await?;
         let text = format!("The digests of all regions ({}) are equal.", self.regions);
@@ -113,8 +115,8 @@ impl Benchmark for Options {
 /// The regions and each one's readable records.
 struct Bench<'a> {
     options: &'a Options,
-    cluster: Cluster,
-    records: Vec<Rc<RefCell<Records>>>,
+    cluster: BenchCluster,
+    records: Vec<Rc<RefCell<ReadableRecords>>>,
     /// The number of clients so far, which gives each its own seed.
     clients: u64,
     loaded_per_second: f64,
@@ -124,9 +126,9 @@ impl<'a> Bench<'a> {
     async fn start(options: &'a Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let names = REGIONS.iter().zip(0..options.regions).map(|(name, _)| *name);
         let names: Vec<&str> = names.collect();
-        let cluster = Cluster::start(binary, folder, &names, |_| {}).await?;
+        let cluster = BenchCluster::start(binary, folder, &names, |_| {}).await?;
         let records = (0..options.regions).map(|region| {
-            Rc::new(RefCell::new(Records::new(options.items, region, options.regions)))
+            Rc::new(RefCell::new(ReadableRecords::new(options.items, region, options.regions)))
         });
         let mut bench = Self {
             options,
@@ -156,7 +158,7 @@ impl<'a> Bench<'a> {
             done.context("a client failed")?.context("loading")?;
         }
         self.loaded_per_second = per_second(items, started.elapsed());
-        self.cluster.wait_level(LEVEL_TIME_MAX).await
+        self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await
     }
 
     /// Returns the table's caption.
@@ -171,8 +173,8 @@ impl<'a> Bench<'a> {
         )
     }
 
-    async fn work(&mut self, workload: Workload) -> anyhow::Result<Turn> {
-        self.cluster.wait_rest().await?;
+    async fn work(&mut self, workload: YcsbWorkload) -> anyhow::Result<WorkloadTrial> {
+        self.cluster.wait_idle().await?;
         let popularity = self.options.popularity.unwrap_or(workload.popularity());
         let clients = self.connect(popularity).await?;
         let times_ns = Rc::new(RefCell::new(client::times()?));
@@ -192,22 +194,22 @@ impl<'a> Bench<'a> {
         let bound = end - Instant::now() + GRACE;
         let Ok(done) = timeout(bound, all).await else { bail!("not done within {bound:?}") };
         done?;
-        let levelling = Instant::now();
-        self.cluster.wait_level(LEVEL_TIME_MAX).await?;
+        let finished_at = Instant::now();
+        self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
         let times_ns = Rc::into_inner(times_ns).context("a client still measures")?.into_inner();
-        Ok(Turn { times_ns, measured, level: levelling.elapsed() })
+        Ok(WorkloadTrial { times_ns, measured, convergence: finished_at.elapsed() })
     }
 
     /// Connects new clients to the regions, round-robin.
-    async fn connect(&mut self, popularity: Popularity) -> anyhow::Result<Vec<Client>> {
+    async fn connect(&mut self, popularity: Popularity) -> anyhow::Result<Vec<YcsbClient>> {
         let regions = self.cluster.regions.iter().zip(&self.records).cycle();
         let mut clients = Vec::new();
         for ((region, records), _) in regions.zip(0..self.options.connections) {
             self.clients += 1;
-            clients.push(Client {
+            clients.push(YcsbClient {
                 server: region.api,
-                connection: Connection::open(region.api).await?,
-                choice: Choice::new(popularity, self.options.items, self.clients)?,
+                connection: KeepAliveConnection::open(region.api).await?,
+                choice: KeyChooser::new(popularity, self.options.items, self.clients)?,
                 records: Rc::clone(records),
             });
         }

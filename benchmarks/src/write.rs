@@ -18,18 +18,18 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::binary::Binary;
-use crate::cluster::{Cluster, Region};
+use crate::cluster::{BenchCluster, BenchRegion};
 use crate::disk::SyncProbe;
-use crate::floor::{Answers, Floor};
+use crate::floor::{Floor, ResponseSizes};
 use crate::http;
-use crate::http::Connection;
-use crate::load::{self, Extent, Key, Load, Work};
+use crate::http::KeepAliveConnection;
+use crate::load::{self, KeyNumber, Load, LoadLength, Work};
 use crate::loopback::EchoProbe;
-use crate::report::{self, Percentiles, Report};
-use crate::run::{Benchmark, Run};
-use crate::surroundings::Surroundings;
-use crate::turn;
-use comparison::Comparison;
+use crate::noise::MachineNoise;
+use crate::report::{self, BenchReport, Percentiles};
+use crate::run::{BenchRun, Benchmark};
+use crate::trial;
+use comparison::FloorComparison;
 use durability::Checks;
 
 /// The number of connections with which items are read.
@@ -66,15 +66,15 @@ impl Benchmark for Options {
         "Tombolo, durable writes and reads of one region".to_owned()
     }
 
-    async fn measure(&self, run: &mut Run) -> anyhow::Result<()> {
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
         let measured = bench.rounds().await;
-        bench.tell(&mut run.report)?;
+        bench.add_to_report(&mut run.report)?;
         measured?;
         bench.checks.compare_with_disk(&bench.comparisons);
         bench.checks.survive_crash(&mut bench.region).await?;
         run.report.push("Checks", &bench.checks.to_string(), ());
-        if !bench.checks.hold() {
+        if !bench.checks.passed() {
             bail!("what was measured was not durable");
         }
         Ok(())
@@ -84,29 +84,29 @@ impl Benchmark for Options {
 /// Both servers, the probes and the results so far.
 struct Bench<'a> {
     options: &'a Options,
-    region: Region,
+    region: BenchRegion,
     floor: Floor,
     disk: SyncProbe,
     loopback: EchoProbe,
-    comparisons: Vec<Comparison>,
+    comparisons: Vec<FloorComparison>,
     checks: Checks,
-    surroundings: Surroundings,
-    turns: u32,
+    noise: MachineNoise,
+    trials: u32,
 }
 
 impl<'a> Bench<'a> {
     async fn start(options: &'a Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
-        let cluster = Cluster::start(binary, folder, &["us-east"], |_| {}).await?;
+        let cluster = BenchCluster::start(binary, folder, &["us-east"], |_| {}).await?;
         let region = cluster.regions.into_iter().next().context("a cluster has regions")?;
         report::progress("filling the table");
         fill(region.api).await?;
-        let answers = answers_of(region.api).await?;
+        let answers = response_sizes(region.api).await?;
         let floor = Floor::start(folder, answers).await?;
         let disk = SyncProbe::create(&folder.join("sync.probe"))?;
         let loopback = EchoProbe::start()?;
         let puts = options.connections.iter().map(|connections| (Work::Put, *connections));
         let works = puts.chain([(Work::Get, GET_CONNECTIONS)]);
-        let comparisons = works.map(|(work, connections)| Comparison::new(work, connections));
+        let comparisons = works.map(|(work, connections)| FloorComparison::new(work, connections));
         Ok(Self {
             options,
             region,
@@ -115,8 +115,8 @@ impl<'a> Bench<'a> {
             loopback,
             comparisons: comparisons.collect(),
             checks: Checks::default(),
-            surroundings: Surroundings::default(),
-            turns: 0,
+            noise: MachineNoise::default(),
+            trials: 0,
         })
     }
 
@@ -133,7 +133,7 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    fn tell(&self, report: &mut Report) -> anyhow::Result<()> {
+    fn add_to_report(&self, report: &mut BenchReport) -> anyhow::Result<()> {
         let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
         let (bytes, keys) = (load::VALUE_BYTES, load::KEYS);
         let text = format!(
@@ -149,45 +149,45 @@ impl<'a> Bench<'a> {
             );
         }
         for comparison in &self.comparisons {
-            comparison.want(report);
+            comparison.add_goal(report);
         }
-        let rounds = self.comparisons.iter().map(Comparison::rounds).collect::<Value>();
+        let rounds = self.comparisons.iter().map(FloorComparison::rounds).collect::<Value>();
         report.push("Every round", "", rounds);
-        report.surroundings = self.surroundings.clone();
+        report.surroundings = self.noise.clone();
         Ok(())
     }
 
     /// Runs one trial of the store, between probes of the disk and loopback, and one of the floor.
     async fn round(&mut self, nth: u32, index: usize) -> anyhow::Result<()> {
-        let Self { options, region, floor, disk, loopback, checks, surroundings, turns, .. } = self;
+        let Self { options, region, floor, disk, loopback, checks, noise, trials, .. } = self;
         let comparison = &mut self.comparisons[index];
         let (connections, work) = (comparison.connections, comparison.work);
-        let extent = Extent::Time {
+        let extent = LoadLength::Time {
             warm_up: Duration::from_secs(options.warm_up_seconds),
             measured: Duration::from_secs(options.seconds),
         };
         for process in [&region.process, &floor.process] {
-            process.wait_rest().await?;
+            process.wait_idle().await?;
         }
-        surroundings.look().await?;
+        noise.sample().await?;
         let (mut disk_ns, mut loopback_ns) = (load::histogram()?, load::histogram()?);
-        let taken = surroundings.round(nth, 2, async |side| {
-            *turns += 1;
-            let (is_ours, turn) = (side == 0, *turns);
+        let taken = noise.round(nth, 2, async |side| {
+            *trials += 1;
+            let (is_ours, trial) = (side == 0, *trials);
             let server = if is_ours { region.api } else { floor.address };
-            let load = Load { server, connections, keys: load::KEYS, turn, work, extent };
+            let load = Load { server, connections, keys: load::KEYS, trial, work, extent };
             if !is_ours {
-                return Ok(turn::take(&floor.process, &load).await?.0);
+                return Ok(trial::run(&floor.process, &load).await?.0);
             }
             disk_ns.reset();
             loopback_ns.reset();
             disk.run(&mut disk_ns)?;
             loopback.run(&mut loopback_ns)?;
-            let (turn, written) = turn::take(&region.process, &load).await?;
+            let (trial, written) = trial::run(&region.process, &load).await?;
             loopback.run(&mut loopback_ns)?;
             disk.run(&mut disk_ns)?;
             checks.read_back(region, written).await?;
-            Ok(turn)
+            Ok(trial)
         });
         let Ok([tombolo, floor]) = <[_; 2]>::try_from(taken.await?) else { bail!("not two turns") };
         let [disk, loopback] = [&disk_ns, &loopback_ns].map(Percentiles::of_ns);
@@ -202,19 +202,19 @@ async fn fill(server: SocketAddr) -> anyhow::Result<()> {
         server,
         connections: FILL_CONNECTIONS,
         keys: load::KEYS,
-        turn: 0,
+        trial: 0,
         work: Work::Fill { written: 0 },
-        extent: Extent::Requests(load::KEYS.into()),
+        extent: LoadLength::Requests(load::KEYS.into()),
     };
     load.run().await.map(drop)
 }
 
 /// Measures the store's response sizes, for the floor to match.
-async fn answers_of(server: SocketAddr) -> anyhow::Result<Answers> {
-    let path = format!("{}{}", load::ITEMS_PATH, Key(0));
-    let mut connection = Connection::open(server).await?;
+async fn response_sizes(server: SocketAddr) -> anyhow::Result<ResponseSizes> {
+    let path = format!("{}{}", load::ITEMS_PATH, KeyNumber(0));
+    let mut connection = KeepAliveConnection::open(server).await?;
     let mut body_bytes = [0; 2];
-    let value = load::value(load::Stamp(0));
+    let value = load::value(load::WriteNumber(0));
     let calls = [("PUT", Some(value.as_str())), ("GET", None)];
     for ((method, body), bytes) in calls.into_iter().zip(&mut body_bytes) {
         let request = http::request(server, method, &path, body);
@@ -223,5 +223,5 @@ async fn answers_of(server: SocketAddr) -> anyhow::Result<Answers> {
         *bytes = answer.body().len();
     }
     let [put_bytes, get_bytes] = body_bytes;
-    Ok(Answers { put_bytes, get_bytes })
+    Ok(ResponseSizes { put_bytes, get_bytes })
 }

@@ -18,38 +18,41 @@ const SEED: u64 = 1;
 
 /// Options of the emulated network. Bandwidth is unlimited by default.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Way {
+pub(crate) struct NetworkOptions {
     /// The bandwidth of each direction of a link.
     pub(crate) bandwidth_bytes_per_s: Option<NonZeroU64>,
     /// A probe listener that is reachable in every place.
-    pub(crate) bare: Option<SocketAddr>,
+    pub(crate) probe: Option<SocketAddr>,
 }
 
 /// The running relay.
 #[derive(Debug)]
-pub(crate) struct Distance {
+pub(crate) struct EmulatedWan {
     wan: Wan,
 }
 
-impl Distance {
+impl EmulatedWan {
     /// Routes all links of a cluster, and the probe's, through a relay. The cluster must not be running yet.
-    pub(super) fn between(cluster: &mut [Settings], way: Way) -> anyhow::Result<Self> {
+    pub(super) fn between(
+        cluster: &mut [Settings],
+        network: NetworkOptions,
+    ) -> anyhow::Result<Self> {
         let mut plan = WanPlan::new(SEED);
         for settings in &*cluster {
             let name = settings.region.name.as_str();
             plan = plan.place(name, settings.listen.replication);
-            if let Some(bare) = way.bare {
-                plan = plan.place(&at_bare(name), bare);
+            if let Some(probe) = network.probe {
+                plan = plan.place(&probe_place(name), probe);
             }
         }
         for from in &*cluster {
             for to in cluster.iter().filter(|to| to.region.name != from.region.name) {
                 let (from, to) = (from.region.name.as_str(), to.region.name.as_str());
-                let bandwidth_bytes_per_s = way.bandwidth_bytes_per_s;
+                let bandwidth_bytes_per_s = network.bandwidth_bytes_per_s;
                 let shape = LinkShape { bandwidth_bytes_per_s, ..shape(from, to)? };
                 plan = plan.one_way(from, to, shape);
-                if way.bare.is_some() {
-                    plan = plan.link(from, &at_bare(to), shape);
+                if network.probe.is_some() {
+                    plan = plan.link(from, &probe_place(to), shape);
                 }
             }
         }
@@ -64,8 +67,8 @@ impl Distance {
     }
 
     /// Returns the address at which `from` reaches the probe listener in `to`.
-    pub(crate) fn bare_address(&self, from: &str, to: &str) -> anyhow::Result<SocketAddr> {
-        Ok(self.wan.address(from, &at_bare(to))?)
+    pub(crate) fn probe_address(&self, from: &str, to: &str) -> anyhow::Result<SocketAddr> {
+        Ok(self.wan.address(from, &probe_place(to))?)
     }
 
     /// Returns the TCP payload bytes exchanged by two regions, in both directions.
@@ -75,18 +78,18 @@ impl Distance {
     }
 
     /// Cuts the link between two regions silently, or heals it.
-    pub(crate) fn set_contact(
+    pub(crate) fn set_connected(
         &self,
         one: &str,
         other: &str,
-        has_contact: bool,
+        is_connected: bool,
     ) -> anyhow::Result<()> {
-        let set = if has_contact { Wan::heal } else { Wan::cut };
+        let set = if is_connected { Wan::heal } else { Wan::cut };
         Ok(set(&self.wan, one, other)?)
     }
 }
 
-fn at_bare(place: &str) -> String {
+fn probe_place(place: &str) -> String {
     format!("{place}, beside the region")
 }
 

@@ -13,18 +13,18 @@ use rustix::io::retry_on_intr;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use tokio::time::{Instant, sleep};
 
-use super::{LOOK_EVERY, tree};
+use super::{POLL_INTERVAL, tree};
 use crate::http;
 
 /// The timeout for a server's first response.
 const START_TIME_MAX: Duration = Duration::from_mins(1);
 /// The timeout for background work after a load.
-const REST_TIME_MAX: Duration = Duration::from_mins(2);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(2);
 /// A server is idle after consecutive quiet windows of this length.
-const REST_WINDOW: Duration = Duration::from_millis(200);
-const REST_WINDOWS: u32 = 2;
+const IDLE_WINDOW: Duration = Duration::from_millis(200);
+const IDLE_WINDOWS: u32 = 2;
 /// Clock ticks that timers and heartbeats may take in a window.
-const REST_TICKS_MAX: u64 = 1;
+const IDLE_TICKS_MAX: u64 = 1;
 /// The timeout for a clean shutdown.
 const END_TIME_MAX: Timespec = Timespec { tv_sec: 20, tv_nsec: 0 };
 /// The length of the log tail in an error.
@@ -32,15 +32,15 @@ const LOG_SHOWN_BYTES: u64 = 4 << 10;
 
 /// A running process with its descendants. Dropping it kills it, since its data is discarded anyway.
 #[derive(Debug)]
-pub(crate) struct Process {
+pub(crate) struct ServerProcess {
     name: String,
     child: Child,
     /// The signal sent on drop.
-    last_signal: Signal,
+    stop_signal: Signal,
     log: PathBuf,
 }
 
-impl Process {
+impl ServerProcess {
     /// Starts `command` and appends its output to the file `log`.
     pub(crate) fn start(
         name: impl Into<String>,
@@ -53,12 +53,12 @@ impl Process {
         let errors = output.try_clone()?;
         let child = command.stdin(Stdio::null()).stdout(output).stderr(errors).spawn();
         let child = child.with_context(|| format!("cannot start {name}"))?;
-        Ok(Self { name, child, last_signal: Signal::KILL, log })
+        Ok(Self { name, child, stop_signal: Signal::KILL, log })
     }
 
     /// Sets the signal sent on drop, for a process that leaks resources if it is killed.
     pub(crate) fn ended_by(mut self, signal: Signal) -> Self {
-        self.last_signal = signal;
+        self.stop_signal = signal;
         self
     }
 
@@ -74,19 +74,19 @@ impl Process {
     /// Waits until `ask` succeeds. Fails with the log if the process exits or times out.
     pub(crate) async fn wait_answer(
         &mut self,
-        ask: impl AsyncFn() -> anyhow::Result<()>,
+        probe: impl AsyncFn() -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let started = Instant::now();
         loop {
-            let Err(unanswered) = ask().await else { return Ok(()) };
+            let Err(unanswered) = probe().await else { return Ok(()) };
             if let Some(status) = self.child.try_wait()? {
-                bail!("{} ended at its start: {status}\n{}", self.name, self.log_end());
+                bail!("{} ended at its start: {status}\n{}", self.name, self.log_tail());
             }
             if started.elapsed() > START_TIME_MAX {
-                let unanswered = unanswered.context(self.log_end());
+                let unanswered = unanswered.context(self.log_tail());
                 return Err(unanswered.context(format!("{} does not answer", self.name)));
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -100,26 +100,26 @@ impl Process {
         self.memory_bytes("VmRSS")
     }
 
-    /// Returns the peak resident memory since the start or [`Self::forget_peak`].
+    /// Returns the peak resident memory since the start or [`Self::reset_peak`].
     pub(crate) fn peak_bytes(&self) -> anyhow::Result<u64> {
         self.memory_bytes("VmHWM")
     }
 
     /// Resets the peak resident memory.
-    pub(crate) fn forget_peak(&self) -> anyhow::Result<()> {
+    pub(crate) fn reset_peak(&self) -> anyhow::Result<()> {
         /// The reset command of `proc_pid_clear_refs(5)`.
         const PEAK: &str = "5";
-        let forgotten = fs::write(self.place("clear_refs"), PEAK);
+        let forgotten = fs::write(self.proc_path("clear_refs"), PEAK);
         forgotten.with_context(|| format!("cannot watch the memory of {}", self.name))
     }
 
     fn memory_bytes(&self, field: &str) -> anyhow::Result<u64> {
-        let status = fs::read_to_string(self.place("status"));
+        let status = fs::read_to_string(self.proc_path("status"));
         let status = status.with_context(|| format!("cannot watch {}", self.name))?;
         bytes_in(&status, field).with_context(|| format!("no {field} of {}", self.name))
     }
 
-    fn place(&self, file: &str) -> PathBuf {
+    fn proc_path(&self, file: &str) -> PathBuf {
         Path::new("/proc").join(self.child.id().to_string()).join(file)
     }
 
@@ -129,16 +129,16 @@ impl Process {
     }
 
     /// Waits until background work ends, so that its cost counts for this measurement and not the next.
-    pub(crate) async fn wait_rest(&self) -> anyhow::Result<()> {
+    pub(crate) async fn wait_idle(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         let (mut quiet_windows, mut ticks) = (0, self.cpu_ticks()?);
-        while quiet_windows < REST_WINDOWS {
-            if started.elapsed() > REST_TIME_MAX {
-                bail!("{} does not come to rest within {REST_TIME_MAX:?}", self.name);
+        while quiet_windows < IDLE_WINDOWS {
+            if started.elapsed() > IDLE_TIMEOUT {
+                bail!("{} does not come to rest within {IDLE_TIMEOUT:?}", self.name);
             }
-            sleep(REST_WINDOW).await;
+            sleep(IDLE_WINDOW).await;
             let ticks_before = std::mem::replace(&mut ticks, self.cpu_ticks()?);
-            let is_quiet = ticks - ticks_before <= REST_TICKS_MAX;
+            let is_quiet = ticks - ticks_before <= IDLE_TICKS_MAX;
             quiet_windows = if is_quiet { quiet_windows + 1 } else { 0 };
         }
         Ok(())
@@ -151,7 +151,7 @@ impl Process {
     }
 
     /// Returns the tail of the log.
-    fn log_end(&self) -> String {
+    fn log_tail(&self) -> String {
         let read = || -> io::Result<String> {
             let mut file = File::open(&self.log)?;
             let bytes = file.metadata()?.len();
@@ -174,10 +174,10 @@ impl Process {
         if self.child.try_wait()?.is_some() {
             return Ok(());
         }
-        if self.last_signal != Signal::KILL {
+        if self.stop_signal != Signal::KILL {
             let pid = Pid::from_child(&self.child);
             let process = pidfd_open(pid, PidfdFlags::empty())?;
-            kill_process(pid, self.last_signal)?;
+            kill_process(pid, self.stop_signal)?;
             let mut ended = [PollFd::new(&process, PollFlags::IN)];
             if retry_on_intr(|| poll(&mut ended, Some(&END_TIME_MAX)))? > 0 {
                 return self.child.wait().map(drop);
@@ -187,7 +187,7 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         if let Err(error) = self.end() {
             let message = format!("cannot end {}, pid {}: {error}\n", self.name, self.child.id());
@@ -216,22 +216,23 @@ mod tests {
     }
 
     #[test]
-    fn a_process_ends_with_its_value() {
+    fn a_process_ends_on_drop() {
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new("sleep");
         command.arg("1000");
-        let process = Process::start("sleep", &mut command, folder.path().join("log")).unwrap();
-        let place = Path::new("/proc").join(process.child.id().to_string());
+        let process =
+            ServerProcess::start("sleep", &mut command, folder.path().join("log")).unwrap();
+        let proc_path = Path::new("/proc").join(process.child.id().to_string());
         // Its memory is unsettled until the program is loaded and sleeps.
-        while !fs::read_to_string(place.join("stat")).unwrap().contains("(sleep) S") {
+        while !fs::read_to_string(proc_path.join("stat")).unwrap().contains("(sleep) S") {
             std::thread::yield_now();
         }
-        process.forget_peak().unwrap();
+        process.reset_peak().unwrap();
         let resident_bytes = process.resident_bytes().unwrap();
         assert!(resident_bytes > 0 && process.peak_bytes().unwrap() >= resident_bytes);
-        assert!(place.exists());
+        assert!(proc_path.exists());
         drop(process);
-        assert!(!place.exists());
+        assert!(!proc_path.exists());
     }
 
     #[test]
@@ -245,7 +246,7 @@ mod tests {
         );
         let mut command = Command::new("sh");
         command.args(["-c", &script]);
-        let process = Process::start("it", &mut command, folder.path().join("log")).unwrap();
+        let process = ServerProcess::start("it", &mut command, folder.path().join("log")).unwrap();
         let process = process.ended_by(Signal::TERM);
         while !ready.exists() {
             std::thread::yield_now();
@@ -255,12 +256,12 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_ends_at_its_start_is_reported_with_what_it_said() {
+    fn a_failed_start_is_reported_with_the_log() {
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new("sh");
         command.args(["-c", "echo the reason >&2; exit 3"]);
         let log = folder.path().join("log");
-        let mut process = Process::start("it", &mut command, log).unwrap();
+        let mut process = ServerProcess::start("it", &mut command, log).unwrap();
         let nobody = super::super::free_address().unwrap();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let failure = runtime.block_on(process.wait_ready(nobody, "/")).unwrap_err();

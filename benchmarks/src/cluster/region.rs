@@ -13,34 +13,34 @@ use tokio::time::{Instant, sleep};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::LogLevel;
 
-use super::{LOOK_EVERY, Process, VersionVector};
+use super::{POLL_INTERVAL, ReportedVector, ServerProcess};
 use crate::binary::Binary;
-use crate::http::{self, Connection};
-use crate::tether::{Session, Tether};
+use crate::http::{self, KeepAliveConnection};
+use crate::tether::{ChildOptions, ProcessSession};
 
 /// The timeout for materializing layers.
 const MATERIALIZE_TIME_MAX: Duration = Duration::from_mins(10);
 
 /// A running region.
 #[derive(Debug)]
-pub(crate) struct Region {
+pub(crate) struct BenchRegion {
     /// Its listener for applications.
     pub(crate) api: SocketAddr,
     /// Its listener for operators.
     pub(crate) admin: SocketAddr,
     /// Its process.
-    pub(crate) process: Process,
+    pub(crate) process: ServerProcess,
     pub(crate) data_dir: PathBuf,
     name: String,
     binary: PathBuf,
     settings_file: PathBuf,
     log: PathBuf,
-    session: Session,
+    session: ProcessSession,
 }
 
 /// The status of a link to another region.
 #[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Link {
+pub(crate) struct ReportedLink {
     /// The region at its other end.
     pub(crate) peer: String,
     /// `up`, `lagging`, `paused`, `down` or `needs_snapshot`.
@@ -51,21 +51,21 @@ pub(crate) struct Link {
 
 #[derive(Deserialize)]
 struct Links {
-    links: Vec<Link>,
+    links: Vec<ReportedLink>,
 }
 
 #[derive(Deserialize)]
-struct Shown {
-    version_vector: VersionVector,
+struct VectorBody {
+    version_vector: ReportedVector,
 }
 
-impl Region {
+impl BenchRegion {
     /// Writes the settings into `folder` and starts the process.
     pub(super) fn start(
         binary: &Binary,
         folder: &Path,
         mut settings: Settings,
-        session: Session,
+        session: ProcessSession,
     ) -> anyhow::Result<Self> {
         settings.log.level = LogLevel::Warn;
         let name = settings.region.name.as_str().to_owned();
@@ -74,7 +74,7 @@ impl Region {
             .with_context(|| format!("cannot write {}", settings_file.display()))?;
         let log = folder.join(format!("{name}.log"));
         let mut command = serve(&binary.path, &settings_file, session)?;
-        let process = Process::start(&name, &mut command, &log)?;
+        let process = ServerProcess::start(&name, &mut command, &log)?;
         Ok(Self {
             api: settings.listen.api,
             admin: settings.listen.admin,
@@ -96,14 +96,14 @@ impl Region {
     /// Kills the region and restarts it on the same data.
     pub(crate) async fn crash_and_start(&mut self) -> anyhow::Result<()> {
         self.process.kill()?;
-        self.start_again().await.map(drop)
+        self.restart().await.map(drop)
     }
 
     /// Restarts a killed region on the same data. Returns the time until it is ready.
-    pub(crate) async fn start_again(&mut self) -> anyhow::Result<Duration> {
+    pub(crate) async fn restart(&mut self) -> anyhow::Result<Duration> {
         let started = Instant::now();
         let mut command = serve(&self.binary, &self.settings_file, self.session)?;
-        self.process = Process::start(&self.name, &mut command, &self.log)?;
+        self.process = ServerProcess::start(&self.name, &mut command, &self.log)?;
         self.wait_ready().await?;
         Ok(started.elapsed())
     }
@@ -113,10 +113,10 @@ impl Region {
     }
 
     /// Fetches the version vector.
-    pub(crate) async fn vector(&self) -> anyhow::Result<VersionVector> {
-        let shown = http::call(self.api, "GET", "/v1/region", None).await?;
-        let shown: Shown = serde_json::from_value(shown).context("no version vector")?;
-        Ok(shown.version_vector)
+    pub(crate) async fn vector(&self) -> anyhow::Result<ReportedVector> {
+        let body = http::call(self.api, "GET", "/v1/region", None).await?;
+        let body: VectorBody = serde_json::from_value(body).context("no version vector")?;
+        Ok(body.version_vector)
     }
 
     /// Fetches one metric by its name and labels, spelled as in `/metrics`.
@@ -127,7 +127,7 @@ impl Region {
 
     /// Fetches all metrics in the Prometheus text format.
     pub(crate) async fn metrics(&self) -> anyhow::Result<String> {
-        let mut connection = Connection::open(self.admin).await?;
+        let mut connection = KeepAliveConnection::open(self.admin).await?;
         let request = http::request(self.admin, "GET", "/metrics", None);
         let answer = connection.exchange(request.as_bytes()).await?;
         answer.check()?;
@@ -135,7 +135,7 @@ impl Region {
     }
 
     /// Returns the number of layers materialized since the start.
-    pub(crate) async fn layers_moved(&self) -> anyhow::Result<u64> {
+    pub(crate) async fn layers_materialized(&self) -> anyhow::Result<u64> {
         self.metric("tombolo_materialize_duration_seconds_count").await
     }
 
@@ -147,18 +147,18 @@ impl Region {
             if started.elapsed() > MATERIALIZE_TIME_MAX {
                 bail!("{} has not moved its layers after {MATERIALIZE_TIME_MAX:?}", self.name);
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
-    pub(crate) async fn links(&self) -> anyhow::Result<Vec<Link>> {
-        let shown = http::call(self.admin, "GET", "/v1/links", None).await?;
-        let shown: Links = serde_json::from_value(shown).context("no links")?;
-        Ok(shown.links)
+    pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {
+        let body = http::call(self.admin, "GET", "/v1/links", None).await?;
+        let body: Links = serde_json::from_value(body).context("no links")?;
+        Ok(body.links)
     }
 
-    pub(crate) async fn link(&self, peer: &str) -> anyhow::Result<Link> {
+    pub(crate) async fn link(&self, peer: &str) -> anyhow::Result<ReportedLink> {
         let links = self.links().await?;
         let link = links.into_iter().find(|link| link.peer == peer);
         link.with_context(|| format!("{} has no link to {peer}", self.name))
@@ -183,8 +183,8 @@ fn value_of(series: &str, metrics: &str) -> Option<u64> {
 }
 
 /// Builds the `serve` command, without inheriting settings from the environment.
-fn serve(binary: &Path, settings_file: &Path, session: Session) -> anyhow::Result<Command> {
-    let mut command = Tether::kill(session).command(binary)?;
+fn serve(binary: &Path, settings_file: &Path, session: ProcessSession) -> anyhow::Result<Command> {
+    let mut command = ChildOptions::kill(session).command(binary)?;
     // The binary may be a wrapper script that exits before the region does.
     command.arg("serve").arg("--end-with-parent").arg("--config").arg(settings_file);
     for (name, _) in env::vars_os() {

@@ -15,7 +15,9 @@ fn pids(root: u32) -> io::Result<Vec<u32>> {
     let mut looked_at = 0;
     while let Some(pid) = pids.get(looked_at).copied() {
         looked_at += 1;
-        let Some(threads) = unless_ended(fs::read_dir(place(pid).join("task")))? else { continue };
+        let Some(threads) = unless_ended(fs::read_dir(proc_path(pid).join("task")))? else {
+            continue;
+        };
         for thread in threads {
             let Some(thread) = unless_ended(thread)? else { continue };
             let children = unless_ended(fs::read_to_string(thread.path().join("children")))?;
@@ -43,7 +45,7 @@ pub(super) fn time_of(ticks: u64) -> Duration {
 pub(super) fn cpu_ticks(root: u32) -> anyhow::Result<u64> {
     let mut ticks = 0;
     for pid in pids(root)? {
-        let Some(stat) = unless_ended(fs::read_to_string(place(pid).join("stat")))? else {
+        let Some(stat) = unless_ended(fs::read_to_string(proc_path(pid).join("stat")))? else {
             continue;
         };
         ticks += cpu_ticks_in(&stat).with_context(|| format!("no processor time of {pid}"))?;
@@ -55,7 +57,7 @@ pub(super) fn cpu_ticks(root: u32) -> anyhow::Result<u64> {
 pub(super) fn resident_bytes(root: u32) -> anyhow::Result<u64> {
     let mut bytes = 0;
     for pid in pids(root)? {
-        let shares = fs::read_to_string(place(pid).join("smaps_rollup"));
+        let shares = fs::read_to_string(proc_path(pid).join("smaps_rollup"));
         let Some(shares) = unless_ended(shares).context("cannot see the memory of others")? else {
             continue;
         };
@@ -68,7 +70,7 @@ pub(super) fn resident_bytes(root: u32) -> anyhow::Result<u64> {
     Ok(bytes)
 }
 
-fn place(pid: u32) -> PathBuf {
+fn proc_path(pid: u32) -> PathBuf {
     PathBuf::from("/proc").join(pid.to_string())
 }
 
@@ -123,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_has_children_of_children_and_forgets_nobody_who_was_waited_for() {
+    fn a_tree_includes_grandchildren_and_reaped_children() {
         // A child uses CPU time, and a grandchild waits for the end of its input.
         let script = "i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done & wait; \
                       (cat; :) <&3 & echo ready; wait";

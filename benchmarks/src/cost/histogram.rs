@@ -6,13 +6,13 @@ use crate::report::quotient;
 
 /// A scraped histogram, or the difference of two scrapes, in the metric's unit.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Histogram {
+pub(super) struct ScrapedHistogram {
     /// Ascending upper bounds with cumulative counts. The last bound is infinite.
     within: Vec<(f64, u64)>,
     sum: f64,
 }
 
-impl Histogram {
+impl ScrapedHistogram {
     /// Finds `metric` in `page`, with an optional `label` such as `step="parse"`.
     pub(super) fn read(page: &str, metric: &str, label: Option<&str>) -> anyhow::Result<Self> {
         let (labels, comma) = label.map_or(("", ""), |label| (label, ","));
@@ -74,18 +74,19 @@ mod tests {
 
     #[test]
     fn a_histogram_is_found_by_its_name_and_label() {
-        let found = Histogram::read(PAGE, "x", Some("step=\"a\"")).unwrap();
+        let found = ScrapedHistogram::read(PAGE, "x", Some("step=\"a\"")).unwrap();
         let within = vec![(0.5, 2), (1.0, 4), (f64::INFINITY, 5)];
-        assert_eq!(found, Histogram { within, sum: 7.5 });
-        let found = Histogram::read(PAGE, "x_y", None).unwrap();
+        assert_eq!(found, ScrapedHistogram { within, sum: 7.5 });
+        let found = ScrapedHistogram::read(PAGE, "x_y", None).unwrap();
         assert_eq!((found.count(), found.mean()), (1, 0.25));
-        let missing = Histogram::read(PAGE, "x", Some("step=\"b\"")).unwrap_err().to_string();
+        let missing =
+            ScrapedHistogram::read(PAGE, "x", Some("step=\"b\"")).unwrap_err().to_string();
         assert_eq!(missing, "/metrics does not tell x step=\"b\"");
     }
 
     #[test]
     fn quantiles_lie_between_the_bounds_by_rank() {
-        let histogram = Histogram::read(PAGE, "x", Some("step=\"a\"")).unwrap();
+        let histogram = ScrapedHistogram::read(PAGE, "x", Some("step=\"a\"")).unwrap();
         for (quantile, expected) in [(0.2, 0.25), (0.4, 0.5), (0.6, 0.75), (0.8, 1.0), (0.99, 1.0)]
         {
             let found = histogram.quantile(quantile);
@@ -96,9 +97,9 @@ mod tests {
     }
 
     #[test]
-    fn what_was_there_before_does_not_count() {
-        let before = Histogram { within: vec![(1.0, 3), (f64::INFINITY, 4)], sum: 10.0 };
-        let after = Histogram { within: vec![(1.0, 3), (f64::INFINITY, 6)], sum: 16.0 };
+    fn earlier_observations_are_subtracted() {
+        let before = ScrapedHistogram { within: vec![(1.0, 3), (f64::INFINITY, 4)], sum: 10.0 };
+        let after = ScrapedHistogram { within: vec![(1.0, 3), (f64::INFINITY, 6)], sum: 16.0 };
         let since = after.since(&before);
         assert_eq!((since.count(), since.mean()), (2, 3.0));
     }

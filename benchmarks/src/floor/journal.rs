@@ -22,7 +22,7 @@ const FILE_BYTES: u64 = 64 << 20;
 
 /// A shared handle to the journal thread.
 #[derive(Debug, Clone)]
-pub(super) struct Journal {
+pub(super) struct FloorJournal {
     records: SyncSender<Record>,
 }
 
@@ -32,7 +32,7 @@ struct Record {
     durable: oneshot::Sender<()>,
 }
 
-impl Journal {
+impl FloorJournal {
     /// Fills the file at `path` with zeros and starts the thread.
     pub(super) fn start(path: &Path) -> anyhow::Result<Self> {
         let file = disk::zero_filled(path, FILE_BYTES);
@@ -87,7 +87,7 @@ mod tests {
     fn records_are_in_the_file_in_order_once_they_are_acknowledged() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("journal");
-        let journal = Journal::start(&path).unwrap();
+        let journal = FloorJournal::start(&path).unwrap();
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         for record in ["first", "second"] {
             assert!(runtime.block_on(journal.append(Bytes::from(record))));

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use tokio::time::sleep;
 
-use crate::cluster::Region;
-use crate::load::{Client, Language, Load};
+use crate::cluster::BenchRegion;
+use crate::load::{Load, StoreClient, StoreProtocol};
 
 /// The cost of a restart.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +21,7 @@ pub(super) struct Restart {
 /// Kills `region` after `time` under `load` and restarts it. Fails unless each connection's last acknowledged
 /// writes survive.
 pub(super) async fn restart(
-    region: &mut Region,
+    region: &mut BenchRegion,
     load: &Load,
     time: Duration,
 ) -> anyhow::Result<Restart> {
@@ -34,9 +34,9 @@ pub(super) async fn restart(
         () = sleep(time) => region.process.kill()?,
     }
     let written = load.await?.written;
-    let took = region.start_again().await.context("after a SIGKILL")?;
+    let took = region.restart().await.context("after a SIGKILL")?;
     let cpu = region.process.cpu()?;
-    let mut reader = Client::open(region.api, &Language::Tombolo).await?;
+    let mut reader = StoreClient::open(region.api, &StoreProtocol::Tombolo).await?;
     reader.read_back(&written).await.context("after a SIGKILL")?;
     Ok(Restart { took, cpu })
 }

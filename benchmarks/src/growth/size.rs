@@ -5,14 +5,14 @@ use std::time::Duration;
 use super::crash::Restart;
 use super::{CONNECTIONS, Options};
 use crate::load::{KEY_BYTES, VALUE_BYTES};
-use crate::report::{Report, Table, Wanted, median, quotient, whole};
-use crate::turn::{self, Turn};
+use crate::report::{BenchReport, GoalThreshold, ReportTable, median, quotient, whole};
+use crate::trial::{self, LoadTrial};
 
 /// The item count of the memory, disk and restart goals.
-pub(super) const ITEMS_OF_ROOM: u32 = 1_000_000;
+pub(super) const FOOTPRINT_GOAL_ITEMS: u32 = 1_000_000;
 /// The item counts of the speed goal and of its baseline.
-pub(super) const ITEMS_OF_SPEED: u32 = 10_000_000;
-const ITEMS_BESIDE: u32 = 10_000;
+pub(super) const SPEED_GOAL_ITEMS: u32 = 10_000_000;
+const BASELINE_ITEMS: u32 = 10_000;
 
 /// The measurements at one item count.
 #[derive(Debug)]
@@ -22,10 +22,10 @@ pub(super) struct Size {
     disk_bytes: u64,
     /// The highest resident memory when idle.
     resident_bytes: u64,
-    pub(super) puts: Vec<Turn>,
+    pub(super) puts: Vec<LoadTrial>,
     /// The small region's trials, paired with `puts` by index.
-    pub(super) puts_of_small: Vec<Turn>,
-    pub(super) gets: Vec<Turn>,
+    pub(super) puts_of_small: Vec<LoadTrial>,
+    pub(super) gets: Vec<LoadTrial>,
     /// Restarts after SIGKILL.
     pub(super) restarts: Vec<Restart>,
 }
@@ -37,7 +37,7 @@ impl Size {
     }
 
     /// Records a sample of resident memory.
-    pub(super) fn saw_memory(&mut self, resident_bytes: u64) {
+    pub(super) fn record_memory(&mut self, resident_bytes: u64) {
         self.resident_bytes = self.resident_bytes.max(resident_bytes);
     }
 
@@ -66,12 +66,16 @@ impl Size {
 }
 
 /// Returns the median of a figure, or `None` without samples.
-fn middle<T>(seen: &[T], figure: impl Fn(&T) -> f64) -> Option<f64> {
+fn median_of<T>(seen: &[T], figure: impl Fn(&T) -> f64) -> Option<f64> {
     (!seen.is_empty()).then(|| median(seen.iter().map(figure)))
 }
 
 /// Adds all sizes to the report, smallest first.
-pub(super) fn tell(sizes: &[Size], options: &Options, report: &mut Report) -> anyhow::Result<()> {
+pub(super) fn add_to_report(
+    sizes: &[Size],
+    options: &Options,
+    report: &mut BenchReport,
+) -> anyhow::Result<()> {
     let Options { updates, seconds, warm_up_seconds, rounds, .. } = options;
     let text = format!(
         "{VALUE_BYTES}-byte JSON values, random keys, {CONNECTIONS} connections; rounds: {rounds}, of \
@@ -85,48 +89,48 @@ pub(super) fn tell(sizes: &[Size], options: &Options, report: &mut Report) -> an
         "memory: the most in RAM between two turns; disk: at rest, each item written once and up to \
          a million {updates} × at random; restart: until ready, after a SIGKILL in the middle of writes"
     );
-    report.push("Memory, disk, restart", &text, room(sizes));
-    let curves = |turns: fn(&Size) -> &Vec<Turn>| {
-        let curves = sizes.iter().map(|size| turn::times(&size.title(), turns(size)));
+    report.push("Memory, disk, restart", &text, footprint(sizes));
+    let curves = |trials: fn(&Size) -> &Vec<LoadTrial>| {
+        let curves = sizes.iter().map(|size| trial::times(&size.title(), trials(size)));
         curves.collect::<Result<Vec<_>, _>>()
     };
     let text = "Time to the answer, all rounds.";
     report.push("PUT", text, curves(|size| &size.puts)?);
     report.push("GET", text, curves(|size| &size.gets)?);
-    want(sizes, *updates, report);
+    add_goals(sizes, *updates, report);
     Ok(())
 }
 
-fn speed(sizes: &[Size]) -> Table {
+fn speed(sizes: &[Size]) -> ReportTable {
     let times = [("p50 ms", 3), ("p99 ms", 3), ("cpu µs", 1)];
     let columns = [("PUT/s", 0), ("÷ small", 2)].into_iter().chain(times);
-    let mut table = Table::new("", columns.chain([("GET/s", 0)]).chain(times));
+    let mut table = ReportTable::new("", columns.chain([("GET/s", 0)]).chain(times));
     for size in sizes {
-        let [puts, gets] = [&size.puts, &size.gets].map(|turns| {
+        let [puts, gets] = [&size.puts, &size.gets].map(|trials| {
             [
-                middle(turns, |turn| turn.per_second),
-                middle(turns, |turn| turn.latency().p50_us / 1_000.0),
-                middle(turns, |turn| turn.latency().p99_us / 1_000.0),
-                middle(turns, |turn| turn.cpu_us),
+                median_of(trials, |trial| trial.per_second),
+                median_of(trials, |trial| trial.latency().p50_us / 1_000.0),
+                median_of(trials, |trial| trial.latency().p99_us / 1_000.0),
+                median_of(trials, |trial| trial.cpu_us),
             ]
         });
         let [per_second, times @ ..] = puts;
-        let over_small = middle(&size.over_small(), |ratio| *ratio);
+        let over_small = median_of(&size.over_small(), |ratio| *ratio);
         let puts = [per_second, over_small].into_iter().chain(times);
         table.push(size.title(), puts.chain(gets));
     }
     table
 }
 
-fn room(sizes: &[Size]) -> Table {
+fn footprint(sizes: &[Size]) -> ReportTable {
     let disk = [("disk MiB", 0), ("÷ data", 1)];
     let columns =
         [("memory MiB", 0)].into_iter().chain(disk).chain([("restart s", 2), ("cpu s", 2)]);
-    let mut table = Table::new("", columns);
+    let mut table = ReportTable::new("", columns);
     for size in sizes {
         let disk_mib = quotient(size.disk_bytes, 1 << 20);
         let restart = [size.restarts_s(|one| one.took), size.restarts_s(|one| one.cpu)];
-        let restart = restart.map(|all_s| middle(&all_s, |s| *s));
+        let restart = restart.map(|all_s| median_of(&all_s, |s| *s));
         let figures = [size.memory_mib(), disk_mib, size.disk_over_data()].map(Some);
         table.push(size.title(), figures.into_iter().chain(restart));
     }
@@ -134,20 +138,24 @@ fn room(sizes: &[Size]) -> Table {
 }
 
 /// Adds the goals of the sizes that have any.
-fn want(sizes: &[Size], updates: u32, report: &mut Report) {
-    let smallest = sizes.first().filter(|size| size.items == ITEMS_BESIDE);
-    let large = sizes.iter().find(|size| size.items == ITEMS_OF_SPEED);
+fn add_goals(sizes: &[Size], updates: u32, report: &mut BenchReport) {
+    let smallest = sizes.first().filter(|size| size.items == BASELINE_ITEMS);
+    let large = sizes.iter().find(|size| size.items == SPEED_GOAL_ITEMS);
     if let (Some(smallest), Some(large)) = (smallest, large) {
         let name = format!("PUT/s with {} ÷ with {}", large.title(), smallest.title());
-        report.want_of_rounds(&name, Wanted::AtLeast(0.75), &large.over_small());
+        report.add_median_goal(&name, GoalThreshold::AtLeast(0.75), &large.over_small());
     }
-    for size in sizes.iter().filter(|size| size.items == ITEMS_OF_ROOM) {
+    for size in sizes.iter().filter(|size| size.items == FOOTPRINT_GOAL_ITEMS) {
         let title = size.title();
-        report.want(&format!("memory with {title}, MiB"), Wanted::AtMost(400.0), size.memory_mib());
+        report.add_goal(
+            &format!("memory with {title}, MiB"),
+            GoalThreshold::AtMost(400.0),
+            size.memory_mib(),
+        );
         let name = format!("disk with {title}, {updates} × updated, ÷ data");
-        report.want(&name, Wanted::AtMost(4.0), size.disk_over_data());
+        report.add_goal(&name, GoalThreshold::AtMost(4.0), size.disk_over_data());
         let name = format!("restart with {title} after a SIGKILL, s");
-        report.want_of_rounds(&name, Wanted::AtMost(3.0), &size.restarts_s(|one| one.took));
+        report.add_median_goal(&name, GoalThreshold::AtMost(3.0), &size.restarts_s(|one| one.took));
     }
 }
 
@@ -158,30 +166,30 @@ mod tests {
     use super::*;
     use crate::binary;
     use crate::load;
-    use crate::machine::Circumstances;
+    use crate::machine::RunMetadata;
 
-    fn turn(per_second: f64) -> Turn {
-        Turn { per_second, latency_ns: load::histogram().unwrap(), cpu_us: 1.0 }
+    fn trial(per_second: f64) -> LoadTrial {
+        LoadTrial { per_second, latency_ns: load::histogram().unwrap(), cpu_us: 1.0 }
     }
 
     /// Builds a size from pairs of PUT rates: its own and the small region's.
     fn size(items: u32, puts: &[(f64, f64)]) -> Size {
         let mut size = Size::new(items, 3 * u64::from(items) * 108);
         for (own, small) in puts {
-            size.puts.push(turn(*own));
-            size.puts_of_small.push(turn(*small));
+            size.puts.push(trial(*own));
+            size.puts_of_small.push(trial(*small));
             let took = Duration::from_secs(2);
             size.restarts.push(Restart { took, cpu: took / 2 });
         }
-        size.saw_memory(500 << 20);
-        size.saw_memory(300 << 20);
+        size.record_memory(500 << 20);
+        size.record_memory(300 << 20);
         size
     }
 
     fn goals(sizes: &[Size]) -> Vec<(String, f64)> {
-        let circumstances = Circumstances::now(&binary::of_tests(), Path::new("/"));
-        let mut report = Report::new("growth", "", circumstances, &()).unwrap();
-        want(sizes, 10, &mut report);
+        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
+        let mut report = BenchReport::new("growth", "", circumstances, &()).unwrap();
+        add_goals(sizes, 10, &mut report);
         report.goals.into_iter().map(|goal| (goal.name, goal.figure.unwrap())).collect()
     }
 
@@ -202,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_left_out_is_no_figure() {
+    fn skipped_measurements_have_no_figure() {
         let speed = speed(&[size(10_000, &[])]).to_string();
         assert_eq!(speed.lines().nth(1).unwrap().trim(), "10,000 items");
     }

@@ -9,32 +9,33 @@ use std::time::Duration;
 use anyhow::bail;
 use tokio::time::Instant;
 
-use crate::cluster::Region;
-use crate::load::{self, Extent, Load};
+use crate::cluster::BenchRegion;
+use crate::load::{self, Load, LoadLength};
 use crate::report::{per_second, quotient};
-use crate::turn::Turn;
+use crate::trial::LoadTrial;
 
 /// The load between two checks of the region.
-const PART: Extent = Extent::Time { warm_up: Duration::ZERO, measured: Duration::from_secs(1) };
+const PART: LoadLength =
+    LoadLength::Time { warm_up: Duration::ZERO, measured: Duration::from_secs(1) };
 /// The extra time that a trial may wait for a materialization.
 const GRACE: Duration = Duration::from_mins(5);
 
 /// Writes for at least `time_min`, then until a layer is materialized and none waits.
-pub(super) async fn take(
-    region: &Region,
+pub(super) async fn run(
+    region: &BenchRegion,
     time_min: Duration,
-    load: impl Fn(Extent) -> Load,
-) -> anyhow::Result<Turn> {
-    region.process.wait_rest().await?;
+    load: impl Fn(LoadLength) -> Load,
+) -> anyhow::Result<LoadTrial> {
+    region.process.wait_idle().await?;
     let cpu_before = region.process.cpu()?;
     let (started, mut latency_ns, mut answered) = (Instant::now(), load::histogram()?, 0);
-    let mut moved = region.layers_moved().await?;
+    let mut moved = region.layers_materialized().await?;
     loop {
         region.wait_materialized(1).await?;
         let outcome = load(PART).run().await?;
         latency_ns.add(&outcome.latency_ns)?;
         answered += outcome.answered;
-        let moved_before = std::mem::replace(&mut moved, region.layers_moved().await?);
+        let moved_before = std::mem::replace(&mut moved, region.layers_materialized().await?);
         if moved > moved_before && started.elapsed() >= time_min {
             break;
         }
@@ -44,8 +45,8 @@ pub(super) async fn take(
     }
     region.wait_materialized(0).await?;
     let took = started.elapsed();
-    region.process.wait_rest().await?;
+    region.process.wait_idle().await?;
     let cpu = region.process.cpu()?.saturating_sub(cpu_before);
     let cpu_us = quotient(u64::try_from(cpu.as_micros())?, answered);
-    Ok(Turn { per_second: per_second(answered, took), latency_ns, cpu_us })
+    Ok(LoadTrial { per_second: per_second(answered, took), latency_ns, cpu_us })
 }

@@ -5,27 +5,27 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
 
-use super::sample::{Phase, Samples};
+use super::sample::{Phase, ResourceSamples};
 use super::{AWAY, others};
-use crate::cluster::{Cluster, Distance, Region, VersionVector};
-use crate::report::{Table, per_second, quotient};
+use crate::cluster::{BenchCluster, BenchRegion, EmulatedWan, ReportedVector};
+use crate::report::{ReportTable, per_second, quotient};
 
 /// The timeout of the recovery.
 const TIME_MAX: Duration = Duration::from_mins(10);
 /// The interval between polls of the region's vector.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval between samples of memory and disk.
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
 
 /// The drain has begun once more than one in this many changes is applied. Writes from the third region may
 /// arrive earlier.
-const BEGINNING: u64 = 100;
+const START_DIVISOR: u64 = 100;
 
 /// A backlog that has begun to drain.
 #[derive(Debug)]
 pub(super) struct Backlog {
     /// The first region's vector when the links healed.
-    target: VersionVector,
+    target: ReportedVector,
     /// The number of changes missing then.
     changes: u64,
     healed: Instant,
@@ -41,7 +41,7 @@ pub(super) struct Drain {
     /// The number of changes missing when the links healed.
     changes: u64,
     /// The time spent reconnecting before the drain began.
-    silence: Duration,
+    reconnect_time: Duration,
     /// The number of changes missing when the drain began.
     rest: u64,
     /// The duration of the drain.
@@ -54,8 +54,8 @@ impl Backlog {
     /// Heals the links and waits until the drain begins. Fails if fewer than `changes_min` changes are
     /// missing, since the cut then did not hold.
     pub(super) async fn begin(
-        cluster: &Cluster,
-        distance: &Distance,
+        cluster: &BenchCluster,
+        distance: &EmulatedWan,
         changes_min: u64,
     ) -> anyhow::Result<Self> {
         let away = away(cluster)?;
@@ -67,30 +67,30 @@ impl Backlog {
         }
         let carried_before = carried_bytes(distance)?;
         for other in others() {
-            distance.set_contact(AWAY, other, true)?;
+            distance.set_connected(AWAY, other, true)?;
         }
         let healed = Instant::now();
         let (mut silent_until, mut rest) = (healed, changes);
         loop {
             let looked = Instant::now();
             let left = lacking(&target, &away.vector().await?);
-            if changes - left > changes / BEGINNING {
+            if changes - left > changes / START_DIVISOR {
                 return Ok(Self { target, changes, healed, carried_before, silent_until, rest });
             }
             (silent_until, rest) = (looked, left);
             if healed.elapsed() > TIME_MAX {
                 bail!("after {TIME_MAX:?} {AWAY} has taken in nothing");
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Waits until the whole backlog is applied.
     pub(super) async fn drain(
         self,
-        cluster: &Cluster,
-        distance: &Distance,
-        samples: &mut Samples,
+        cluster: &BenchCluster,
+        distance: &EmulatedWan,
+        samples: &mut ResourceSamples,
     ) -> anyhow::Result<Drain> {
         let Self { target, changes, healed, carried_before, silent_until, rest } = self;
         let away = away(cluster)?;
@@ -104,14 +104,14 @@ impl Backlog {
                 bail!("after {TIME_MAX:?} {AWAY} still lacks {left} of {changes} changes");
             }
             if last_sample.elapsed() > SAMPLE_EVERY {
-                samples.look(Phase::Draining, changes - left, cluster)?;
+                samples.sample(Phase::Draining, changes - left, cluster)?;
                 last_sample = Instant::now();
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
-        let (silence, time) = (silent_until - healed, silent_until.elapsed());
+        let (reconnect_time, time) = (silent_until - healed, silent_until.elapsed());
         let carried_bytes = carried_bytes(distance)? - carried_before;
-        Ok(Drain { changes, silence, rest, time, carried_bytes })
+        Ok(Drain { changes, reconnect_time, rest, time, carried_bytes })
     }
 }
 
@@ -121,7 +121,7 @@ impl Drain {
         per_second(self.rest, self.time)
     }
 
-    pub(super) fn table(&self) -> Table {
+    pub(super) fn table(&self) -> ReportTable {
         let columns = [
             ("changes lacked", 0),
             ("begins after s", 1),
@@ -130,8 +130,8 @@ impl Drain {
             ("MiB carried", 1),
             ("bytes a change", 0),
         ];
-        let mut table = Table::new("", columns);
-        let seconds = [self.silence, self.time].map(|time| time.as_secs_f64());
+        let mut table = ReportTable::new("", columns);
+        let seconds = [self.reconnect_time, self.time].map(|time| time.as_secs_f64());
         let carried = [1 << 20, self.changes].map(|by| quotient(self.carried_bytes, by));
         let figures = [seconds[0], seconds[1], self.per_second(), carried[0], carried[1]];
         table.push(AWAY, [quotient(self.changes, 1)].into_iter().chain(figures));
@@ -140,7 +140,7 @@ impl Drain {
 }
 
 /// Fails unless digests match and the recovery used only the log. The regions must have converged.
-pub(super) async fn check(cluster: &Cluster) -> anyhow::Result<String> {
+pub(super) async fn check(cluster: &BenchCluster) -> anyhow::Result<String> {
     cluster.check_digests().await?;
     let away = away(cluster)?;
     let is_other = |(replica, _): &(&String, &u64)| !replica.starts_with(&format!("{AWAY}:"));
@@ -159,18 +159,18 @@ pub(super) async fn check(cluster: &Cluster) -> anyhow::Result<String> {
     ))
 }
 
-fn away(cluster: &Cluster) -> anyhow::Result<&Region> {
+fn away(cluster: &BenchCluster) -> anyhow::Result<&BenchRegion> {
     let found = cluster.regions.iter().find(|region| region.name() == AWAY);
     found.context("the region that is away is none of the cluster")
 }
 
 /// Returns the bytes exchanged between the isolated region and all others.
-fn carried_bytes(distance: &Distance) -> anyhow::Result<u64> {
+fn carried_bytes(distance: &EmulatedWan) -> anyhow::Result<u64> {
     others().map(|other| distance.carried_bytes(AWAY, other)).sum()
 }
 
 /// Counts the changes in `one` that `other` lacks.
-fn lacking(one: &VersionVector, other: &VersionVector) -> u64 {
+fn lacking(one: &ReportedVector, other: &ReportedVector) -> u64 {
     let lacking = |(replica, sequence): (&String, &u64)| {
         sequence.saturating_sub(other.get(replica).copied().unwrap_or(0))
     };
@@ -181,22 +181,27 @@ fn lacking(one: &VersionVector, other: &VersionVector) -> u64 {
 mod tests {
     use super::*;
 
-    fn vector(entries: &[(&str, u64)]) -> VersionVector {
+    fn vector(entries: &[(&str, u64)]) -> ReportedVector {
         entries.iter().map(|(replica, sequence)| ((*replica).to_owned(), *sequence)).collect()
     }
 
     #[test]
-    fn what_is_lacking_is_counted_replica_by_replica() {
+    fn missing_changes_are_counted_per_replica() {
         let one = vector(&[("a", 10), ("b", 3)]);
         assert_eq!(lacking(&one, &vector(&[("a", 4), ("c", 9)])), 9);
         assert_eq!(lacking(&one, &vector(&[("a", 11), ("b", 3)])), 0);
     }
 
     #[test]
-    fn the_pace_is_that_from_the_beginning_on() {
-        let [silence, time] = [3, 8].map(Duration::from_secs);
-        let drain =
-            Drain { changes: 1_010_000, silence, rest: 1_000_000, time, carried_bytes: 20 << 20 };
+    fn the_rate_excludes_the_reconnect_time() {
+        let [reconnect_time, time] = [3, 8].map(Duration::from_secs);
+        let drain = Drain {
+            changes: 1_010_000,
+            reconnect_time,
+            rest: 1_000_000,
+            time,
+            carried_bytes: 20 << 20,
+        };
         let table = drain.table().to_string();
         let figures: Vec<_> = table.lines().nth(1).unwrap().split_whitespace().collect();
         assert_eq!(figures, ["eu-west", "1,010,000", "3.0", "8.0", "125,000", "20.0", "21"]);

@@ -13,16 +13,16 @@ use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 
 use crate::arrivals::Arrivals;
-use crate::cluster::Cluster;
-use crate::load::{self, Client, Key, Language, Stamp};
-use crate::report::{Percentiles, Report, Table, Times, Wanted};
+use crate::cluster::BenchCluster;
+use crate::load::{self, KeyNumber, StoreClient, StoreProtocol, WriteNumber};
+use crate::report::{BenchReport, GoalThreshold, LatencyCurve, Percentiles, ReportTable};
 
 /// The concurrent requests per kind and region. Reads have their own clients, so writes never block them.
 const CLIENTS: usize = 64;
 /// Items that the clients of one region write.
 const OWN_KEYS: u32 = 10_000;
 /// The first client number, above those of any [`load::Load`].
-const FIRST_AUTHOR: u32 = 5_000;
+const FIRST_CLIENT: u32 = 5_000;
 /// The factor by which p99 may grow during the drain.
 const GROWTH_MAX: f64 = 2.0;
 
@@ -40,35 +40,35 @@ pub(super) struct Foreground {
     regions: Vec<SocketAddr>,
     /// The time between two requests in one region.
     interval: Duration,
-    stretches: u32,
+    phases: u32,
 }
 
 /// The latencies of one phase in nanoseconds, by region and then by [`KINDS`].
-pub(super) type Stretch = Vec<Histogram<u64>>;
+pub(super) type PhaseLatencies = Vec<Histogram<u64>>;
 
 impl Foreground {
     /// Creates clients that send `per_second` requests over all regions together.
-    pub(super) fn new(cluster: &Cluster, per_second: u32) -> anyhow::Result<Self> {
+    pub(super) fn new(cluster: &BenchCluster, per_second: u32) -> anyhow::Result<Self> {
         let regions: Vec<_> = cluster.regions.iter().map(|region| region.api).collect();
         let interval = Duration::from_secs(1) * u32::try_from(regions.len())? / per_second;
-        Ok(Self { regions, interval, stretches: 0 })
+        Ok(Self { regions, interval, phases: 0 })
     }
 
     /// Runs the clients until `meanwhile` completes and all due requests are answered.
     pub(super) async fn during<T>(
         &mut self,
         meanwhile: impl Future<Output = anyhow::Result<T>>,
-    ) -> anyhow::Result<(Stretch, T)> {
+    ) -> anyhow::Result<(PhaseLatencies, T)> {
         let (mut clients, mut begun) = (JoinSet::new(), Vec::new());
         for (server, region) in self.regions.iter().zip(0..) {
             for (kind, turn) in KINDS.into_iter().zip(0..) {
                 // Reads and writes alternate.
                 let arrivals = (self.interval * 2, self.interval * turn);
-                let author = Author { kind, region, stretch: self.stretches };
-                begun.push(author.begin(*server, arrivals, &mut clients).await?);
+                let group = ClientGroup { kind, region, phase: self.phases };
+                begun.push(group.begin(*server, arrivals, &mut clients).await?);
             }
         }
-        self.stretches += 1;
+        self.phases += 1;
         let done = tokio::select! {
             done = meanwhile => done?,
             ended = clients.join_next() => {
@@ -89,16 +89,16 @@ impl Foreground {
 
 /// The clients of one request kind, region and phase.
 #[derive(Debug, Clone, Copy)]
-struct Author {
+struct ClientGroup {
     kind: Kind,
     region: u32,
-    stretch: u32,
+    phase: u32,
 }
 
 /// The schedule and the latencies that a client group shares.
 type Shared = (Rc<Arrivals>, Rc<RefCell<Histogram<u64>>>);
 
-impl Author {
+impl ClientGroup {
     /// Connects to `server` and sends one request per `interval`, after `offset`.
     async fn begin(
         self,
@@ -108,7 +108,7 @@ impl Author {
     ) -> anyhow::Result<Shared> {
         let mut connections = Vec::new();
         for _ in 0..CLIENTS {
-            connections.push(Client::open(server, &Language::Tombolo).await?);
+            connections.push(StoreClient::open(server, &StoreProtocol::Tombolo).await?);
         }
         let arrivals = Rc::new(Arrivals::start(interval, offset, u64::MAX)?);
         let shared = (arrivals, Rc::new(RefCell::new(load::histogram()?)));
@@ -118,7 +118,11 @@ impl Author {
         Ok(shared)
     }
 
-    async fn run(self, mut client: Client, (arrivals, times_ns): Shared) -> anyhow::Result<()> {
+    async fn run(
+        self,
+        mut client: StoreClient,
+        (arrivals, times_ns): Shared,
+    ) -> anyhow::Result<()> {
         while let Some(arrival) = arrivals.next().await {
             match self.kind {
                 Kind::Read => client.get(read(arrival.nth)?).await?,
@@ -134,42 +138,45 @@ impl Author {
     }
 
     /// Returns the key and the number of the group's `nth` write.
-    fn written(self, nth: u64) -> anyhow::Result<(Key, Stamp)> {
+    fn written(self, nth: u64) -> anyhow::Result<(KeyNumber, WriteNumber)> {
         let place = u32::try_from(nth % u64::from(OWN_KEYS))?;
-        let before = Stamp::before(self.stretch, FIRST_AUTHOR + self.region);
-        Ok((Key(load::KEYS + self.region * OWN_KEYS + place), Stamp(before.0 + nth + 1)))
+        let before = WriteNumber::before(self.phase, FIRST_CLIENT + self.region);
+        Ok((
+            KeyNumber(load::KEYS + self.region * OWN_KEYS + place),
+            WriteNumber(before.0 + nth + 1),
+        ))
     }
 }
 
 /// Picks a preloaded key. Successive picks spread over the table.
-fn read(nth: u64) -> anyhow::Result<Key> {
+fn read(nth: u64) -> anyhow::Result<KeyNumber> {
     /// A prime that does not divide the item count.
     const STEP: u64 = 7_919;
-    Ok(Key(u32::try_from(nth * STEP % u64::from(load::KEYS))?))
+    Ok(KeyNumber(u32::try_from(nth * STEP % u64::from(load::KEYS))?))
 }
 
 /// Adds the latencies of all four phases, and their goal, to `report`.
-pub(super) fn tell(
+pub(super) fn add_to_report(
     regions: &[&str],
-    stretches: &[Stretch; 4],
-    report: &mut Report,
+    phases: &[PhaseLatencies; 4],
+    report: &mut BenchReport,
 ) -> anyhow::Result<()> {
     const NAMES: [&str; 4] = ["before the cut", "cut off", "draining", "level again"];
     let columns =
         NAMES.iter().flat_map(|name| [(format!("{name}: p50"), 2), ("p99".to_owned(), 2)]);
-    let mut table = Table::new("ms", columns);
+    let mut table = ReportTable::new("ms", columns);
     let names = regions.iter().flat_map(|region| ["writes", "reads"].map(|kind| (region, kind)));
     for (place, (region, kind)) in names.enumerate() {
-        let times = stretches.each_ref().map(|stretch| &stretch[place]);
+        let times = phases.each_ref().map(|phase| &phase[place]);
         table.push(format!("{region}, {kind}"), row(times));
     }
     let mut all = Vec::new();
-    for (stretch, name) in stretches.iter().zip(NAMES) {
+    for (phase, name) in phases.iter().zip(NAMES) {
         let mut ns = load::histogram()?;
-        for times in stretch {
+        for times in phase {
             ns.add(times)?;
         }
-        all.push(Times { name: name.to_owned(), ns });
+        all.push(LatencyCurve { name: name.to_owned(), ns });
     }
     let [before, during, draining, after] = all.as_slice() else { bail!("a stretch is missing") };
     table.push("all", row([&before.ns, &during.ns, &draining.ns, &after.ns]));
@@ -181,7 +188,7 @@ pub(super) fn tell(
     report.push("Clients meanwhile", text, table);
     report.push("Clients of all regions, writes and reads", text, all);
     let name = "p99 of clients, draining ÷ the lower one with all links up";
-    report.want(name, Wanted::AtMost(GROWTH_MAX), quotient);
+    report.add_goal(name, GoalThreshold::AtMost(GROWTH_MAX), quotient);
     Ok(())
 }
 
@@ -196,19 +203,19 @@ mod tests {
 
     use super::*;
     use crate::binary;
-    use crate::machine::Circumstances;
+    use crate::machine::RunMetadata;
 
     #[test]
     fn draining_is_held_against_the_better_of_the_times_before_and_after() {
-        let circumstances = Circumstances::now(&binary::of_tests(), Path::new("/"));
+        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
         for (before_ms, after_ms) in [(2, 9), (9, 2)] {
-            let stretches = [before_ms, 1, 5, after_ms].map(|ms: u64| {
+            let phases = [before_ms, 1, 5, after_ms].map(|ms: u64| {
                 let mut times = load::histogram().unwrap();
                 times.record(ms * 1_000_000).unwrap();
                 vec![times.clone(), times]
             });
-            let mut report = Report::new("heal", "", circumstances.clone(), &()).unwrap();
-            tell(&["us-east"], &stretches, &mut report).unwrap();
+            let mut report = BenchReport::new("heal", "", circumstances.clone(), &()).unwrap();
+            add_to_report(&["us-east"], &phases, &mut report).unwrap();
             let found = report.goals[0].figure.unwrap();
             assert!((found - 2.5).abs() < 0.01, "{found}");
         }

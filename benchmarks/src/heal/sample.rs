@@ -4,9 +4,9 @@ use std::fmt;
 
 use anyhow::Context as _;
 
-use crate::cluster::Cluster;
+use crate::cluster::BenchCluster;
 use crate::disk;
-use crate::report::{Report, Table, mebibytes, quotient};
+use crate::report::{BenchReport, ReportTable, mebibytes, quotient};
 
 /// A phase of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) enum Phase {
 
 /// One region's resource use at one moment.
 #[derive(Debug, Clone, Copy)]
-struct Taken {
+struct ResourceUse {
     resident_bytes: u64,
     disk_bytes: u64,
 }
@@ -33,65 +33,66 @@ struct Sample {
     phase: Phase,
     writes: u64,
     /// In the order of the regions.
-    regions: Vec<Taken>,
+    regions: Vec<ResourceUse>,
 }
 
 /// All samples of a run, and their table.
 #[derive(Debug)]
-pub(super) struct Samples {
+pub(super) struct ResourceSamples {
     regions: Vec<&'static str>,
-    looks: Vec<Sample>,
+    samples: Vec<Sample>,
     /// Each region's peak memory per phase, in bytes.
     peaks: Vec<(Phase, Vec<u64>)>,
 }
 
-impl Samples {
+impl ResourceSamples {
     pub(super) fn new(regions: &[&'static str]) -> Self {
-        Self { regions: regions.to_vec(), looks: Vec::new(), peaks: Vec::new() }
+        Self { regions: regions.to_vec(), samples: Vec::new(), peaks: Vec::new() }
     }
 
     /// Resets the memory peaks at the start of a phase.
-    pub(super) fn begin(cluster: &Cluster) -> anyhow::Result<()> {
-        cluster.regions.iter().try_for_each(|region| region.process.forget_peak())
+    pub(super) fn begin(cluster: &BenchCluster) -> anyhow::Result<()> {
+        cluster.regions.iter().try_for_each(|region| region.process.reset_peak())
     }
 
     /// Records the memory peaks at the end of a phase.
-    pub(super) fn end(&mut self, phase: Phase, cluster: &Cluster) -> anyhow::Result<()> {
+    pub(super) fn end(&mut self, phase: Phase, cluster: &BenchCluster) -> anyhow::Result<()> {
         let peaks = cluster.regions.iter().map(|region| region.process.peak_bytes());
         self.peaks.push((phase, peaks.collect::<Result<_, _>>()?));
         Ok(())
     }
 
     /// Samples every region after `writes` writes of the phase.
-    pub(super) fn look(
+    pub(super) fn sample(
         &mut self,
         phase: Phase,
         writes: u64,
-        cluster: &Cluster,
+        cluster: &BenchCluster,
     ) -> anyhow::Result<()> {
-        let take = |region: &crate::cluster::Region| {
+        let take = |region: &crate::cluster::BenchRegion| {
             let resident_bytes = region.process.resident_bytes()?;
             let disk_bytes = disk::used_bytes(&region.data_dir);
             let disk_bytes = disk_bytes.with_context(|| format!("disk of {}", region.name()))?;
-            anyhow::Ok(Taken { resident_bytes, disk_bytes })
+            anyhow::Ok(ResourceUse { resident_bytes, disk_bytes })
         };
         let regions = cluster.regions.iter().map(take).collect::<Result<_, _>>()?;
-        self.looks.push(Sample { phase, writes, regions });
+        self.samples.push(Sample { phase, writes, regions });
         Ok(())
     }
 
-    pub(super) fn tell(&self, report: &mut Report) {
+    pub(super) fn add_to_report(&self, report: &mut BenchReport) {
         report.push("Memory and disk", &self.growth(), self.table());
     }
 
     /// Builds a table of memory and disk in MiB, with a row per sample.
-    fn table(&self) -> Table {
+    fn table(&self) -> ReportTable {
         let columns = |what| self.regions.iter().map(move |region| (format!("{region} {what}"), 0));
         let writes = [("writes".to_owned(), 0)].into_iter();
-        let mut table = Table::new("MiB", writes.chain(columns("RSS")).chain(columns("disk")));
-        for Sample { phase, writes, regions } in &self.looks {
-            let memory = regions.iter().map(|taken| quotient(taken.resident_bytes, 1 << 20));
-            let disk = regions.iter().map(|taken| quotient(taken.disk_bytes, 1 << 20));
+        let mut table =
+            ReportTable::new("MiB", writes.chain(columns("RSS")).chain(columns("disk")));
+        for Sample { phase, writes, regions } in &self.samples {
+            let memory = regions.iter().map(|usage| quotient(usage.resident_bytes, 1 << 20));
+            let disk = regions.iter().map(|usage| quotient(usage.disk_bytes, 1 << 20));
             table.push(
                 phase.to_string(),
                 [quotient(*writes, 1)].into_iter().chain(memory).chain(disk),
@@ -151,16 +152,16 @@ mod tests {
     use super::*;
 
     /// Builds samples of one region in MiB, with peaks that are 50 MiB higher.
-    fn samples(taken: &[(Phase, u64)]) -> Samples {
+    fn samples(usage: &[(Phase, u64)]) -> ResourceSamples {
         let sample = |(phase, mebibytes): &(Phase, u64)| {
-            let taken = Taken { resident_bytes: mebibytes << 20, disk_bytes: 7 << 20 };
-            Sample { phase: *phase, writes: 5, regions: vec![taken] }
+            let usage = ResourceUse { resident_bytes: mebibytes << 20, disk_bytes: 7 << 20 };
+            Sample { phase: *phase, writes: 5, regions: vec![usage] }
         };
         let peak = |(phase, mebibytes): &(Phase, u64)| (*phase, vec![(mebibytes + 50) << 20]);
-        Samples {
+        ResourceSamples {
             regions: vec!["us-east"],
-            looks: taken.iter().map(sample).collect(),
-            peaks: taken.iter().map(peak).collect(),
+            samples: usage.iter().map(sample).collect(),
+            peaks: usage.iter().map(peak).collect(),
         }
     }
 

@@ -11,7 +11,7 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// The outline of a complete response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Frame {
+pub(super) struct ResponseOutline {
     /// The status code.
     pub(super) status: u16,
     /// The length of the status line, the headers and the empty line after them.
@@ -19,7 +19,7 @@ pub(super) struct Frame {
 }
 
 /// Parses the one response in `received`. Returns `None` while it is incomplete.
-pub(super) fn parse(received: &[u8]) -> anyhow::Result<Option<Frame>> {
+pub(super) fn parse(received: &[u8]) -> anyhow::Result<Option<ResponseOutline>> {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
     let mut head = Response::new(&mut headers);
     let Status::Complete(head_bytes) = head.parse(received).context("not HTTP/1.1")? else {
@@ -33,7 +33,8 @@ pub(super) fn parse(received: &[u8]) -> anyhow::Result<Option<Frame>> {
     let body_bytes: usize = length.and_then(|text| text.parse().ok()).context("no valid length")?;
     ensure!(body_bytes <= BODY_BYTES_MAX, "the body exceeds {BODY_BYTES_MAX} bytes");
     ensure!(received.len() <= head_bytes + body_bytes, "bytes follow the response");
-    Ok((received.len() == head_bytes + body_bytes).then_some(Frame { status, head_bytes }))
+    Ok((received.len() == head_bytes + body_bytes)
+        .then_some(ResponseOutline { status, head_bytes }))
 }
 
 /// Returns the value of a header of a complete response.
@@ -67,7 +68,7 @@ mod tests {
                 assert_eq!(parse(&response[..bytes]).unwrap(), None, "{bytes}");
             }
             let head_bytes = response.len() - body.len();
-            assert_eq!(parse(&response).unwrap(), Some(Frame { status, head_bytes }));
+            assert_eq!(parse(&response).unwrap(), Some(ResponseOutline { status, head_bytes }));
             assert_eq!(header(&response, "etag"), Some("a"));
         }
     }

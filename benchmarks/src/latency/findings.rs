@@ -1,6 +1,6 @@
 //! Collects a run's latencies by data type, consistency level, region and link.
 
-mod telling;
+mod sections;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,14 +8,14 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 
 use super::level::Level;
-use super::observers::Seen;
+use super::observers::WriteObservation;
 use super::subject::SUBJECTS;
-use super::writer::Written;
+use super::writer::TimedWrite;
 use crate::{cluster, load};
 
 /// All times, in nanoseconds.
 #[derive(Debug)]
-pub(super) struct Findings {
+pub(super) struct LatencyResults {
     regions: Vec<String>,
     /// The time from a write's due time to its acknowledgement, by subject.
     writes: Vec<Histogram<u64>>,
@@ -58,7 +58,7 @@ struct Wait {
     times: Histogram<u64>,
 }
 
-impl Findings {
+impl LatencyResults {
     pub(super) fn new(regions: &[&str]) -> anyhow::Result<Self> {
         let histograms = |count| (0..count).map(|_| load::histogram()).collect::<Result<_, _>>();
         let mut links = Vec::new();
@@ -111,7 +111,7 @@ impl Findings {
     }
 
     /// Records an acknowledged write.
-    pub(super) fn wrote(&mut self, written: &Written) {
+    pub(super) fn record_write(&mut self, written: &TimedWrite) {
         let took = written.at - written.intended;
         if written.regions_min > 1 {
             let is_it = |wait: &&mut Wait| {
@@ -125,14 +125,21 @@ impl Findings {
     }
 
     /// Records an observation of a write.
-    pub(super) fn saw(&mut self, written: &Written, level: Level, seen: Seen) {
+    pub(super) fn record_read(
+        &mut self,
+        written: &TimedWrite,
+        level: Level,
+        seen: WriteObservation,
+    ) {
         match seen {
-            Seen::ByAuthor { took } => record(&mut self.own_reads[level as usize], took),
-            Seen::AtOnce { took, is_shown } => {
-                record(&mut self.at_once, took);
-                self.at_once_shown += u64::from(is_shown);
+            WriteObservation::ByAuthor { took } => {
+                record(&mut self.own_reads[level as usize], took);
             }
-            Seen::There { to, since } => {
+            WriteObservation::AtOnce { took, is_visible } => {
+                record(&mut self.at_once, took);
+                self.at_once_shown += u64::from(is_visible);
+            }
+            WriteObservation::Remote { to, since } => {
                 let Some(link) = self.link(written.from, to) else { return };
                 record(&mut link.times, since);
                 // Jitter can make a write faster than the mean delay.
@@ -144,7 +151,7 @@ impl Findings {
     }
 
     /// Records a network probe.
-    pub(super) fn carried(&mut self, from: usize, to: usize, took: Duration) {
+    pub(super) fn record_probe(&mut self, from: usize, to: usize, took: Duration) {
         if let Some(link) = self.link(from, to) {
             record(&mut link.bytes, took);
         }
@@ -168,12 +175,12 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::latency::writer::Written;
+    use crate::latency::writer::TimedWrite;
 
     /// Builds the first region's first write, acknowledged `ms` after it was due.
-    fn written(ms: u64, regions_min: usize) -> Written {
+    fn written(ms: u64, regions_min: usize) -> TimedWrite {
         let intended = Instant::now();
-        Written {
+        TimedWrite {
             from: 0,
             nth: 0,
             regions_min,
@@ -186,39 +193,39 @@ mod tests {
     }
 
     #[test]
-    fn what_is_readable_elsewhere_is_told_beside_the_distance() {
-        let mut findings = Findings::new(&["us-east", "eu-west"]).unwrap();
+    fn visibility_is_reported_beyond_the_one_way_delay() {
+        let mut findings = LatencyResults::new(&["us-east", "eu-west"]).unwrap();
         let since = Duration::from_micros(35_254 + 2_000);
-        let seen = Seen::There { to: 1, since };
-        findings.saw(&written(1, 1), Level::Session, seen);
-        findings.carried(0, 1, Duration::from_micros(35_254 + 100));
+        let seen = WriteObservation::Remote { to: 1, since };
+        findings.record_read(&written(1, 1), Level::Session, seen);
+        findings.record_probe(0, 1, Duration::from_micros(35_254 + 100));
         let link = findings.link(0, 1).unwrap();
         let beyond = [&link.times, &link.bytes].map(|times| link.beyond_ms(times));
         for (found, expected) in beyond.into_iter().flatten().zip([2.0, 2.0, 0.1, 0.1]) {
             assert!((found - expected).abs() < 0.05, "{found} {expected}");
         }
-        assert!(link.holds());
-        assert!(!findings.link(1, 0).unwrap().holds(), "nothing was measured");
+        assert!(link.meets_goal());
+        assert!(!findings.link(1, 0).unwrap().meets_goal(), "nothing was measured");
     }
 
     #[test]
-    fn what_is_told_is_of_all_rounds() {
+    fn results_include_all_rounds() {
         let regions = ["us-east", "eu-west"];
-        let [mut all, mut round] = [(); 2].map(|()| Findings::new(&regions).unwrap());
+        let [mut all, mut round] = [(); 2].map(|()| LatencyResults::new(&regions).unwrap());
         let since = Duration::from_millis(50);
         for (regions_min, seen) in [
-            (1, Seen::ByAuthor { took: since }),
-            (1, Seen::There { to: 1, since }),
-            (2, Seen::AtOnce { took: since, is_shown: true }),
+            (1, WriteObservation::ByAuthor { took: since }),
+            (1, WriteObservation::Remote { to: 1, since }),
+            (2, WriteObservation::AtOnce { took: since, is_visible: true }),
         ] {
-            round.wrote(&written(1, regions_min));
-            round.saw(&written(1, 1), Level::Session, seen);
+            round.record_write(&written(1, regions_min));
+            round.record_read(&written(1, 1), Level::Session, seen);
         }
-        round.carried(0, 1, since);
+        round.record_probe(0, 1, since);
         // Each count comes from a separate histogram.
-        let counts = |findings: &Findings| {
+        let counts = |findings: &LatencyResults| {
             let of = |times: &[Histogram<u64>]| times.iter().map(Histogram::len).sum::<u64>();
-            let Findings { writes, writes_in, own_reads, beyond, beyond_at, .. } = findings;
+            let LatencyResults { writes, writes_in, own_reads, beyond, beyond_at, .. } = findings;
             let [link, ..] = &*findings.links else { panic!("there are links") };
             let single = [&findings.waits[0].times, &link.times, &link.bytes, &findings.at_once];
             let groups = [writes, writes_in, own_reads, beyond, beyond_at].map(|times| of(times));
@@ -232,10 +239,10 @@ mod tests {
 
     #[test]
     fn writes_that_wait_for_other_regions_are_not_counted_among_the_others() {
-        let mut findings = Findings::new(&["us-east", "eu-west", "ap-southeast"]).unwrap();
-        findings.wrote(&written(1, 1));
-        findings.wrote(&written(80, 2));
-        findings.wrote(&written(250, 3));
+        let mut findings = LatencyResults::new(&["us-east", "eu-west", "ap-southeast"]).unwrap();
+        findings.record_write(&written(1, 1));
+        findings.record_write(&written(80, 2));
+        findings.record_write(&written(250, 3));
         assert_eq!(findings.writes[0].len(), 1);
         let waits = findings.waits.iter().filter(|wait| wait.from == 0);
         let waits: Vec<_> = waits

@@ -3,7 +3,7 @@
 use super::site::Site;
 
 /// Each feature's name, and a request that is refused without the feature.
-const ASKED: [(&str, &str, &str, Option<&str>); 8] = [
+const FEATURES: [(&str, &str, &str, Option<&str>); 8] = [
     ("bounded counters", "PUT", "/v1/tables/asked", Some(r#"{"type":"bounded_counter"}"#)),
     ("documents", "PUT", "/v1/tables/asked", Some(r#"{"type":"document"}"#)),
     ("texts", "PUT", "/v1/tables/asked", Some(r#"{"type":"text"}"#)),
@@ -25,10 +25,10 @@ const ASKED: [(&str, &str, &str, Option<&str>); 8] = [
 ];
 
 /// Describes the features that `site` refuses, and those that it supports but that are not measured.
-pub(super) async fn tell(site: &Site) -> anyhow::Result<String> {
+pub(super) async fn describe(site: &Site) -> anyhow::Result<String> {
     let (mut refused, mut unmeasured) = (Vec::new(), Vec::new());
-    for (name, method, path, body) in ASKED {
-        let reply = site.ask(method, path, body).await?;
+    for (name, method, path, body) in FEATURES {
+        let reply = site.send(method, path, body).await?;
         match reply.body["code"].as_str() {
             Some(code) if reply.status == 422 => refused.push(format!("{name} ({code})")),
             _ => unmeasured.push(name.to_owned()),
@@ -36,7 +36,8 @@ pub(super) async fn tell(site: &Site) -> anyhow::Result<String> {
     }
     let refused = ("This version refuses", refused);
     let unmeasured = ("It has and this benchmark does not measure", unmeasured);
-    let told = [refused, unmeasured].into_iter().filter(|(_, names)| !names.is_empty());
-    let told: Vec<_> = told.map(|(what, names)| format!("{what}: {}.", names.join(", "))).collect();
-    Ok(told.join("\n"))
+    let lines = [refused, unmeasured].into_iter().filter(|(_, names)| !names.is_empty());
+    let lines: Vec<_> =
+        lines.map(|(what, names)| format!("{what}: {}.", names.join(", "))).collect();
+    Ok(lines.join("\n"))
 }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::level::Level;
 use super::site::Site;
-use super::writer::Written;
+use super::writer::TimedWrite;
 use crate::cluster;
 
 /// A read is sent this long before the earliest arrival, to allow for timer resolution.
@@ -25,14 +25,14 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// An observation of a write.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Seen {
+pub(super) enum WriteObservation {
     /// Its author has read it in the region of the write.
     ByAuthor {
         /// Time to the answer.
         took: Duration,
     },
     /// The write is visible in another region.
-    There {
+    Remote {
         /// The index of that region.
         to: usize,
         /// The time since the acknowledgement.
@@ -43,32 +43,32 @@ pub(super) enum Seen {
         /// Time to the answer.
         took: Duration,
         /// True if the write was visible.
-        is_shown: bool,
+        is_visible: bool,
     },
 }
 
 /// A callback that receives each observation.
-type Tell = dyn Fn(&Written, Level, Seen);
+type OnObservation = dyn Fn(&TimedWrite, Level, WriteObservation);
 
 /// The readers in all regions.
 pub(super) struct Observers {
     sites: Vec<Rc<Site>>,
     reads: RefCell<JoinSet<anyhow::Result<()>>>,
-    tell: Box<Tell>,
+    on_observation: Box<OnObservation>,
 }
 
 impl Observers {
     /// Creates observers that pass each observation to `tell`.
     pub(super) fn new(
         sites: &[Rc<Site>],
-        tell: impl Fn(&Written, Level, Seen) + 'static,
+        on_observation: impl Fn(&TimedWrite, Level, WriteObservation) + 'static,
     ) -> Rc<Self> {
         let (sites, reads) = (sites.to_vec(), RefCell::default());
-        Rc::new(Self { sites, reads, tell: Box::new(tell) })
+        Rc::new(Self { sites, reads, on_observation: Box::new(on_observation) })
     }
 
     /// Reads a write at `level`, first in its own region and then in the regions `there`.
-    pub(super) fn follow(self: &Rc<Self>, written: Written, level: Level, there: Vec<usize>) {
+    pub(super) fn follow(self: &Rc<Self>, written: TimedWrite, level: Level, there: Vec<usize>) {
         let observers = Rc::clone(self);
         let follow = async move { observers.read(written, level, there).await };
         self.reads.borrow_mut().spawn_local(follow);
@@ -85,18 +85,22 @@ impl Observers {
 
     async fn read(
         self: Rc<Self>,
-        mut written: Written,
+        mut written: TimedWrite,
         level: Level,
         there: Vec<usize>,
     ) -> anyhow::Result<()> {
         // This read enters the session, so `monotonic_reads` requires it elsewhere.
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         let path = level.read(&written.operation.path, &written.session);
-        let reply = self.sites[written.from].ask("GET", &path, None).await?.done()?;
+        let reply = self.sites[written.from].send("GET", &path, None).await?.require_success()?;
         if reply.body["value"] != written.operation.value {
             bail!("acknowledged and not there: {path} is {}", reply.body);
         }
-        (self.tell)(&written, level, Seen::ByAuthor { took: reply.at - asked });
+        (self.on_observation)(
+            &written,
+            level,
+            WriteObservation::ByAuthor { took: reply.at - sent_at },
+        );
         written.session = reply.session;
 
         let written = Rc::new(written);
@@ -112,23 +116,27 @@ impl Observers {
 
     async fn read_there(
         self: Rc<Self>,
-        written: Rc<Written>,
+        written: Rc<TimedWrite>,
         level: Level,
         to: usize,
     ) -> anyhow::Result<()> {
         let (from, site) = (&self.sites[written.from], &self.sites[to]);
         let path = level.read(&written.operation.path, &written.session);
         if level == Level::Eventual {
-            let asked = Instant::now();
-            let reply = site.ask("GET", &path, None).await?;
-            let is_shown = reply.body["value"] == written.operation.value;
-            (self.tell)(&written, level, Seen::AtOnce { took: reply.at - asked, is_shown });
+            let sent_at = Instant::now();
+            let reply = site.send("GET", &path, None).await?;
+            let is_visible = reply.body["value"] == written.operation.value;
+            (self.on_observation)(
+                &written,
+                level,
+                WriteObservation::AtOnce { took: reply.at - sent_at, is_visible },
+            );
             return Ok(());
         }
         let arrives_after = cluster::one_way_min(&from.name, &site.name)?;
         sleep_until(written.at + arrives_after.saturating_sub(EARLY)).await;
         loop {
-            let reply = site.ask("GET", &path, None).await?;
+            let reply = site.send("GET", &path, None).await?;
             let is_from_there = reply.served_by.as_deref() == Some(&*site.name);
             match reply.status {
                 200 if is_from_there => {
@@ -136,7 +144,7 @@ impl Observers {
                         bail!("promised and not shown in {}: {path} is {}", site.name, reply.body);
                     }
                     let since = reply.at - written.at;
-                    (self.tell)(&written, level, Seen::There { to, since });
+                    (self.on_observation)(&written, level, WriteObservation::Remote { to, since });
                     return Ok(());
                 }
                 // The wait timed out, and the read was forwarded or refused.

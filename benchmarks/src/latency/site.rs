@@ -7,19 +7,19 @@ use anyhow::{Context as _, bail};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::http::{self, Connection};
+use crate::http::{self, KeepAliveConnection};
 
 /// A connection pool for one region.
 #[derive(Debug)]
 pub(super) struct Site {
     pub(super) name: String,
     api: SocketAddr,
-    idle: RefCell<Vec<Connection>>,
+    idle: RefCell<Vec<KeepAliveConnection>>,
 }
 
 /// A region's response.
 #[derive(Debug)]
-pub(super) struct Reply {
+pub(super) struct SiteResponse {
     /// The arrival time.
     pub(super) at: Instant,
     pub(super) status: u16,
@@ -36,22 +36,22 @@ impl Site {
     }
 
     /// Sends a request and returns its response, of any status.
-    pub(super) async fn ask(
+    pub(super) async fn send(
         &self,
         method: &str,
         path: &str,
         body: Option<&str>,
-    ) -> anyhow::Result<Reply> {
+    ) -> anyhow::Result<SiteResponse> {
         let idle = self.idle.borrow_mut().pop();
         let mut connection = match idle {
             Some(connection) => connection,
-            None => Connection::open(self.api).await?,
+            None => KeepAliveConnection::open(self.api).await?,
         };
         let request = http::request(self.api, method, path, body);
         let answer = connection.exchange(request.as_bytes()).await;
         let answer = answer.with_context(|| format!("{method} {path} in {}", self.name))?;
         let at = Instant::now();
-        let reply = Reply {
+        let reply = SiteResponse {
             at,
             status: answer.status(),
             served_by: answer.header("tombolo-served-by").map(str::to_owned),
@@ -63,9 +63,9 @@ impl Site {
     }
 }
 
-impl Reply {
+impl SiteResponse {
     /// Fails with the body unless the status is 2xx.
-    pub(super) fn done(self) -> anyhow::Result<Self> {
+    pub(super) fn require_success(self) -> anyhow::Result<Self> {
         match self.status {
             200..300 => Ok(self),
             status => bail!("refused with {status}: {}", self.body),

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use crate::load::{self, Stamp};
+use crate::load::{self, WriteNumber};
 
 /// A data type under a resolver; each has a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ enum DataType {
 
 /// A write request, without its server.
 #[derive(Debug, Clone)]
-pub(super) struct Operation {
+pub(super) struct SubjectWrite {
     pub(super) method: &'static str,
     pub(super) path: String,
     pub(super) body: String,
@@ -32,19 +32,19 @@ pub(super) struct Operation {
 }
 
 pub(super) const SUBJECTS: [Subject; 10] = [
-    of(DataType::Register, "last_write_wins"),
-    of(DataType::Register, "first_write_wins"),
-    of(DataType::Register, "siblings"),
-    of(DataType::Register, "max"),
-    of(DataType::Register, "min"),
-    of(DataType::Counter, "merge"),
-    of(DataType::Set, "add_wins"),
-    of(DataType::Set, "remove_wins"),
-    of(DataType::Flag, "enable_wins"),
-    of(DataType::Flag, "disable_wins"),
+    subject(DataType::Register, "last_write_wins"),
+    subject(DataType::Register, "first_write_wins"),
+    subject(DataType::Register, "siblings"),
+    subject(DataType::Register, "max"),
+    subject(DataType::Register, "min"),
+    subject(DataType::Counter, "merge"),
+    subject(DataType::Set, "add_wins"),
+    subject(DataType::Set, "remove_wins"),
+    subject(DataType::Flag, "enable_wins"),
+    subject(DataType::Flag, "disable_wins"),
 ];
 
-const fn of(data_type: DataType, resolver: &'static str) -> Subject {
+const fn subject(data_type: DataType, resolver: &'static str) -> Subject {
     Subject { data_type, resolver }
 }
 
@@ -65,10 +65,10 @@ impl Subject {
     }
 
     /// Builds the `nth` write of `region`, counted from 1.
-    pub(super) fn write(self, region: &str, nth: u64) -> Operation {
+    pub(super) fn write(self, region: &str, nth: u64) -> SubjectWrite {
         let (method, body, value) = match self.data_type {
             DataType::Register => {
-                let body = load::value(Stamp(nth));
+                let body = load::value(WriteNumber(nth));
                 let value = serde_json::from_str(&body).unwrap_or_default();
                 ("PUT", body, value)
             }
@@ -77,7 +77,7 @@ impl Subject {
             DataType::Flag => ("PATCH", json!({"enable": true}).to_string(), json!(true)),
         };
         let path = format!("{}/items/{region}-{nth}", self.table());
-        Operation { method, path, body, value }
+        SubjectWrite { method, path, body, value }
     }
 
     fn type_name(self) -> &'static str {

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::site::Site;
-use super::subject::{Operation, SUBJECTS};
+use super::subject::{SUBJECTS, SubjectWrite};
 use crate::arrivals::Arrivals;
 
 /// The concurrent writes per region. Only a stall needs more, and their queueing time counts.
@@ -15,7 +15,7 @@ const CLIENTS: usize = 64;
 
 /// The rate and duration of a load.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Pace {
+pub(super) struct WriteSchedule {
     /// Writes a second, of all regions together.
     pub(super) per_second: u32,
     pub(super) time: Duration,
@@ -27,7 +27,7 @@ pub(super) struct Pace {
 
 /// An acknowledged write.
 #[derive(Debug)]
-pub(super) struct Written {
+pub(super) struct TimedWrite {
     /// The index of its region.
     pub(super) from: usize,
     /// Its number in this load and region, from 0.
@@ -36,7 +36,7 @@ pub(super) struct Written {
     pub(super) regions_min: usize,
     /// Its index in [`SUBJECTS`].
     pub(super) subject: usize,
-    pub(super) operation: Operation,
+    pub(super) operation: SubjectWrite,
     /// The intended send time.
     pub(super) intended: Instant,
     /// The time of the acknowledgement.
@@ -45,7 +45,7 @@ pub(super) struct Written {
     pub(super) session: String,
 }
 
-impl Pace {
+impl WriteSchedule {
     /// Returns the time between two writes in one region.
     fn interval(self, regions: u32) -> Duration {
         Duration::from_secs(1) * regions / self.per_second
@@ -55,8 +55,8 @@ impl Pace {
 /// Writes to all `sites`, rotating the subjects. Returns when all writes are acknowledged or one fails.
 pub(super) async fn write(
     sites: &[Rc<Site>],
-    pace: Pace,
-    acknowledged: Rc<dyn Fn(Written)>,
+    pace: WriteSchedule,
+    acknowledged: Rc<dyn Fn(TimedWrite)>,
 ) -> anyhow::Result<()> {
     let regions = u32::try_from(sites.len())?;
     let interval = pace.interval(regions);
@@ -91,7 +91,7 @@ struct Client {
     site: Rc<Site>,
     arrivals: Rc<Arrivals>,
     after: u64,
-    acknowledged: Rc<dyn Fn(Written)>,
+    acknowledged: Rc<dyn Fn(TimedWrite)>,
 }
 
 impl Client {
@@ -101,14 +101,14 @@ impl Client {
             let subject = usize::try_from(nth)? % SUBJECTS.len();
             let operation = SUBJECTS[subject].write(&self.site.name, self.after + nth + 1);
             let regions_min = (self.regions_min)(nth, self.regions);
-            let Operation { method, path, body, .. } = &operation;
+            let SubjectWrite { method, path, body, .. } = &operation;
             let path = match regions_min {
                 1 => path,
                 w => &format!("{path}?w={w}&timeout_ms=60000"),
             };
-            let reply = self.site.ask(method, path, Some(body)).await?.done()?;
+            let reply = self.site.send(method, path, Some(body)).await?.require_success()?;
             let (at, session) = (reply.at, reply.session);
-            (self.acknowledged)(Written {
+            (self.acknowledged)(TimedWrite {
                 from,
                 nth,
                 regions_min,

@@ -8,15 +8,15 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use super::dialect::{Answer, Dialect};
-use super::{Key, Language, Stamp, value_read};
+use super::dialect::{Dialect, StoreReply};
+use super::{KeyNumber, StoreProtocol, WriteNumber, parsed_value};
 
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// One connection to a store. It is unusable after an error or a cancellation.
-pub(crate) struct Client {
+pub(crate) struct StoreClient {
     stream: TcpStream,
     dialect: Box<dyn Dialect>,
     received: Vec<u8>,
@@ -27,53 +27,53 @@ pub(crate) struct Client {
 /// The server closed the connection or exited.
 #[derive(Debug, thiserror::Error)]
 #[error("the connection was lost")]
-pub(super) struct Lost;
+pub(super) struct StoreDisconnected;
 
-impl Client {
+impl StoreClient {
     /// Connects with `TCP_NODELAY` and performs the handshake.
-    pub(crate) async fn open(server: SocketAddr, language: &Language) -> anyhow::Result<Self> {
-        Self::greet(server, language.dialect(server)?).await
+    pub(crate) async fn open(server: SocketAddr, protocol: &StoreProtocol) -> anyhow::Result<Self> {
+        Self::connect(server, protocol.dialect(server)?).await
     }
 
     /// Connects with the given dialect's handshake.
-    pub(super) async fn greet(
+    pub(super) async fn connect(
         server: SocketAddr,
         mut dialect: Box<dyn Dialect>,
     ) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(server).await;
         let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
         stream.set_nodelay(true)?;
-        let greetings = dialect.greetings();
+        let handshake = dialect.handshake();
         let received = Vec::with_capacity(RECEIVE_BYTES);
         let mut client = Self { stream, dialect, received, answer_bytes: 0 };
-        for greeting in greetings {
-            client.stream.write_all(&greeting).await.context("cannot send a greeting")?;
-            client.hear().await?;
+        for message in handshake {
+            client.stream.write_all(&message).await.context("cannot send a greeting")?;
+            client.receive().await?;
         }
         Ok(client)
     }
 
     /// Writes an item. Returns once the store has acknowledged it.
-    pub(crate) async fn put(&mut self, key: Key, stamp: Stamp) -> anyhow::Result<()> {
+    pub(crate) async fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> anyhow::Result<()> {
         let request = self.dialect.put(key, stamp);
-        self.stream.write_all(request).await.context(Lost)?;
-        if !self.hear().await?.is_done {
+        self.stream.write_all(request).await.context(StoreDisconnected)?;
+        if !self.receive().await?.is_done {
             bail!("{key} was not written: {}", String::from_utf8_lossy(&self.received));
         }
         Ok(())
     }
 
     /// Reads an item. Fails if it is missing.
-    pub(crate) async fn get(&mut self, key: Key) -> anyhow::Result<()> {
-        if !self.ask(key).await?.is_done {
+    pub(crate) async fn get(&mut self, key: KeyNumber) -> anyhow::Result<()> {
+        if !self.read(key).await?.is_done {
             bail!("{key} is not there: {}", String::from_utf8_lossy(&self.received));
         }
         Ok(())
     }
 
     /// Returns an item's value, if it exists.
-    pub(crate) async fn value(&mut self, key: Key) -> anyhow::Result<Option<Value>> {
-        let answer = self.ask(key).await?;
+    pub(crate) async fn value(&mut self, key: KeyNumber) -> anyhow::Result<Option<Value>> {
+        let answer = self.read(key).await?;
         if !answer.is_done {
             return Ok(None);
         }
@@ -81,31 +81,35 @@ impl Client {
     }
 
     /// Fails unless every write reads back as acknowledged.
-    pub(crate) async fn read_back(&mut self, written: &[(Key, Stamp)]) -> anyhow::Result<()> {
+    pub(crate) async fn read_back(
+        &mut self,
+        written: &[(KeyNumber, WriteNumber)],
+    ) -> anyhow::Result<()> {
         for (key, stamp) in written {
             let shown = self.value(*key).await?;
-            if shown != Some(value_read(*stamp)?) {
+            if shown != Some(parsed_value(*stamp)?) {
                 bail!("acknowledged and not there: {key} is {shown:?}, {stamp:?} was written");
             }
         }
         Ok(())
     }
 
-    async fn ask(&mut self, key: Key) -> anyhow::Result<Answer> {
+    async fn read(&mut self, key: KeyNumber) -> anyhow::Result<StoreReply> {
         let request = self.dialect.get(key);
-        self.stream.write_all(request).await.context(Lost)?;
-        self.hear().await
+        self.stream.write_all(request).await.context(StoreDisconnected)?;
+        self.receive().await
     }
 
     /// Receives the next complete response.
-    async fn hear(&mut self) -> anyhow::Result<Answer> {
+    async fn receive(&mut self) -> anyhow::Result<StoreReply> {
         self.received.drain(..self.answer_bytes);
         self.answer_bytes = 0;
         loop {
             let bytes = self.stream.read_buf(&mut self.received).await;
-            if bytes.context(Lost)? == 0 {
+            if bytes.context(StoreDisconnected)? == 0 {
                 let text = String::from_utf8_lossy(&self.received);
-                return Err(anyhow!("closed in the middle of an answer: {text:?}").context(Lost));
+                return Err(anyhow!("closed in the middle of an answer: {text:?}")
+                    .context(StoreDisconnected));
             }
             if let Some(answer) = self.dialect.answer(&self.received)? {
                 self.answer_bytes = answer.bytes;
@@ -118,7 +122,7 @@ impl Client {
     }
 }
 
-impl fmt::Debug for Client {
+impl fmt::Debug for StoreClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Client").field("stream", &self.stream).finish_non_exhaustive()
     }
@@ -147,12 +151,12 @@ mod tests {
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
-            let mut client = Client::open(server, &Language::Redis).await.unwrap();
-            client.put(Key(1), Stamp(1)).await.unwrap();
-            let value = client.value(Key(1)).await.unwrap();
+            let mut client = StoreClient::open(server, &StoreProtocol::Redis).await.unwrap();
+            client.put(KeyNumber(1), WriteNumber(1)).await.unwrap();
+            let value = client.value(KeyNumber(1)).await.unwrap();
             assert_eq!(value, Some(serde_json::json!({ "n": 1 })));
-            assert_eq!(client.value(Key(2)).await.unwrap(), None);
-            let refusal = client.put(Key(1), Stamp(2)).await.unwrap_err();
+            assert_eq!(client.value(KeyNumber(2)).await.unwrap(), None);
+            let refusal = client.put(KeyNumber(1), WriteNumber(2)).await.unwrap_err();
             assert_eq!(refusal.to_string(), "a request was refused: -ERR no");
         });
         serving.join().unwrap();

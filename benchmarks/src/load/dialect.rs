@@ -15,25 +15,25 @@ use std::net::SocketAddr;
 
 use serde_json::Value;
 
-use super::{Key, Stamp};
+use super::{KeyNumber, WriteNumber};
 pub(crate) use couch::{DATABASE_PATH, Revisions};
 
 /// The client side of a protocol on one connection, without pipelining.
 pub(super) trait Dialect: fmt::Debug {
     /// Returns the handshake messages. Each is answered before the next is sent.
-    fn greetings(&mut self) -> Vec<Vec<u8>> {
+    fn handshake(&mut self) -> Vec<Vec<u8>> {
         Vec::new()
     }
 
     /// Returns the request that writes [`value`](super::value) `stamp` to item `key`.
-    fn put(&mut self, key: Key, stamp: Stamp) -> &[u8];
+    fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8];
 
     /// Returns the request that reads item `key`.
-    fn get(&mut self, key: Key) -> &[u8];
+    fn get(&mut self, key: KeyNumber) -> &[u8];
 
     /// Parses the first response in `received`. Returns `None` if it is incomplete, and fails if it is
     /// malformed or a refusal.
-    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>>;
+    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>>;
 
     /// Extracts the value from the response to a successful read.
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value>;
@@ -41,7 +41,7 @@ pub(super) trait Dialect: fmt::Debug {
 
 /// The outline of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct StoreReply {
     /// The response's length. Later bytes belong to the next response.
     pub(super) bytes: usize,
     /// False if the item is missing.
@@ -50,7 +50,7 @@ pub(super) struct Answer {
 
 /// A store's protocol.
 #[derive(Debug, Clone)]
-pub(crate) enum Language {
+pub(crate) enum StoreProtocol {
     /// Tombolo's REST API.
     Tombolo,
     /// RESP 2: SET and GET.
@@ -63,7 +63,7 @@ pub(crate) enum Language {
     Couch(Revisions),
 }
 
-impl Language {
+impl StoreProtocol {
     /// Creates the dialect for a connection to `server`.
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
         Ok(match self {

@@ -22,21 +22,21 @@ const STAMP_DIGITS: usize = 16;
 
 /// The number of an item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Key(pub(crate) u32);
+pub(crate) struct KeyNumber(pub(crate) u32);
 
 /// The number of a write, unique within a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Stamp(pub(crate) u64);
+pub(crate) struct WriteNumber(pub(crate) u64);
 
 /// The most writes per client and load that a write number has digits for.
 const WRITES_MAX: u64 = 100_000_000;
 /// The most clients per load, for the same reason.
 const CLIENTS_MAX: u64 = 10_000;
 
-impl Stamp {
+impl WriteNumber {
     /// Returns the number before a client's first write in a load.
-    pub(crate) fn before(turn: u32, client: u32) -> Self {
-        Self((u64::from(turn) * CLIENTS_MAX + u64::from(client)) * WRITES_MAX)
+    pub(crate) fn before(trial: u32, client: u32) -> Self {
+        Self((u64::from(trial) * CLIENTS_MAX + u64::from(client)) * WRITES_MAX)
     }
 
     pub(crate) fn next(self) -> Self {
@@ -44,20 +44,20 @@ impl Stamp {
     }
 }
 
-impl fmt::Display for Key {
+impl fmt::Display for KeyNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "k{:0KEY_DIGITS$}", self.0)
     }
 }
 
 /// Returns the value of write `stamp`: a JSON object of [`VALUE_BYTES`].
-pub(crate) fn value(stamp: Stamp) -> String {
+pub(crate) fn value(stamp: WriteNumber) -> String {
     const TEXT: &str = "the quick brown fox jumps over the lazy dog and runs off";
     format!("{{\"text\":\"{TEXT}\",\"stamp\":\"{:0STAMP_DIGITS$}\",\"n\":1}}", stamp.0)
 }
 
 /// Returns the value of write `stamp`, parsed.
-pub(crate) fn value_read(stamp: Stamp) -> anyhow::Result<Value> {
+pub(crate) fn parsed_value(stamp: WriteNumber) -> anyhow::Result<Value> {
     serde_json::from_str(&value(stamp)).context("a value of the load is not JSON")
 }
 
@@ -70,18 +70,18 @@ pub(super) struct Template {
 }
 
 impl Template {
-    /// Takes a request encoded for [`Key`] 0 and, if it writes, [`Stamp`] 0.
+    /// Takes a request encoded for [`KeyNumber`] 0 and, if it writes, [`WriteNumber`] 0.
     pub(super) fn new(bytes: impl Into<Vec<u8>>) -> Self {
         let bytes = bytes.into();
         let place_of =
             |text: &str| bytes.windows(text.len()).position(|part| part == text.as_bytes());
-        let key_at = place_of(&Key(0).to_string()).map_or(0, |at| at + 1);
+        let key_at = place_of(&KeyNumber(0).to_string()).map_or(0, |at| at + 1);
         let stamp_at = place_of(&zeros(STAMP_DIGITS));
         Self { bytes, key_at, stamp_at }
     }
 
     /// Patches the request and returns it.
-    pub(super) fn aimed(&mut self, key: Key, stamp: Stamp) -> &[u8] {
+    pub(super) fn patch(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         write_digits(&mut self.bytes[self.key_at..][..KEY_DIGITS], key.0.into());
         if let Some(at) = self.stamp_at {
             write_digits(&mut self.bytes[at..][..STAMP_DIGITS], stamp.0);
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn every_value_is_json_of_the_stated_length() {
         for stamp in [0, 9_999_999_999_999_999] {
-            let value = value(Stamp(stamp));
+            let value = value(WriteNumber(stamp));
             assert_eq!(value.len(), VALUE_BYTES);
             serde_json::from_str::<Value>(&value).unwrap();
         }
@@ -117,11 +117,11 @@ mod tests {
     #[test]
     fn a_patched_request_is_the_one_written_out() {
         let written_out = |key, stamp| format!("PUT {key} HTTP\r\n\r\n{}", value(stamp));
-        let mut put = Template::new(written_out(Key(0), Stamp(0)));
-        let (key, stamp) = (Key(90_417), Stamp(12_000_300_000_045));
-        put.aimed(Key(KEYS_MAX - 1), Stamp(u64::MAX));
-        assert_eq!(put.aimed(key, stamp), written_out(key, stamp).as_bytes());
+        let mut put = Template::new(written_out(KeyNumber(0), WriteNumber(0)));
+        let (key, stamp) = (KeyNumber(90_417), WriteNumber(12_000_300_000_045));
+        put.patch(KeyNumber(KEYS_MAX - 1), WriteNumber(u64::MAX));
+        assert_eq!(put.patch(key, stamp), written_out(key, stamp).as_bytes());
         let mut get = Template::new("GET k0000000");
-        assert_eq!(get.aimed(key, stamp), b"GET k0090417");
+        assert_eq!(get.patch(key, stamp), b"GET k0090417");
     }
 }

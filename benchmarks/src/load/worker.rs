@@ -8,14 +8,14 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
-use super::client::Lost;
-use super::{Client, Extent, Key, Load, Stamp, Work};
+use super::client::StoreDisconnected;
+use super::{KeyNumber, Load, LoadLength, StoreClient, Work, WriteNumber};
 
 /// The number of recent writes that a worker keeps for reading back.
 const REMEMBERED: usize = 8;
 /// The measured window, which all workers of a load share.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Span {
+pub(super) struct MeasuredWindow {
     /// Requests answered from here on are measured.
     pub(super) measured_from: Instant,
     end: End,
@@ -28,17 +28,17 @@ enum End {
     WithServer,
 }
 
-impl Span {
-    pub(super) fn starting(now: Instant, extent: Extent) -> Self {
+impl MeasuredWindow {
+    pub(super) fn starting(now: Instant, extent: LoadLength) -> Self {
         match extent {
-            Extent::Time { warm_up, measured } => {
+            LoadLength::Time { warm_up, measured } => {
                 let measured_from = now + warm_up;
                 Self { measured_from, end: End::At(measured_from + measured) }
             }
-            Extent::Requests(requests) => {
+            LoadLength::Requests(requests) => {
                 Self { measured_from: now, end: End::AfterRequestsOfAll(requests) }
             }
-            Extent::UntilKilled { .. } => Self { measured_from: now, end: End::WithServer },
+            LoadLength::UntilKilled { .. } => Self { measured_from: now, end: End::WithServer },
         }
     }
 }
@@ -46,26 +46,26 @@ impl Span {
 /// One client.
 #[derive(Debug)]
 pub(super) struct Worker {
-    client: Client,
+    client: StoreClient,
     work: Work,
     share: Share,
-    draw: Draw,
-    stamp: Stamp,
-    span: Span,
+    random: SplitMix,
+    stamp: WriteNumber,
+    span: MeasuredWindow,
     requests_max: u64,
     latency_ns: Rc<RefCell<Histogram<u64>>>,
-    written: VecDeque<(Key, Stamp)>,
+    written: VecDeque<(KeyNumber, WriteNumber)>,
 }
 
 /// The results of one worker.
 #[derive(Debug)]
-pub(super) struct Done {
+pub(super) struct WorkerResults {
     /// The client, still connected.
-    pub(super) client: Client,
+    pub(super) client: StoreClient,
     /// Requests answered.
     pub(super) answered: u64,
     /// The latest write of each recently written item.
-    pub(super) written: Vec<(Key, Stamp)>,
+    pub(super) written: Vec<(KeyNumber, WriteNumber)>,
 }
 
 impl Worker {
@@ -73,13 +73,13 @@ impl Worker {
     pub(super) fn new(
         load: &Load,
         index: u32,
-        client: Client,
-        span: Span,
+        client: StoreClient,
+        span: MeasuredWindow,
         latency_ns: &Rc<RefCell<Histogram<u64>>>,
     ) -> Self {
         let own = Share { first: index, of: load.connections, keys: load.keys };
         let share = if load.work == Work::Get { Share { first: 0, of: 1, ..own } } else { own };
-        let stamp = Stamp::before(load.turn, index);
+        let stamp = WriteNumber::before(load.trial, index);
         let requests_max = match span.end {
             End::At(_) | End::WithServer => u64::MAX,
             End::AfterRequestsOfAll(requests) => own.part_of(requests),
@@ -88,7 +88,7 @@ impl Worker {
             client,
             work: load.work,
             share,
-            draw: Draw(stamp.0),
+            random: SplitMix(stamp.0),
             stamp,
             span,
             requests_max,
@@ -98,7 +98,7 @@ impl Worker {
     }
 
     /// Sends requests until the load ends, and waits for the last response.
-    pub(super) async fn run(mut self) -> anyhow::Result<Done> {
+    pub(super) async fn run(mut self) -> anyhow::Result<WorkerResults> {
         let mut answered = 0;
         let mut sent_at = Instant::now();
         while answered < self.requests_max && !self.span.is_over(sent_at) {
@@ -108,7 +108,7 @@ impl Worker {
                 Work::Get => self.client.get(key).await,
             };
             if let Err(error) = done {
-                self.part_with_server(error, key)?;
+                self.handle_disconnect(error, key)?;
                 break;
             }
             let answered_at = Instant::now();
@@ -122,28 +122,28 @@ impl Worker {
             }
             sent_at = answered_at;
         }
-        Ok(Done { client: self.client, answered, written: self.written.into() })
+        Ok(WorkerResults { client: self.client, answered, written: self.written.into() })
     }
 
     /// Returns `error` unless it is the expected disconnect. The value of `key` is then unknown.
-    fn part_with_server(&mut self, error: anyhow::Error, key: Key) -> anyhow::Result<()> {
-        if !matches!(self.span.end, End::WithServer) || !error.is::<Lost>() {
+    fn handle_disconnect(&mut self, error: anyhow::Error, key: KeyNumber) -> anyhow::Result<()> {
+        if !matches!(self.span.end, End::WithServer) || !error.is::<StoreDisconnected>() {
             return Err(error);
         }
         self.written.retain(|(written, _)| *written != key);
         Ok(())
     }
 
-    fn next(&mut self, answered: u64) -> (Key, Stamp) {
+    fn next(&mut self, answered: u64) -> (KeyNumber, WriteNumber) {
         let key = match self.work {
             Work::Fill { written } => self.share.key(self.share.part_of(written.into()) + answered),
-            Work::Put | Work::Get => self.share.key(self.draw.next()),
+            Work::Put | Work::Get => self.share.key(self.random.next()),
         };
         self.stamp = self.stamp.next();
         (key, self.stamp)
     }
 
-    fn remember(&mut self, key: Key, stamp: Stamp) {
+    fn remember(&mut self, key: KeyNumber, stamp: WriteNumber) {
         self.written.retain(|(written, _)| *written != key);
         if self.written.len() == REMEMBERED {
             self.written.pop_front();
@@ -152,7 +152,7 @@ impl Worker {
     }
 }
 
-impl Span {
+impl MeasuredWindow {
     fn is_over(&self, now: Instant) -> bool {
         matches!(self.end, End::At(end) if now >= end)
     }
@@ -173,10 +173,10 @@ struct Share {
 
 impl Share {
     /// Returns a key of this share. Numbers wrap around.
-    fn key(self, number: u64) -> Key {
+    fn key(self, number: u64) -> KeyNumber {
         let count = u64::from((self.keys - self.first).div_ceil(self.of));
         let place = u32::try_from(number % count).unwrap_or_default();
-        Key(self.first + self.of * place)
+        KeyNumber(self.first + self.of * place)
     }
 
     /// Returns this worker's part of `requests`.
@@ -187,9 +187,9 @@ impl Share {
 
 /// `SplitMix64` (Steele, Lea, Flood 2014): the same order in every run.
 #[derive(Debug)]
-struct Draw(u64);
+struct SplitMix(u64);
 
-impl Draw {
+impl SplitMix {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -211,7 +211,7 @@ mod tests {
 
     use tokio::task::LocalSet;
 
-    use super::super::{KEYS, Language};
+    use super::super::{KEYS, StoreProtocol};
     use super::*;
 
     #[test]
@@ -225,7 +225,7 @@ mod tests {
                 }
             }
             assert_eq!(keys.len(), 100_000);
-            assert_eq!(keys.last(), Some(&Key(99_999)));
+            assert_eq!(keys.last(), Some(&KeyNumber(99_999)));
         }
     }
 
@@ -254,30 +254,31 @@ mod tests {
     }
 
     #[test]
-    fn the_draw_is_that_of_the_paper() {
-        let mut draw = Draw(1_234_567);
+    fn the_generator_matches_the_reference() {
+        let mut random = SplitMix(1_234_567);
         assert_eq!(
-            [draw.next(), draw.next()],
+            [random.next(), random.next()],
             [6_457_827_717_110_365_317, 3_203_168_211_198_807_973]
         );
     }
 
     #[test]
-    fn only_what_is_answered_between_warm_up_and_end_is_measured() {
+    fn only_responses_in_the_window_are_measured() {
         let (now, second) = (Instant::now(), Duration::from_secs(1));
-        let span = Span::starting(now, Extent::Time { warm_up: second, measured: second });
+        let span =
+            MeasuredWindow::starting(now, LoadLength::Time { warm_up: second, measured: second });
         let measured =
             [0, 999, 1_000, 1_999, 2_000].map(|ms| span.measures(now + Duration::from_millis(ms)));
         assert_eq!(measured, [false, false, true, true, false]);
-        let counted = Span::starting(now, Extent::Requests(1));
+        let counted = MeasuredWindow::starting(now, LoadLength::Requests(1));
         assert!(counted.measures(now) && !counted.is_over(now + 1_000 * second));
     }
 
     #[test]
     fn only_a_load_that_lasts_until_the_server_is_killed_ends_well_with_it() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let until_killed = Extent::UntilKilled { after: Duration::ZERO };
-        for (extent, is_expected) in [(until_killed, true), (Extent::Requests(9), false)] {
+        let until_killed = LoadLength::UntilKilled { after: Duration::ZERO };
+        for (extent, is_expected) in [(until_killed, true), (LoadLength::Requests(9), false)] {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
             let server = listener.local_addr().unwrap();
             let serving = thread::spawn(move || {
@@ -293,17 +294,17 @@ mod tests {
                 server,
                 connections: 1,
                 keys: 2,
-                turn: 0,
+                trial: 0,
                 work: Work::Fill { written: 0 },
                 extent,
             };
-            let ended = LocalSet::new().block_on(&runtime, load.run_in(&Language::Redis));
+            let ended = LocalSet::new().block_on(&runtime, load.run_in(&StoreProtocol::Redis));
             serving.join().unwrap();
             match ended {
                 Ok(outcome) => {
                     assert!(is_expected, "{extent:?}");
                     assert_eq!(outcome.answered, 2);
-                    assert_eq!(outcome.written, [(Key(1), Stamp(2))]);
+                    assert_eq!(outcome.written, [(KeyNumber(1), WriteNumber(2))]);
                 }
                 Err(error) => assert!(!is_expected, "{extent:?}: {error:#}"),
             }

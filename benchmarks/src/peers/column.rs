@@ -3,28 +3,31 @@
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
 
-use super::copying::Copying;
-use super::store::Store;
-use super::turn::Turn;
+use super::replication::ReplicationCost;
+use super::store::ComparedStore;
+use super::trial::StoreTrial;
 use crate::load::{self, Work};
-use crate::report::{Cell, Percentiles, Report, Table, Times, Wanted, median, quotient};
+use crate::report::{
+    BenchReport, GoalThreshold, LatencyCurve, Percentiles, ReportCell, ReportTable, median,
+    quotient,
+};
 use Better::{Less, More, Neither};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Kind {
+pub(super) struct TrialKind {
     pub(super) work: Work,
     pub(super) connections: u32,
 }
 
 /// The trials that every store runs, in order.
-pub(super) const KINDS: [Kind; 4] = [
-    Kind { work: Work::Put, connections: 64 },
-    Kind { work: Work::Get, connections: 64 },
-    Kind { work: Work::Put, connections: 1 },
-    Kind { work: Work::Get, connections: 1 },
+pub(super) const KINDS: [TrialKind; 4] = [
+    TrialKind { work: Work::Put, connections: 64 },
+    TrialKind { work: Work::Get, connections: 64 },
+    TrialKind { work: Work::Put, connections: 1 },
+    TrialKind { work: Work::Get, connections: 1 },
 ];
 
-impl Kind {
+impl TrialKind {
     /// Returns the label in tables.
     pub(super) fn title(self) -> String {
         let work = if self.work == Work::Get { "reads" } else { "writes" };
@@ -37,69 +40,73 @@ impl Kind {
 
 /// One store's results.
 #[derive(Debug)]
-pub(super) struct Column {
-    pub(super) store: Store,
+pub(super) struct StoreResults {
+    pub(super) store: ComparedStore,
     /// The trials by kind and round.
-    pub(super) turns: [Vec<Turn>; KINDS.len()],
-    pub(super) copying: Option<Copying>,
+    pub(super) trials: [Vec<StoreTrial>; KINDS.len()],
+    pub(super) replication: Option<ReplicationCost>,
 }
 
-impl Column {
-    pub(super) fn new(store: Store) -> Self {
-        Self { store, turns: Default::default(), copying: None }
+impl StoreResults {
+    pub(super) fn new(store: ComparedStore) -> Self {
+        Self { store, trials: Default::default(), replication: None }
     }
 
     /// Returns the median of a figure over the rounds.
-    fn middle(&self, kind: usize, figure: fn(&Turn) -> f64) -> Option<f64> {
-        let turns = self.turns.get(kind).filter(|turns| !turns.is_empty())?;
-        Some(median(turns.iter().map(figure)))
+    fn median_of(&self, kind: usize, figure: fn(&StoreTrial) -> f64) -> Option<f64> {
+        let trials = self.trials.get(kind).filter(|trials| !trials.is_empty())?;
+        Some(median(trials.iter().map(figure)))
     }
 
     /// Returns a figure's ratio to that of `other` per round, since both then ran under the same conditions.
-    fn ratios(&self, other: &Self, kind: usize, figure: fn(&Turn) -> f64) -> Vec<f64> {
-        let pairs = self.turns[kind].iter().zip(&other.turns[kind]);
+    fn ratios(&self, other: &Self, kind: usize, figure: fn(&StoreTrial) -> f64) -> Vec<f64> {
+        let pairs = self.trials[kind].iter().zip(&other.trials[kind]);
         pairs.map(|(ours, theirs)| figure(ours) / figure(theirs).max(f64::EPSILON)).collect()
     }
 
     /// Returns every trial as JSON.
     pub(super) fn rounds(&self) -> Value {
-        let turn = |turn: &Turn| {
+        let trial = |trial: &StoreTrial| {
             json!({
-                "per_second": turn.per_second,
-                "latency": Percentiles::of_ns(&turn.latency_ns),
-                "cpu_s_for_100000": turn.cpu_s,
-                "load_cpu_s_for_100000": turn.load_cpu_s,
-                "resident_bytes": turn.resident_bytes,
+                "per_second": trial.per_second,
+                "latency": Percentiles::of_ns(&trial.latency_ns),
+                "cpu_s_for_100000": trial.cpu_s,
+                "load_cpu_s_for_100000": trial.load_cpu_s,
+                "resident_bytes": trial.resident_bytes,
             })
         };
         let kinds = KINDS
             .iter()
-            .zip(&self.turns)
-            .map(|(kind, turns)| (kind.title(), turns.iter().map(turn).collect()));
+            .zip(&self.trials)
+            .map(|(kind, trials)| (kind.title(), trials.iter().map(trial).collect()));
         json!({ "store": self.store.title(), "turns": kinds.collect::<serde_json::Map<_, _>>() })
     }
 }
 
 /// Merges all rounds of one kind into a latency curve per store.
-pub(super) fn times(columns: &[Column], kind: usize) -> anyhow::Result<Vec<Times>> {
-    let all = |column: &Column| {
-        let ns = column.turns[kind].iter().try_fold(load::histogram()?, |mut all, turn| {
-            all.add(&turn.latency_ns)?;
+pub(super) fn times(columns: &[StoreResults], kind: usize) -> anyhow::Result<Vec<LatencyCurve>> {
+    let all = |column: &StoreResults| {
+        let ns = column.trials[kind].iter().try_fold(load::histogram()?, |mut all, trial| {
+            all.add(&trial.latency_ns)?;
             anyhow::Ok::<Histogram<u64>>(all)
         })?;
-        Ok(Times { name: column.store.title().to_owned(), ns })
+        Ok(LatencyCurve { name: column.store.title().to_owned(), ns })
     };
     columns.iter().map(all).collect()
 }
 
 /// Adds the goals of Tombolo, the first column, against the `asked` stores. Goals against a store that failed
 /// to start stay unmeasured.
-pub(super) fn want(asked: &[Store], columns: &[Column], report: &mut Report) {
+pub(super) fn add_goals(
+    asked: &[ComparedStore],
+    columns: &[StoreResults],
+    report: &mut BenchReport,
+) {
     for store in asked {
         let least = match store {
-            Store::Redis => 0.75,
-            Store::Postgres => 1.5,
-            Store::Pouchdb => 10.0,
+            ComparedStore::Redis => 0.75,
+            ComparedStore::Postgres => 1.5,
+            ComparedStore::Pouchdb => 10.0,
             _ => continue,
         };
         let pair = columns.first().zip(columns.iter().find(|column| column.store == *store));
@@ -108,12 +115,12 @@ pub(super) fn want(asked: &[Store], columns: &[Column], report: &mut Report) {
         };
         let [many, _, lone, _] = KINDS;
         let name = format!("{}: /s ÷ {}", many.title(), store.title());
-        let wanted = Wanted::AtLeast(least);
-        report.want_of_rounds(&name, wanted, &ratios(0, |turn| turn.per_second));
-        if *store == Store::Redis {
+        let wanted = GoalThreshold::AtLeast(least);
+        report.add_median_goal(&name, wanted, &ratios(0, |trial| trial.per_second));
+        if *store == ComparedStore::Redis {
             let name = format!("{}: p50 ÷ that of {}", lone.title(), store.title());
-            let wanted = Wanted::AtMost(1.3);
-            report.want_of_rounds(&name, wanted, &ratios(2, |turn| ms(&turn.latency_ns, 0.5)));
+            let wanted = GoalThreshold::AtMost(1.3);
+            report.add_median_goal(&name, wanted, &ratios(2, |trial| ms(&trial.latency_ns, 0.5)));
         }
     }
 }
@@ -128,41 +135,47 @@ enum Better {
 
 /// Builds a table with a row per figure and a column per store, Tombolo first. The last column names the
 /// stores that beat it.
-pub(super) fn table(columns: &[Column]) -> Table {
+pub(super) fn table(columns: &[StoreResults]) -> ReportTable {
     let titles = columns.iter().map(|column| column.store.title());
-    let mut table = Table::new("", titles.chain(["better than Tombolo"]).map(|title| (title, 0)));
+    let mut table =
+        ReportTable::new("", titles.chain(["better than Tombolo"]).map(|title| (title, 0)));
     let Some(first) = columns.first() else { return table };
-    let mut add = |name: &str, decimals, better, figure: &dyn Fn(&Column) -> Option<f64>| {
+    let mut add = |name: &str, decimals, better, figure: &dyn Fn(&StoreResults) -> Option<f64>| {
         let figures: Vec<Option<f64>> = columns.iter().map(figure).collect();
         let winners = columns
             .iter()
             .zip(&figures)
             .filter(|(_, theirs)| is_better(better, **theirs, figures[0]));
         let winners: Vec<&str> = winners.map(|(column, _)| column.store.title()).collect();
-        let cells = figures.iter().map(|figure| figure.map_or("–".into(), Cell::Figure));
+        let cells = figures.iter().map(|figure| figure.map_or("–".into(), ReportCell::Figure));
         table.push_with(name, decimals, cells.chain([winners.join(", ").as_str().into()]));
     };
     for (index, kind) in KINDS.into_iter().enumerate() {
-        let of = |figure: fn(&Turn) -> f64| move |column: &Column| column.middle(index, figure);
-        add(&format!("{}: /s", kind.title()), 0, More, &of(|turn| turn.per_second));
+        let of = |figure: fn(&StoreTrial) -> f64| {
+            move |column: &StoreResults| column.median_of(index, figure)
+        };
+        add(&format!("{}: /s", kind.title()), 0, More, &of(|trial| trial.per_second));
         add("  Tombolo ÷ it", 2, Neither, &|column| {
-            let ratios = first.ratios(column, index, |turn| turn.per_second);
+            let ratios = first.ratios(column, index, |trial| trial.per_second);
             (!ratios.is_empty()).then(|| median(ratios))
         });
-        add("  p50 ms", 3, Less, &of(|turn| ms(&turn.latency_ns, 0.5)));
-        add("  p99 ms", 3, Less, &of(|turn| ms(&turn.latency_ns, 0.99)));
+        add("  p50 ms", 3, Less, &of(|trial| ms(&trial.latency_ns, 0.5)));
+        add("  p99 ms", 3, Less, &of(|trial| ms(&trial.latency_ns, 0.99)));
         if kind.connections > 1 {
-            add("  cpu s for 100,000", 1, Less, &of(|turn| turn.cpu_s));
-            add("  cpu s of the load", 1, Neither, &of(|turn| turn.load_cpu_s));
+            add("  cpu s for 100,000", 1, Less, &of(|trial| trial.cpu_s));
+            add("  cpu s of the load", 1, Neither, &of(|trial| trial.load_cpu_s));
         }
     }
-    let memory = |column: &Column| column.middle(0, |turn| quotient(turn.resident_bytes, 1 << 20));
+    let memory = |column: &StoreResults| {
+        column.median_of(0, |trial| quotient(trial.resident_bytes, 1 << 20))
+    };
     add("memory MiB", 0, Less, &memory);
-    let of =
-        |figure: fn(&Copying) -> f64| move |column: &Column| column.copying.as_ref().map(figure);
-    add("write to copy: p50 ms", 3, Less, &of(|copying| ms(&copying.lag_ns, 0.5)));
-    add("  p99 ms", 3, Less, &of(|copying| ms(&copying.lag_ns, 0.99)));
-    add("  bytes for each", 0, Less, &of(|copying| copying.bytes_per_write));
+    let of = |figure: fn(&ReplicationCost) -> f64| {
+        move |column: &StoreResults| column.replication.as_ref().map(figure)
+    };
+    add("write to copy: p50 ms", 3, Less, &of(|replication| ms(&replication.lag_ns, 0.5)));
+    add("  p99 ms", 3, Less, &of(|replication| ms(&replication.lag_ns, 0.99)));
+    add("  bytes for each", 0, Less, &of(|replication| replication.bytes_per_write));
     table
 }
 
@@ -185,26 +198,29 @@ mod tests {
 
     use super::*;
     use crate::binary;
-    use crate::machine::Circumstances;
+    use crate::machine::RunMetadata;
 
-    fn column(store: Store, per_second: &[f64], p50_us: u64) -> Column {
+    fn column(store: ComparedStore, per_second: &[f64], p50_us: u64) -> StoreResults {
         let mut latency_ns = load::histogram().unwrap();
         latency_ns.record(1_000 * p50_us).unwrap();
-        let turn = |per_second: &f64| Turn {
+        let trial = |per_second: &f64| StoreTrial {
             per_second: *per_second,
             latency_ns: latency_ns.clone(),
             cpu_s: 1.0,
             load_cpu_s: 2.0,
             resident_bytes: 3 << 20,
         };
-        let turns = per_second.iter().map(turn).collect();
-        Column { turns: [turns, Vec::new(), Vec::new(), Vec::new()], ..Column::new(store) }
+        let trials = per_second.iter().map(trial).collect();
+        StoreResults {
+            trials: [trials, Vec::new(), Vec::new(), Vec::new()],
+            ..StoreResults::new(store)
+        }
     }
 
     #[test]
-    fn who_is_better_than_tombolo_is_named_and_what_was_not_seen_is_a_dash() {
-        let ours = column(Store::Tombolo, &[1_000.0, 10.0, 3_000.0], 200);
-        let theirs = column(Store::Redis, &[2_000.0, 20.0, 4_000.0], 300);
+    fn better_stores_are_named_and_missing_figures_are_dashes() {
+        let ours = column(ComparedStore::Tombolo, &[1_000.0, 10.0, 3_000.0], 200);
+        let theirs = column(ComparedStore::Redis, &[2_000.0, 20.0, 4_000.0], 300);
         let table = table(&[ours, theirs]).to_string();
         let row = |start: &str| {
             let row = table.lines().find(|row| row.starts_with(start)).unwrap();
@@ -218,10 +234,17 @@ mod tests {
 
     #[test]
     fn a_store_that_was_asked_for_and_is_not_there_leaves_its_goals_unmeasured() {
-        let columns = [column(Store::Tombolo, &[30.0], 1), column(Store::Postgres, &[10.0], 1)];
-        let circumstances = Circumstances::now(&binary::of_tests(), Path::new("/"));
-        let mut report = Report::new("peers", "", circumstances, &()).unwrap();
-        want(&[Store::Postgres, Store::Pouchdb, Store::Etcd], &columns, &mut report);
+        let columns = [
+            column(ComparedStore::Tombolo, &[30.0], 1),
+            column(ComparedStore::Postgres, &[10.0], 1),
+        ];
+        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
+        let mut report = BenchReport::new("peers", "", circumstances, &()).unwrap();
+        add_goals(
+            &[ComparedStore::Postgres, ComparedStore::Pouchdb, ComparedStore::Etcd],
+            &columns,
+            &mut report,
+        );
         let found: Vec<_> =
             report.goals.iter().map(|goal| (&*goal.name, goal.figure.map(f64::round))).collect();
         assert_eq!(

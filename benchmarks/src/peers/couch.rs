@@ -8,12 +8,12 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
 
-use super::installed::Installed;
-use super::running::{Relay, Running};
-use crate::cluster::{Process, free_address};
+use super::installed::StorePrograms;
+use super::running::{CountingRelay, RunningStore};
+use crate::cluster::{ServerProcess, free_address};
 use crate::http;
-use crate::load::{DATABASE_PATH, Key, Language, Revisions, Stamp, value};
-use crate::tether::{Session, Tether};
+use crate::load::{DATABASE_PATH, KeyNumber, Revisions, StoreProtocol, WriteNumber, value};
+use crate::tether::{ChildOptions, ProcessSession};
 
 /// The item count. Preloading as many as the other stores have would take too long.
 pub(super) const DOCUMENTS: u32 = 10_000;
@@ -28,44 +28,51 @@ pub(super) fn version() -> anyhow::Result<String> {
 }
 
 /// Starts one preloaded server.
-pub(super) async fn alone(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
-    let (server, process) = start(installed, &folder.join("couch"), Session::Own).await?;
-    let language = Language::Couch(fill(server).await?);
-    Ok(Running { server, language, processes: vec![process], copy: None })
+pub(super) async fn alone(
+    installed: &StorePrograms,
+    folder: &Path,
+) -> anyhow::Result<RunningStore> {
+    let (server, process) = start(installed, &folder.join("couch"), ProcessSession::Own).await?;
+    let protocol = StoreProtocol::Couch(fill(server).await?);
+    Ok(RunningStore { server, protocol, processes: vec![process], replica: None })
 }
 
 /// Starts a preloaded server and a continuous replica.
-pub(super) async fn replicated(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
-    let (server, source) = start(installed, &folder.join("source"), Session::Shared).await?;
-    let (replica, target) = start(installed, &folder.join("target"), Session::Shared).await?;
-    let language = Language::Couch(fill(server).await?);
-    let relay = Relay::start(&[("source", server)])?;
+pub(super) async fn replicated(
+    installed: &StorePrograms,
+    folder: &Path,
+) -> anyhow::Result<RunningStore> {
+    let (server, source) = start(installed, &folder.join("source"), ProcessSession::Shared).await?;
+    let (replica, target) =
+        start(installed, &folder.join("target"), ProcessSession::Shared).await?;
+    let protocol = StoreProtocol::Couch(fill(server).await?);
+    let relay = CountingRelay::start(&[("source", server)])?;
     let replication = json!({
         "source": format!("http://{}{DATABASE_PATH}", relay.address("source")?),
         "target": format!("http://{replica}{DATABASE_PATH}"),
         "continuous": true,
     });
     http::call(replica, "POST", "/_replicate", Some(&replication.to_string())).await?;
-    Ok(Running {
+    Ok(RunningStore {
         server,
-        language,
+        protocol,
         processes: vec![target, source],
-        copy: Some(relay.into_copy(replica, 1)),
+        replica: Some(relay.into_replica(replica, 1)),
     })
 }
 
 async fn start(
-    installed: &Installed,
+    installed: &StorePrograms,
     folder: &Path,
-    session: Session,
-) -> anyhow::Result<(SocketAddr, Process)> {
+    session: ProcessSession,
+) -> anyhow::Result<(SocketAddr, ServerProcess)> {
     fs::create_dir(folder)?;
     let server = free_address()?;
     fs::write(folder.join("config.json"), r#"{"log":{"level":"error"}}"#)?;
-    let mut command = installed.command("pouchdb-server", folder, Tether::kill(session))?;
+    let mut command = installed.command("pouchdb-server", folder, ChildOptions::kill(session))?;
     command.args(["--host", &server.ip().to_string(), "--port", &server.port().to_string()]);
     command.args(["--dir", "data", "--config", "config.json", "--no-stdout-logs"]);
-    let mut process = Process::start("pouchdb-server", &mut command, folder.join("output"))?;
+    let mut process = ServerProcess::start("pouchdb-server", &mut command, folder.join("output"))?;
     process.wait_ready(server, "/").await?;
     http::call(server, "PUT", DATABASE_PATH, None).await?;
     Ok((server, process))
@@ -77,8 +84,8 @@ async fn fill(server: SocketAddr) -> anyhow::Result<Revisions> {
     let mut revisions = BTreeMap::new();
     for first in (0..DOCUMENTS).step_by(BULK as usize) {
         let documents = (first..first + BULK).map(|key| {
-            let mut document: Value = serde_json::from_str(&value(Stamp(0)))?;
-            document["_id"] = Key(key).to_string().into();
+            let mut document: Value = serde_json::from_str(&value(WriteNumber(0)))?;
+            document["_id"] = KeyNumber(key).to_string().into();
             anyhow::Ok(document)
         });
         let documents = json!({ "docs": documents.collect::<Result<Vec<_>, _>>()? });

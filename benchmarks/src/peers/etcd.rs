@@ -8,20 +8,20 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
 
-use super::installed::Installed;
-use super::running::{Relay, Running, ask};
-use crate::cluster::{Process, free_address};
+use super::installed::StorePrograms;
+use super::running::{CountingRelay, RunningStore, check_ready};
+use crate::cluster::{ServerProcess, free_address};
 use crate::http;
-use crate::load::Language;
-use crate::tether::{Session, Tether};
+use crate::load::StoreProtocol;
+use crate::tether::{ChildOptions, ProcessSession};
 
 const MEMBERS: [&str; 3] = ["one", "two", "three"];
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(30);
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The route between members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Links {
+pub(super) enum EtcdLinks {
     Direct,
     /// Traffic passes a relay that counts bytes.
     Counted,
@@ -29,36 +29,41 @@ pub(super) enum Links {
 
 /// Starts the members and directs writes to the leader.
 pub(super) async fn start(
-    installed: &Installed,
+    installed: &StorePrograms,
     folder: &Path,
-    links: Links,
-) -> anyhow::Result<Running> {
+    links: EtcdLinks,
+) -> anyhow::Result<RunningStore> {
     let mut places = Vec::new();
     for member in MEMBERS {
         places.push((member, free_address()?));
     }
-    let relay = (links == Links::Counted).then(|| Relay::start(&places)).transpose()?;
+    let relay = (links == EtcdLinks::Counted).then(|| CountingRelay::start(&places)).transpose()?;
     let mut members = Vec::new();
     for (name, listens) in places {
-        let found = relay.as_ref().map_or(Ok(listens), |relay| relay.address(name))?;
-        members.push(Member { name, listens, found, client: free_address()? });
+        let advertised = relay.as_ref().map_or(Ok(listens), |relay| relay.address(name))?;
+        members.push(Member { name, listens, advertised, client: free_address()? });
     }
-    let cluster: Vec<String> =
-        members.iter().map(|member| format!("{}=http://{}", member.name, member.found)).collect();
-    let session = if links == Links::Direct { Session::Own } else { Session::Shared };
+    let cluster: Vec<String> = members
+        .iter()
+        .map(|member| format!("{}=http://{}", member.name, member.advertised))
+        .collect();
+    let session =
+        if links == EtcdLinks::Direct { ProcessSession::Own } else { ProcessSession::Shared };
     let mut processes = Vec::new();
     for member in &members {
         processes.push(member.start(installed, folder, &cluster.join(","), session)?);
     }
     for (process, member) in processes.iter_mut().zip(&members) {
-        process.wait_answer(async || ask(member.client, &Language::Etcd).await).await?;
+        process
+            .wait_answer(async || check_ready(member.client, &StoreProtocol::Etcd).await)
+            .await?;
     }
     let server = leader(&members).await?;
     let other = members.iter().map(|member| member.client).find(|client| *client != server);
     let other = other.context("there are three members")?;
     let copies = MEMBERS.len() as u64 - 1;
-    let copy = relay.map(|relay| relay.into_copy(other, copies));
-    Ok(Running { server, language: Language::Etcd, processes, copy })
+    let replica = relay.map(|relay| relay.into_replica(other, copies));
+    Ok(RunningStore { server, protocol: StoreProtocol::Etcd, processes, replica })
 }
 
 struct Member {
@@ -66,29 +71,29 @@ struct Member {
     /// The listen address for peers.
     listens: SocketAddr,
     /// The address advertised to peers.
-    found: SocketAddr,
+    advertised: SocketAddr,
     client: SocketAddr,
 }
 
 impl Member {
     fn start(
         &self,
-        installed: &Installed,
+        installed: &StorePrograms,
         folder: &Path,
         cluster: &str,
-        session: Session,
-    ) -> anyhow::Result<Process> {
+        session: ProcessSession,
+    ) -> anyhow::Result<ServerProcess> {
         let folder = folder.join(self.name);
         fs::create_dir(&folder)?;
-        let mut command = installed.command("etcd", &folder, Tether::kill(session))?;
+        let mut command = installed.command("etcd", &folder, ChildOptions::kill(session))?;
         let url = |address| format!("http://{address}");
         command.args(["--name", self.name, "--data-dir", "data", "--log-level", "error"]);
         command.args(["--logger", "zap", "--initial-cluster", cluster]);
         command.args(["--listen-client-urls", &url(self.client)]);
         command.args(["--advertise-client-urls", &url(self.client)]);
         command.args(["--listen-peer-urls", &url(self.listens)]);
-        command.args(["--initial-advertise-peer-urls", &url(self.found)]);
-        Process::start(format!("etcd {}", self.name), &mut command, folder.join("log"))
+        command.args(["--initial-advertise-peer-urls", &url(self.advertised)]);
+        ServerProcess::start(format!("etcd {}", self.name), &mut command, folder.join("log"))
     }
 }
 
@@ -105,6 +110,6 @@ async fn leader(members: &[Member]) -> anyhow::Result<SocketAddr> {
             }
         }
         ensure!(started.elapsed() < ELECTION_TIME_MAX, "no member of etcd leads");
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

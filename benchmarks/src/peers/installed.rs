@@ -6,15 +6,15 @@ use std::process::Command;
 use anyhow::{Context as _, bail};
 
 use crate::binary::{target_dir, workspace};
-use crate::tether::Tether;
+use crate::tether::ChildOptions;
 
 /// The folder of the installed programs.
 #[derive(Debug)]
-pub(super) struct Installed {
+pub(super) struct StorePrograms {
     folder: PathBuf,
 }
 
-impl Installed {
+impl StorePrograms {
     /// Runs the install script, which is quick if nothing is missing.
     pub(super) fn fetch() -> anyhow::Result<Self> {
         let folder = target_dir()?.join("peers");
@@ -48,7 +48,7 @@ impl Installed {
         &self,
         program: &str,
         folder: &Path,
-        tether: Tether,
+        tether: ChildOptions,
     ) -> anyhow::Result<Command> {
         let mut command = tether.command(&self.program(program)?)?;
         command.current_dir(folder);

@@ -8,11 +8,11 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use rustix::process::{Signal, getuid};
 
-use super::installed::Installed;
-use super::running::{Relay, Running, ask};
-use crate::cluster::{Process, free_address};
-use crate::load::{Language, postgres};
-use crate::tether::{Session, Tether};
+use super::installed::StorePrograms;
+use super::running::{CountingRelay, RunningStore, check_ready};
+use crate::cluster::{ServerProcess, free_address};
+use crate::load::{StoreProtocol, postgres};
+use crate::tether::{ChildOptions, ProcessSession};
 
 const TABLE: &str = "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT NULL)";
 
@@ -20,19 +20,32 @@ const TABLE: &str = "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT N
 const NOBODY: u32 = 65_534;
 
 /// Starts one server.
-pub(super) async fn alone(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
+pub(super) async fn alone(
+    installed: &StorePrograms,
+    folder: &Path,
+) -> anyhow::Result<RunningStore> {
     let (server, process) =
-        start(installed, &folder.join("postgres"), Log::Default, Session::Own).await?;
-    Ok(Running { server, language: Language::Postgres, processes: vec![process], copy: None })
+        start(installed, &folder.join("postgres"), WalLevel::Default, ProcessSession::Own).await?;
+    Ok(RunningStore {
+        server,
+        protocol: StoreProtocol::Postgres,
+        processes: vec![process],
+        replica: None,
+    })
 }
 
 /// Starts a server and a subscriber to its table.
-pub(super) async fn replicated(installed: &Installed, folder: &Path) -> anyhow::Result<Running> {
+pub(super) async fn replicated(
+    installed: &StorePrograms,
+    folder: &Path,
+) -> anyhow::Result<RunningStore> {
     let (server, leader) =
-        start(installed, &folder.join("publisher"), Log::Logical, Session::Shared).await?;
+        start(installed, &folder.join("publisher"), WalLevel::Logical, ProcessSession::Shared)
+            .await?;
     let (replica, follower) =
-        start(installed, &folder.join("subscriber"), Log::Default, Session::Shared).await?;
-    let relay = Relay::start(&[("publisher", server)])?;
+        start(installed, &folder.join("subscriber"), WalLevel::Default, ProcessSession::Shared)
+            .await?;
+    let relay = CountingRelay::start(&[("publisher", server)])?;
     postgres::execute(server, "CREATE PUBLICATION all_items FOR TABLE bench").await?;
     let publisher = relay.address("publisher")?;
     let subscription = format!(
@@ -42,17 +55,17 @@ pub(super) async fn replicated(installed: &Installed, folder: &Path) -> anyhow::
         publisher.port()
     );
     postgres::execute(replica, &subscription).await?;
-    Ok(Running {
+    Ok(RunningStore {
         server,
-        language: Language::Postgres,
+        protocol: StoreProtocol::Postgres,
         processes: vec![follower, leader],
-        copy: Some(relay.into_copy(replica, 1)),
+        replica: Some(relay.into_replica(replica, 1)),
     })
 }
 
 /// The setting `wal_level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Log {
+enum WalLevel {
     /// Enough for recovery and physical replication.
     Default,
     /// Enough for logical replication too.
@@ -60,11 +73,11 @@ enum Log {
 }
 
 async fn start(
-    installed: &Installed,
+    installed: &StorePrograms,
     folder: &Path,
-    log: Log,
-    session: Session,
-) -> anyhow::Result<(SocketAddr, Process)> {
+    wal_level: WalLevel,
+    session: ProcessSession,
+) -> anyhow::Result<(SocketAddr, ServerProcess)> {
     fs::create_dir(folder)?;
     let user = getuid().is_root().then_some(NOBODY);
     if let Some(user) = user {
@@ -74,7 +87,7 @@ async fn start(
         fs::set_permissions(above, Permissions::from_mode(0o711))?;
     }
     // Postgres leaks shared memory on SIGKILL, but not on SIGQUIT.
-    let tether = Tether { signal: Signal::QUIT, user, session };
+    let tether = ChildOptions { signal: Signal::QUIT, user, session };
     let data = folder.join("data");
 
     let mut command = installed.command("initdb", folder, tether)?;
@@ -92,13 +105,13 @@ async fn start(
     command.arg("-D").arg(&data).args(["-p", &server.port().to_string()]);
     let listen = format!("listen_addresses={}", server.ip());
     command.args(["-c", &listen, "-c", "unix_socket_directories="]);
-    if log == Log::Logical {
+    if wal_level == WalLevel::Logical {
         command.args(["-c", "wal_level=logical"]);
     }
-    let process = Process::start("PostgreSQL", &mut command, folder.join("log"))?;
+    let process = ServerProcess::start("PostgreSQL", &mut command, folder.join("log"))?;
     let mut process = process.ended_by(tether.signal);
     process.wait_answer(async || postgres::execute(server, "SELECT 1").await).await?;
     postgres::execute(server, TABLE).await?;
-    ask(server, &Language::Postgres).await?;
+    check_ready(server, &StoreProtocol::Postgres).await?;
     Ok((server, process))
 }

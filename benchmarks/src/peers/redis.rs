@@ -6,22 +6,22 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
-use super::installed::Installed;
-use super::running::{Relay, Running, ask};
-use crate::cluster::{Process, free_address};
-use crate::load::Language;
-use crate::tether::{Session, Tether};
+use super::installed::StorePrograms;
+use super::running::{CountingRelay, RunningStore, check_ready};
+use crate::cluster::{ServerProcess, free_address};
+use crate::load::StoreProtocol;
+use crate::tether::{ChildOptions, ProcessSession};
 
 /// The time at which Redis makes a write durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sync {
+pub(super) enum FsyncPolicy {
     /// Before the acknowledgement.
     Always,
     /// Within about a second.
     EverySecond,
 }
 
-impl Sync {
+impl FsyncPolicy {
     /// Returns the value of `appendfsync`.
     pub(super) fn setting(self) -> &'static str {
         match self {
@@ -33,46 +33,51 @@ impl Sync {
 
 /// Starts one server.
 pub(super) async fn alone(
-    installed: &Installed,
+    installed: &StorePrograms,
     folder: &Path,
-    sync: Sync,
-) -> anyhow::Result<Running> {
+    sync: FsyncPolicy,
+) -> anyhow::Result<RunningStore> {
     let (server, process) =
-        start(installed, &folder.join("redis"), sync, Session::Own, None).await?;
-    Ok(Running { server, language: Language::Redis, processes: vec![process], copy: None })
+        start(installed, &folder.join("redis"), sync, ProcessSession::Own, None).await?;
+    Ok(RunningStore {
+        server,
+        protocol: StoreProtocol::Redis,
+        processes: vec![process],
+        replica: None,
+    })
 }
 
 /// Starts a server and its replica.
 pub(super) async fn replicated(
-    installed: &Installed,
+    installed: &StorePrograms,
     folder: &Path,
-    sync: Sync,
-) -> anyhow::Result<Running> {
+    sync: FsyncPolicy,
+) -> anyhow::Result<RunningStore> {
     let (server, leader) =
-        start(installed, &folder.join("leader"), sync, Session::Shared, None).await?;
-    let relay = Relay::start(&[("leader", server)])?;
+        start(installed, &folder.join("leader"), sync, ProcessSession::Shared, None).await?;
+    let relay = CountingRelay::start(&[("leader", server)])?;
     let upstream = Some(relay.address("leader")?);
     let (replica, follower) =
-        start(installed, &folder.join("replica"), sync, Session::Shared, upstream).await?;
-    Ok(Running {
+        start(installed, &folder.join("replica"), sync, ProcessSession::Shared, upstream).await?;
+    Ok(RunningStore {
         server,
-        language: Language::Redis,
+        protocol: StoreProtocol::Redis,
         processes: vec![leader, follower],
-        copy: Some(relay.into_copy(replica, 1)),
+        replica: Some(relay.into_replica(replica, 1)),
     })
 }
 
 async fn start(
-    installed: &Installed,
+    installed: &StorePrograms,
     folder: &Path,
-    sync: Sync,
-    session: Session,
+    sync: FsyncPolicy,
+    session: ProcessSession,
     upstream: Option<SocketAddr>,
-) -> anyhow::Result<(SocketAddr, Process)> {
+) -> anyhow::Result<(SocketAddr, ServerProcess)> {
     fs::create_dir(folder)?;
     let server = free_address()?;
     // On SIGTERM, Redis also ends the children that rewrite its file.
-    let tether = Tether { signal: Signal::TERM, ..Tether::kill(session) };
+    let tether = ChildOptions { signal: Signal::TERM, ..ChildOptions::kill(session) };
     let mut command = installed.command("redis-server", folder, tether)?;
     command.args(["--bind", &server.ip().to_string(), "--port", &server.port().to_string()]);
     command.args(["--appendonly", "yes", "--appendfsync", sync.setting(), "--save", ""]);
@@ -81,8 +86,8 @@ async fn start(
     if let Some(upstream) = upstream {
         command.args(["--replicaof", &upstream.ip().to_string(), &upstream.port().to_string()]);
     }
-    let process = Process::start("Redis", &mut command, folder.join("log"))?;
+    let process = ServerProcess::start("Redis", &mut command, folder.join("log"))?;
     let mut process = process.ended_by(tether.signal);
-    process.wait_answer(async || ask(server, &Language::Redis).await).await?;
+    process.wait_answer(async || check_ready(server, &StoreProtocol::Redis).await).await?;
     Ok((server, process))
 }

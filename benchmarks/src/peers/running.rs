@@ -6,50 +6,50 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
-use crate::cluster::Process;
-use crate::load::{Client, Key, Language};
+use crate::cluster::ServerProcess;
+use crate::load::{KeyNumber, StoreClient, StoreProtocol};
 
 /// One server, or several that make up one store.
 #[derive(Debug)]
-pub(super) struct Running {
+pub(super) struct RunningStore {
     /// The address that takes writes.
     pub(super) server: SocketAddr,
-    pub(super) language: Language,
-    pub(super) processes: Vec<Process>,
-    pub(super) copy: Option<Copy>,
+    pub(super) protocol: StoreProtocol,
+    pub(super) processes: Vec<ServerProcess>,
+    pub(super) replica: Option<StoreReplica>,
 }
 
 /// A replica that is read to measure replication.
 #[derive(Debug)]
-pub(super) struct Copy {
+pub(super) struct StoreReplica {
     pub(super) server: SocketAddr,
     /// The number of replicas, including this one.
-    pub(super) copies: u64,
+    pub(super) replicas: u64,
     /// The relay that carries all replication traffic.
     pub(super) wan: Wan,
 }
 
-impl Running {
+impl RunningStore {
     /// Returns the CPU time of all processes.
     pub(super) fn cpu(&self) -> anyhow::Result<Duration> {
-        self.processes.iter().map(Process::cpu).sum()
+        self.processes.iter().map(ServerProcess::cpu).sum()
     }
 
     /// Returns the resident memory of all processes.
     pub(super) fn resident_bytes(&self) -> anyhow::Result<u64> {
-        self.processes.iter().map(Process::tree_bytes).sum()
+        self.processes.iter().map(ServerProcess::tree_bytes).sum()
     }
 
     /// Waits until all processes are idle.
-    pub(super) async fn wait_rest(&self) -> anyhow::Result<()> {
+    pub(super) async fn wait_idle(&self) -> anyhow::Result<()> {
         for process in &self.processes {
-            process.wait_rest().await?;
+            process.wait_idle().await?;
         }
         Ok(())
     }
 }
 
-impl Copy {
+impl StoreReplica {
     /// Returns the bytes sent over all links, in both directions.
     pub(super) fn carried_bytes(&self) -> anyhow::Result<u64> {
         let links = self.wan.links().map(|(from, to)| self.wan.counters(from, to));
@@ -60,11 +60,11 @@ impl Copy {
 
 /// A relay that counts the bytes to and from each server and adds no delay.
 #[derive(Debug)]
-pub(super) struct Relay {
+pub(super) struct CountingRelay {
     wan: Wan,
 }
 
-impl Relay {
+impl CountingRelay {
     const OTHERS: &str = "others";
 
     /// Starts a relay in front of the named servers.
@@ -84,13 +84,16 @@ impl Relay {
     }
 
     /// Attaches the relay's counters to the replica at `server`.
-    pub(super) fn into_copy(self, server: SocketAddr, copies: u64) -> Copy {
-        Copy { server, copies, wan: self.wan }
+    pub(super) fn into_replica(self, server: SocketAddr, replicas: u64) -> StoreReplica {
+        StoreReplica { server, replicas, wan: self.wan }
     }
 }
 
 /// Fails unless `server` answers a read.
-pub(super) async fn ask(server: SocketAddr, language: &Language) -> anyhow::Result<()> {
-    let mut client = Client::open(server, language).await?;
-    client.value(Key(0)).await.context("a first question").map(drop)
+pub(super) async fn check_ready(
+    server: SocketAddr,
+    protocol: &StoreProtocol,
+) -> anyhow::Result<()> {
+    let mut client = StoreClient::open(server, protocol).await?;
+    client.value(KeyNumber(0)).await.context("a first question").map(drop)
 }

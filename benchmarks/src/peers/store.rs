@@ -5,9 +5,9 @@ use std::path::Path;
 use clap::ValueEnum;
 use serde::Serialize;
 
-use super::installed::Installed;
-use super::redis::Sync;
-use super::running::Running;
+use super::installed::StorePrograms;
+use super::redis::FsyncPolicy;
+use super::running::RunningStore;
 use super::{couch, etcd, postgres, redis, tombolo};
 use crate::binary::Binary;
 use crate::load::KEYS;
@@ -15,7 +15,7 @@ use crate::load::KEYS;
 /// A store in the comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Store {
+pub(super) enum ComparedStore {
     /// One region, over its REST API.
     Tombolo,
     /// Redis that makes every write durable before it acknowledges it.
@@ -37,7 +37,7 @@ pub(super) enum Copies {
     Some,
 }
 
-impl Store {
+impl ComparedStore {
     /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
@@ -79,7 +79,7 @@ impl Store {
         }
     }
 
-    pub(super) fn version(self, installed: &Installed) -> anyhow::Result<String> {
+    pub(super) fn version(self, installed: &StorePrograms) -> anyhow::Result<String> {
         match self {
             Self::Tombolo => Ok(env!("CARGO_PKG_VERSION").to_owned()),
             Self::Redis | Self::RedisEverysec => installed.version("redis-server"),
@@ -98,26 +98,32 @@ impl Store {
     pub(super) async fn start(
         self,
         binary: &Binary,
-        installed: &Installed,
+        installed: &StorePrograms,
         folder: &Path,
         copies: Copies,
-    ) -> anyhow::Result<Running> {
+    ) -> anyhow::Result<RunningStore> {
         match (self, copies) {
             (Self::Tombolo, Copies::None) => tombolo::alone(binary, folder).await,
             (Self::Tombolo, Copies::Some) => tombolo::replicated(binary, folder).await,
-            (Self::Redis, Copies::None) => redis::alone(installed, folder, Sync::Always).await,
-            (Self::Redis, Copies::Some) => redis::replicated(installed, folder, Sync::Always).await,
+            (Self::Redis, Copies::None) => {
+                redis::alone(installed, folder, FsyncPolicy::Always).await
+            }
+            (Self::Redis, Copies::Some) => {
+                redis::replicated(installed, folder, FsyncPolicy::Always).await
+            }
             (Self::RedisEverysec, Copies::None) => {
-                redis::alone(installed, folder, Sync::EverySecond).await
+                redis::alone(installed, folder, FsyncPolicy::EverySecond).await
             }
             (Self::RedisEverysec, Copies::Some) => {
-                redis::replicated(installed, folder, Sync::EverySecond).await
+                redis::replicated(installed, folder, FsyncPolicy::EverySecond).await
             }
             (Self::Postgres, Copies::None) => postgres::alone(installed, folder).await,
             (Self::Postgres, Copies::Some) => postgres::replicated(installed, folder).await,
-            (Self::Etcd, Copies::None) => etcd::start(installed, folder, etcd::Links::Direct).await,
+            (Self::Etcd, Copies::None) => {
+                etcd::start(installed, folder, etcd::EtcdLinks::Direct).await
+            }
             (Self::Etcd, Copies::Some) => {
-                etcd::start(installed, folder, etcd::Links::Counted).await
+                etcd::start(installed, folder, etcd::EtcdLinks::Counted).await
             }
             (Self::Pouchdb, Copies::None) => couch::alone(installed, folder).await,
             (Self::Pouchdb, Copies::Some) => couch::replicated(installed, folder).await,

@@ -4,35 +4,35 @@ use std::path::Path;
 
 use anyhow::bail;
 
-use super::running::{Relay, Running};
+use super::running::{CountingRelay, RunningStore};
 use crate::binary::Binary;
-use crate::cluster::{Cluster, free_address};
-use crate::load::Language;
+use crate::cluster::{BenchCluster, free_address};
+use crate::load::StoreProtocol;
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
 
 /// Starts one region.
-pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<Running> {
-    let region = Cluster::start_alone(binary, folder, REGIONS[0]).await?;
+pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
+    let region = BenchCluster::start_alone(binary, folder, REGIONS[0]).await?;
     let (server, processes) = (region.api, vec![region.process]);
-    Ok(Running { server, language: Language::Tombolo, processes, copy: None })
+    Ok(RunningStore { server, protocol: StoreProtocol::Tombolo, processes, replica: None })
 }
 
 /// Starts two regions behind a counting relay.
-pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result<Running> {
+pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
     let mut places = Vec::new();
     for region in REGIONS {
         places.push((region, free_address()?));
     }
-    let relay = Relay::start(&places)?;
-    let mut found = Vec::new();
+    let relay = CountingRelay::start(&places)?;
+    let mut advertised = Vec::new();
     for (region, _) in &places {
-        found.push(relay.address(region)?);
+        advertised.push(relay.address(region)?);
     }
-    let cluster = Cluster::start(binary, folder, &REGIONS, |settings| {
+    let cluster = BenchCluster::start(binary, folder, &REGIONS, |settings| {
         let name = settings.region.name;
-        for (member, found) in settings.cluster.regions.iter_mut().zip(&found) {
-            member.replication = (*found).into();
+        for (member, advertised) in settings.cluster.regions.iter_mut().zip(&advertised) {
+            member.replication = (*advertised).into();
         }
         let own = places.iter().find(|(region, _)| *region == name.as_str());
         if let Some((_, address)) = own {
@@ -41,10 +41,10 @@ pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result
     });
     let regions = cluster.await?.regions;
     let Ok([first, second]) = <[_; 2]>::try_from(regions) else { bail!("not two regions") };
-    Ok(Running {
+    Ok(RunningStore {
         server: first.api,
-        language: Language::Tombolo,
+        protocol: StoreProtocol::Tombolo,
         processes: vec![first.process, second.process],
-        copy: Some(relay.into_copy(second.api, 1)),
+        replica: Some(relay.into_replica(second.api, 1)),
     })
 }

@@ -31,11 +31,11 @@ pub(crate) struct HeatCell {
 
 /// A chart of figures over time.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Course {
+pub(crate) struct TimeChart {
     /// The label of the vertical axis, with its unit last.
     pub(crate) height: String,
     pub(crate) lines: Vec<Line>,
-    pub(crate) marks: Vec<Mark>,
+    pub(crate) marks: Vec<ChartAnnotation>,
 }
 
 /// One series of a time chart.
@@ -48,7 +48,7 @@ pub(crate) struct Line {
 
 /// An event that spans a time range.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Mark {
+pub(crate) struct ChartAnnotation {
     pub(crate) name: String,
     /// The start, in seconds on the chart.
     pub(crate) from_s: f64,

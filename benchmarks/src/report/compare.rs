@@ -10,8 +10,10 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::Value;
 
-use super::figures::{quotient, shown};
-use super::{Cell, Content, Report, Section, Table, Times, goal, show};
+use super::figures::{format_figure, quotient};
+use super::{
+    BenchReport, LatencyCurve, ReportCell, ReportSection, ReportTable, SectionContent, goal, show,
+};
 
 /// Percentiles by which histograms are compared.
 const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999)];
@@ -28,11 +30,11 @@ pub(crate) struct Options {
 }
 
 /// A figure's row and column names, value and decimals.
-type Named = (Vec<String>, f64, usize);
+type NamedFigure = (Vec<String>, f64, usize);
 
 /// Prints both side by side.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    let (a, b) = (Report::read(&options.a)?, Report::read(&options.b)?);
+    let (a, b) = (BenchReport::read(&options.a)?, BenchReport::read(&options.b)?);
     if a.benchmark != b.benchmark {
         anyhow::bail!("one is a run of `{}`, the other of `{}`", a.benchmark, b.benchmark);
     }
@@ -57,8 +59,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 }
 
 /// Lists the differences in machine, commit and options.
-fn circumstances(a: &Report, b: &Report) -> anyhow::Result<Table> {
-    let mut table = Table::new("", [("A", 0), ("B", 0)]);
+fn circumstances(a: &BenchReport, b: &BenchReport) -> anyhow::Result<ReportTable> {
+    let mut table = ReportTable::new("", [("A", 0), ("B", 0)]);
     let about = [
         (serde_json::to_value(&a.circumstances)?, serde_json::to_value(&b.circumstances)?),
         (a.settings.clone(), b.settings.clone()),
@@ -75,45 +77,48 @@ fn circumstances(a: &Report, b: &Report) -> anyhow::Result<Table> {
     Ok(table)
 }
 
-fn text(value: Option<&Value>) -> Cell {
+fn text(value: Option<&Value>) -> ReportCell {
     match value {
-        None | Some(Value::Null) => Cell::Nothing,
-        Some(Value::String(text)) => Cell::Text(text.clone()),
-        Some(other) => Cell::Text(other.to_string()),
+        None | Some(Value::Null) => ReportCell::Nothing,
+        Some(Value::String(text)) => ReportCell::Text(text.clone()),
+        Some(other) => ReportCell::Text(other.to_string()),
     }
 }
 
 /// Builds a row per figure of either section. Returns `None` unless both hold tables or histograms.
-fn side_by_side(a: &Section, b: &Section) -> Option<Table> {
+fn side_by_side(a: &ReportSection, b: &ReportSection) -> Option<ReportTable> {
     let (a, b) = (figures(&a.content)?, figures(&b.content)?);
     let in_a: BTreeSet<_> = a.iter().map(|(names, ..)| names.clone()).collect();
-    let mut table = Table::new("", [("", 0), ("A", 0), ("B", 0), ("B ÷ A", 2)]);
+    let mut table = ReportTable::new("", [("", 0), ("A", 0), ("B", 0), ("B ÷ A", 2)]);
     let mut last = String::new();
     for (names, figure, decimals) in a {
         let other = b.iter().find(|(others, ..)| *others == names);
         let [row, column] = names.as_slice() else { continue };
         let name = if *row == last { String::new() } else { row.clone() };
         last.clone_from(row);
-        let shown = |figure| Cell::Text(shown(figure, decimals));
+        let shown = |figure| ReportCell::Text(format_figure(figure, decimals));
         let other = other.map(|(_, other, _)| *other);
         let quotient = other.filter(|_| figure != 0.0).map(|other| other / figure);
-        let other = other.map_or(Cell::Nothing, shown);
+        let other = other.map_or(ReportCell::Nothing, shown);
         table.push(name, [column.as_str().into(), shown(figure), other, quotient.into()]);
     }
     for (names, figure, decimals) in b {
         let [row, column] = names.as_slice() else { continue };
         if !in_a.contains(&names) {
-            let figure = Cell::Text(shown(figure, decimals));
-            table.push(row, [column.as_str().into(), Cell::Nothing, figure, Cell::Nothing]);
+            let figure = ReportCell::Text(format_figure(figure, decimals));
+            table.push(
+                row,
+                [column.as_str().into(), ReportCell::Nothing, figure, ReportCell::Nothing],
+            );
         }
     }
     Some(table)
 }
 
-fn figures(content: &Content) -> Option<Vec<Named>> {
+fn figures(content: &SectionContent) -> Option<Vec<NamedFigure>> {
     match content {
-        Content::Table(table) => Some(of_table(table)),
-        Content::Times(times) => {
+        SectionContent::Table(table) => Some(of_table(table)),
+        SectionContent::Times(times) => {
             let measured = times.iter().filter(|times| !times.ns.is_empty());
             Some(measured.flat_map(of_times).collect())
         }
@@ -122,11 +127,11 @@ fn figures(content: &Content) -> Option<Vec<Named>> {
 }
 
 /// Lists a table's figures. Columns with the same name are numbered.
-fn of_table(table: &Table) -> Vec<Named> {
+fn of_table(table: &ReportTable) -> Vec<NamedFigure> {
     let mut figures = Vec::new();
     for row in &table.rows {
         for (place, (column, cell)) in table.columns.iter().zip(&row.cells).enumerate() {
-            let Cell::Figure(figure) = cell else { continue };
+            let ReportCell::Figure(figure) = cell else { continue };
             let earlier = table.columns[..place].iter().filter(|one| one.name == column.name);
             let name = match earlier.count() {
                 0 => column.name.clone(),
@@ -138,7 +143,7 @@ fn of_table(table: &Table) -> Vec<Named> {
     figures
 }
 
-fn of_times(times: &Times) -> impl Iterator<Item = Named> + '_ {
+fn of_times(times: &LatencyCurve) -> impl Iterator<Item = NamedFigure> + '_ {
     QUANTILES.into_iter().map(|(name, quantile)| {
         let ms = quotient(times.ns.value_at_quantile(quantile), 1_000_000);
         (vec![times.name.clone(), format!("{name} ms")], ms, 3)
@@ -149,16 +154,16 @@ fn of_times(times: &Times) -> impl Iterator<Item = Named> + '_ {
 mod tests {
     use super::*;
 
-    fn section(content: impl Into<Content>) -> Section {
-        Section { title: String::new(), text: String::new(), content: content.into() }
+    fn section(content: impl Into<SectionContent>) -> ReportSection {
+        ReportSection { title: String::new(), text: String::new(), content: content.into() }
     }
 
     #[test]
     fn figures_are_matched_by_row_and_column_wherever_they_stand() {
         let columns = [("/s", 0), ("p50 ms", 2), ("p50 ms", 2)];
-        let (mut a, mut b) = (Table::new("", columns), Table::new("", columns));
+        let (mut a, mut b) = (ReportTable::new("", columns), ReportTable::new("", columns));
         a.push("PUT", [1_000.0, 0.5, 4.0]);
-        a.push("GET", [Cell::from("none")]);
+        a.push("GET", [ReportCell::from("none")]);
         a.push("gone", [1.0]);
         b.push("new", [1.0]);
         b.push("PUT", [2_000.0, 0.25, 4.0]);
@@ -184,7 +189,7 @@ mod tests {
             let mut ns =
                 hdrhistogram::Histogram::new_with_bounds(1_000, 60_000_000_000, 3).unwrap();
             ns.record(ms * 1_000_000).unwrap();
-            section(vec![Times { name: "PUT".to_owned(), ns }])
+            section(vec![LatencyCurve { name: "PUT".to_owned(), ns }])
         };
         let table = side_by_side(&times(2), &times(3)).unwrap().to_string();
         let quotients = table.lines().skip(1).map(|line| line.split_whitespace().last().unwrap());

@@ -36,11 +36,11 @@ pub(crate) fn mebibytes(bytes: u64) -> String {
 
 /// Formats a figure with thousands separators and no decimals.
 pub(crate) fn whole(figure: f64) -> String {
-    shown(figure, 0)
+    format_figure(figure, 0)
 }
 
 /// Formats a figure with thousands separators and `decimals` places.
-pub(super) fn shown(figure: f64, decimals: usize) -> String {
+pub(super) fn format_figure(figure: f64, decimals: usize) -> String {
     let text = format!("{figure:.decimals$}");
     let (digits, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
     let mut grouped = String::new();
@@ -75,7 +75,7 @@ mod tests {
             ["0", "999", "1,000", "1,000,000", "-1,234", "-123"]
         );
         assert_eq!(
-            [0.0, 1_234.567, -0.5].map(|figure| shown(figure, 2)),
+            [0.0, 1_234.567, -0.5].map(|figure| format_figure(figure, 2)),
             ["0.00", "1,234.57", "-0.50"]
         );
     }

@@ -4,15 +4,15 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::figures::{median, shown};
-use super::{Cell, Table};
+use super::figures::{format_figure, median};
+use super::{ReportCell, ReportTable};
 
 /// A figure and its threshold.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Goal {
+pub(crate) struct PerformanceGoal {
     /// The figure's name, with its unit.
     pub(crate) name: String,
-    pub(crate) wanted: Wanted,
+    pub(crate) wanted: GoalThreshold,
     /// The result, or `None` if it was not measured.
     pub(crate) figure: Option<f64>,
     /// The figures of the rounds, of which `figure` is the median. Empty for a single measurement.
@@ -26,22 +26,22 @@ pub(crate) struct Goal {
 /// An inclusive bound.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Wanted {
+pub(crate) enum GoalThreshold {
     /// More is better.
     AtLeast(f64),
     /// Less is better.
     AtMost(f64),
 }
 
-impl Goal {
+impl PerformanceGoal {
     /// Creates a goal. A non-finite figure counts as unmeasured.
-    pub(crate) fn new(name: &str, wanted: Wanted, figure: Option<f64>) -> Self {
+    pub(crate) fn new(name: &str, wanted: GoalThreshold, figure: Option<f64>) -> Self {
         let figure = figure.filter(|figure| figure.is_finite());
         Self { name: name.to_owned(), wanted, figure, figures: Vec::new(), exempt: None }
     }
 
     /// Creates a goal from the median of the rounds.
-    pub(crate) fn of_rounds(name: &str, wanted: Wanted, figures: &[f64]) -> Self {
+    pub(crate) fn of_rounds(name: &str, wanted: GoalThreshold, figures: &[f64]) -> Self {
         let figure = (!figures.is_empty()).then(|| median(figures.iter().copied()));
         Self { figures: figures.to_vec(), ..Self::new(name, wanted, figure) }
     }
@@ -63,7 +63,7 @@ impl Goal {
     }
 
     /// Returns true if the goal is met or exempt.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub(crate) fn is_satisfied(&self) -> bool {
         self.exempt.is_some() || self.figure.is_some_and(|figure| self.wanted.is_met_by(figure))
     }
 
@@ -71,13 +71,13 @@ impl Goal {
         match (&self.exempt, self.figure) {
             (Some(reason), _) => format!("does not apply: {reason}"),
             (None, None) => "NOT MEASURED".to_owned(),
-            (None, Some(_)) if self.is_settled() => "met".to_owned(),
+            (None, Some(_)) if self.is_satisfied() => "met".to_owned(),
             (None, Some(_)) => "MISSED".to_owned(),
         }
     }
 }
 
-impl Wanted {
+impl GoalThreshold {
     fn is_met_by(self, figure: f64) -> bool {
         match self {
             Self::AtLeast(bound) => figure >= bound,
@@ -86,42 +86,45 @@ impl Wanted {
     }
 }
 
-impl fmt::Display for Wanted {
+impl fmt::Display for GoalThreshold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (sign, bound) = match self {
             Self::AtLeast(bound) => ('≥', bound),
             Self::AtMost(bound) => ('≤', bound),
         };
         // Bounds are round figures, so trailing zeros are dropped.
-        let bound = shown(*bound, 2);
+        let bound = format_figure(*bound, 2);
         write!(f, "{sign} {}", bound.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 
 /// Builds a table with a row per goal.
-pub(crate) fn table<'a>(goals: impl IntoIterator<Item = &'a Goal>) -> Table {
+pub(crate) fn table<'a>(goals: impl IntoIterator<Item = &'a PerformanceGoal>) -> ReportTable {
     let columns = [("wanted", 0), ("found", 2), ("rounds that met it", 0), ("", 0)];
-    let mut table = Table::new("", columns);
+    let mut table = ReportTable::new("", columns);
     for goal in goals {
-        let wanted = Cell::Text(goal.wanted.to_string());
-        let rounds = goal.rounds().map(|(all, met)| Cell::Text(format!("{met} of {all}")));
-        let (rounds, verdict) = (rounds.unwrap_or(Cell::Nothing), Cell::Text(goal.verdict()));
+        let wanted = ReportCell::Text(goal.wanted.to_string());
+        let rounds = goal.rounds().map(|(all, met)| ReportCell::Text(format!("{met} of {all}")));
+        let (rounds, verdict) =
+            (rounds.unwrap_or(ReportCell::Nothing), ReportCell::Text(goal.verdict()));
         table.push(&*goal.name, [wanted, goal.figure.into(), rounds, verdict]);
     }
     table
 }
 
 /// Compares the goals of two runs. A missing goal has no verdict.
-pub(super) fn side_by_side(a: &[Goal], b: &[Goal]) -> Table {
-    let mut table = Table::new("", [("wanted", 0), ("A", 2), ("", 0), ("B", 2), ("", 0)]);
-    let of = |goals: &'_ [Goal], name: &str| goals.iter().find(|goal| goal.name == name).cloned();
+pub(super) fn side_by_side(a: &[PerformanceGoal], b: &[PerformanceGoal]) -> ReportTable {
+    let mut table = ReportTable::new("", [("wanted", 0), ("A", 2), ("", 0), ("B", 2), ("", 0)]);
+    let of = |goals: &'_ [PerformanceGoal], name: &str| {
+        goals.iter().find(|goal| goal.name == name).cloned()
+    };
     let only_in_b = b.iter().filter(|goal| of(a, &goal.name).is_none());
     for goal in a.iter().chain(only_in_b) {
-        let mut row = vec![Cell::Text(goal.wanted.to_string())];
+        let mut row = vec![ReportCell::Text(goal.wanted.to_string())];
         for side in [a, b] {
             let found = of(side, &goal.name);
             row.push(found.as_ref().and_then(|found| found.figure).into());
-            row.push(found.map_or(Cell::Nothing, |found| Cell::Text(found.verdict())));
+            row.push(found.map_or(ReportCell::Nothing, |found| ReportCell::Text(found.verdict())));
         }
         table.push(&*goal.name, row);
     }
@@ -133,32 +136,43 @@ mod tests {
     use super::*;
 
     /// Returns the rows with their whitespace collapsed.
-    fn rows(table: &Table) -> Vec<String> {
+    fn rows(table: &ReportTable) -> Vec<String> {
         let words = |row: &str| row.split_whitespace().collect::<Vec<_>>().join(" ");
         table.to_string().lines().skip(1).map(words).collect()
     }
 
     #[test]
     fn a_bound_itself_is_good_enough_and_nothing_measured_is_not() {
-        let is_met = |wanted, figure| Goal::new("", wanted, figure).is_settled();
+        let is_met = |wanted, figure| PerformanceGoal::new("", wanted, figure).is_satisfied();
         assert!(
-            is_met(Wanted::AtLeast(0.8), Some(0.8)) && !is_met(Wanted::AtLeast(0.8), Some(0.79))
+            is_met(GoalThreshold::AtLeast(0.8), Some(0.8))
+                && !is_met(GoalThreshold::AtLeast(0.8), Some(0.79))
         );
-        assert!(is_met(Wanted::AtMost(3.0), Some(3.0)) && !is_met(Wanted::AtMost(3.0), Some(3.01)));
-        assert!(!is_met(Wanted::AtMost(3.0), Some(f64::NAN)) && !is_met(Wanted::AtMost(3.0), None));
+        assert!(
+            is_met(GoalThreshold::AtMost(3.0), Some(3.0))
+                && !is_met(GoalThreshold::AtMost(3.0), Some(3.01))
+        );
+        assert!(
+            !is_met(GoalThreshold::AtMost(3.0), Some(f64::NAN))
+                && !is_met(GoalThreshold::AtMost(3.0), None)
+        );
     }
 
     #[test]
-    fn the_table_says_what_is_wanted_what_was_found_and_the_verdict() {
+    fn the_table_shows_threshold_figure_and_verdict() {
         let goals = [
-            Goal::of_rounds("PUT ÷ floor", Wanted::AtLeast(0.75), &[0.9, 0.6, 0.4]),
-            Goal::of_rounds("GET ÷ floor", Wanted::AtLeast(0.75), &[]),
-            Goal::new("drain, /s", Wanted::AtLeast(1e5), Some(123_456.0)),
-            Goal::new("p50 ms", Wanted::AtMost(1.5), Some(1.0)),
-            Goal::new("growth", Wanted::AtMost(32.0), Some(f64::NAN)),
-            Goal {
+            PerformanceGoal::of_rounds(
+                "PUT ÷ floor",
+                GoalThreshold::AtLeast(0.75),
+                &[0.9, 0.6, 0.4],
+            ),
+            PerformanceGoal::of_rounds("GET ÷ floor", GoalThreshold::AtLeast(0.75), &[]),
+            PerformanceGoal::new("drain, /s", GoalThreshold::AtLeast(1e5), Some(123_456.0)),
+            PerformanceGoal::new("p50 ms", GoalThreshold::AtMost(1.5), Some(1.0)),
+            PerformanceGoal::new("growth", GoalThreshold::AtMost(32.0), Some(f64::NAN)),
+            PerformanceGoal {
                 exempt: Some("not built".to_owned()),
-                ..Goal::new("failover, s", Wanted::AtMost(5.0), None)
+                ..PerformanceGoal::new("failover, s", GoalThreshold::AtMost(5.0), None)
             },
         ];
         assert_eq!(
@@ -173,18 +187,21 @@ mod tests {
             ]
         );
         let text = serde_json::to_string(&goals).unwrap();
-        assert_eq!(serde_json::from_str::<Vec<Goal>>(&text).unwrap(), goals);
+        assert_eq!(serde_json::from_str::<Vec<PerformanceGoal>>(&text).unwrap(), goals);
     }
 
     #[test]
-    fn what_is_measured_again_is_judged_by_all_rounds() {
-        let of_rounds = |figures: &[f64]| Goal::of_rounds("÷ floor", Wanted::AtLeast(0.8), figures);
+    fn a_repeated_goal_is_judged_by_all_rounds() {
+        let of_rounds = |figures: &[f64]| {
+            PerformanceGoal::of_rounds("÷ floor", GoalThreshold::AtLeast(0.8), figures)
+        };
         let mut goal = of_rounds(&[0.5, 0.6, 0.7]);
         goal.join(&of_rounds(&[0.9, 0.8, 0.8]));
         goal.join(&of_rounds(&[0.9]));
         assert_eq!(goal, of_rounds(&[0.5, 0.6, 0.7, 0.9, 0.8, 0.8, 0.9]));
-        assert!(goal.is_settled());
-        let as_a_whole = |figure| Goal::new("p99 ms", Wanted::AtMost(10.0), figure);
+        assert!(goal.is_satisfied());
+        let as_a_whole =
+            |figure| PerformanceGoal::new("p99 ms", GoalThreshold::AtMost(10.0), figure);
         let mut goal = as_a_whole(Some(9.0));
         for figure in [Some(20.0), None, Some(11.0)] {
             goal.join(&as_a_whole(figure));
@@ -194,7 +211,8 @@ mod tests {
 
     #[test]
     fn two_runs_are_compared_by_their_verdicts_whichever_goals_they_have() {
-        let goal = |name, figure| Goal::new(name, Wanted::AtMost(2.0), Some(figure));
+        let goal =
+            |name, figure| PerformanceGoal::new(name, GoalThreshold::AtMost(2.0), Some(figure));
         let (a, b) = ([goal("p99", 1.9), goal("old", 1.0)], [goal("new", 1.0), goal("p99", 2.1)]);
         assert_eq!(
             rows(&side_by_side(&a, &b)),

@@ -1,23 +1,23 @@
 //! Renders a report as one HTML file with SVG charts and no scripts. It follows the reader's colour scheme.
 
-mod course;
 mod curves;
 mod heat_map;
 mod plot;
 mod scale;
+mod time_chart;
 
 use std::fmt::{self, Write as _};
 
 use serde_json::Value;
 
-use super::{Content, Report, Section, Table, goal};
+use super::{BenchReport, ReportSection, ReportTable, SectionContent, goal};
 
 /// A table with at most this many columns takes half the page's width.
 const COLUMNS_HALF: usize = 6;
 /// The number of line colours.
 const COLOURS: usize = 8;
 
-pub(super) fn of(report: &Report) -> Result<String, fmt::Error> {
+pub(super) fn render(report: &BenchReport) -> Result<String, fmt::Error> {
     let mut page = String::new();
     let title = Escaped(&report.title);
     writeln!(page, "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">")?;
@@ -31,21 +31,24 @@ pub(super) fn of(report: &Report) -> Result<String, fmt::Error> {
     writeln!(page, "<p>{}</p>\n</header>", Escaped(&settings(&report.settings)))?;
     if !report.goals.is_empty() {
         writeln!(page, "<section class=\"wide\">\n<h2>Goals</h2>")?;
-        of_table(&mut page, &goal::table(&report.goals))?;
+        write_table(&mut page, &goal::table(&report.goals))?;
         writeln!(page, "</section>")?;
     }
     for section in &report.sections {
-        of_section(&mut page, section)?;
+        write_section(&mut page, section)?;
     }
     writeln!(page, "</main>\n</html>")?;
     Ok(page)
 }
 
-fn of_section(page: &mut String, Section { title, text, content }: &Section) -> fmt::Result {
+fn write_section(
+    page: &mut String,
+    ReportSection { title, text, content }: &ReportSection,
+) -> fmt::Result {
     let width = match content {
-        Content::Data(_) => return Ok(()),
-        Content::Times(_) => "half",
-        Content::Table(table) if table.columns.len() <= COLUMNS_HALF => "half",
+        SectionContent::Data(_) => return Ok(()),
+        SectionContent::Times(_) => "half",
+        SectionContent::Table(table) if table.columns.len() <= COLUMNS_HALF => "half",
         _ => "wide",
     };
     writeln!(page, "<section class=\"{width}\">\n<h2>{}</h2>", Escaped(title))?;
@@ -53,16 +56,16 @@ fn of_section(page: &mut String, Section { title, text, content }: &Section) -> 
         writeln!(page, "<p>{}</p>", Escaped(line))?;
     }
     match content {
-        Content::Text | Content::Data(_) => {}
-        Content::Table(table) => of_table(page, table)?,
-        Content::HeatMap(map) => heat_map::draw(page, map)?,
-        Content::Times(times) => curves::draw(page, times)?,
-        Content::Course(course) => course::draw(page, course)?,
+        SectionContent::Text | SectionContent::Data(_) => {}
+        SectionContent::Table(table) => write_table(page, table)?,
+        SectionContent::HeatMap(map) => heat_map::draw(page, map)?,
+        SectionContent::Times(times) => curves::draw(page, times)?,
+        SectionContent::Course(course) => time_chart::draw(page, course)?,
     }
     writeln!(page, "</section>")
 }
 
-fn of_table(page: &mut String, table: &Table) -> fmt::Result {
+fn write_table(page: &mut String, table: &ReportTable) -> fmt::Result {
     write!(page, "<table>\n<tr><th>{}", Escaped(&table.heading))?;
     for column in &table.columns {
         write!(page, "<th>{}", Escaped(&column.name))?;
@@ -114,11 +117,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_measured_cannot_become_markup() {
-        let mut table = Table::new("<b>", [("\"", 0)]);
+    fn table_text_is_escaped() {
+        let mut table = ReportTable::new("<b>", [("\"", 0)]);
         table.push("a & b", ["<script>"]);
         let mut page = String::new();
-        of_table(&mut page, &table).unwrap();
+        write_table(&mut page, &table).unwrap();
         assert_eq!(
             page,
             "<table>\n<tr><th>&lt;b&gt;<th>&quot;\n<tr><th>a &amp; b<td>&lt;script&gt;\n</table>\n"

@@ -4,37 +4,37 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::figures::{quotient, shown};
+use super::figures::{format_figure, quotient};
 
 /// Named rows under named columns: the names to the left, the figures to the right.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Table {
+pub(crate) struct ReportTable {
     /// The heading of the row names.
     pub(super) heading: String,
-    pub(super) columns: Vec<Column>,
-    pub(super) rows: Vec<Row>,
+    pub(super) columns: Vec<ReportColumn>,
+    pub(super) rows: Vec<ReportRow>,
 }
 
 /// A heading, with its unit last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Column {
+pub(super) struct ReportColumn {
     pub(super) name: String,
     /// The decimals to print. The figures keep their full precision.
     pub(super) decimals: usize,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) struct Row {
+pub(super) struct ReportRow {
     pub(super) name: String,
     /// Overrides the columns' decimals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) decimals: Option<usize>,
-    pub(super) cells: Vec<Cell>,
+    pub(super) cells: Vec<ReportCell>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub(crate) enum Cell {
+pub(crate) enum ReportCell {
     /// A figure in the unit of its column.
     Figure(f64),
     /// Text, such as the reason for a missing figure.
@@ -43,36 +43,36 @@ pub(crate) enum Cell {
     Nothing,
 }
 
-impl Table {
+impl ReportTable {
     /// Creates an empty table from each column's name and decimals.
     pub(crate) fn new<N: Into<String>>(
         heading: &str,
         columns: impl IntoIterator<Item = (N, usize)>,
     ) -> Self {
-        let column = |(name, decimals): (N, usize)| Column { name: name.into(), decimals };
+        let column = |(name, decimals): (N, usize)| ReportColumn { name: name.into(), decimals };
         let columns = columns.into_iter().map(column).collect();
         Self { heading: heading.to_owned(), columns, rows: Vec::new() }
     }
 
     /// Adds a row. Cells that are missing at its end are empty.
-    pub(crate) fn push<C: Into<Cell>>(
+    pub(crate) fn push<C: Into<ReportCell>>(
         &mut self,
         name: impl Into<String>,
         cells: impl IntoIterator<Item = C>,
     ) {
         let cells = cells.into_iter().map(Into::into).collect();
-        self.rows.push(Row { name: name.into(), decimals: None, cells });
+        self.rows.push(ReportRow { name: name.into(), decimals: None, cells });
     }
 
     /// Adds a row with its own `decimals`.
-    pub(crate) fn push_with<C: Into<Cell>>(
+    pub(crate) fn push_with<C: Into<ReportCell>>(
         &mut self,
         name: impl Into<String>,
         decimals: usize,
         cells: impl IntoIterator<Item = C>,
     ) {
         let cells = cells.into_iter().map(Into::into).collect();
-        self.rows.push(Row { name: name.into(), decimals: Some(decimals), cells });
+        self.rows.push(ReportRow { name: name.into(), decimals: Some(decimals), cells });
     }
 
     /// Renders the table as Markdown.
@@ -86,55 +86,56 @@ impl Table {
     }
 
     /// Formats the cells of `row`.
-    pub(super) fn texts<'a>(&'a self, row: &'a Row) -> impl Iterator<Item = String> + 'a {
-        let cells = row.cells.iter().chain(std::iter::repeat(&Cell::Nothing));
-        let shown = |(column, cell): (&Column, &Cell)| cell.shown(row.decimals_of(column));
-        self.columns.iter().zip(cells).map(shown)
+    pub(super) fn texts<'a>(&'a self, row: &'a ReportRow) -> impl Iterator<Item = String> + 'a {
+        let cells = row.cells.iter().chain(std::iter::repeat(&ReportCell::Nothing));
+        let format =
+            |(column, cell): (&ReportColumn, &ReportCell)| cell.format(row.decimals_of(column));
+        self.columns.iter().zip(cells).map(format)
     }
 }
 
-impl Row {
+impl ReportRow {
     /// Returns the decimals to print in `column`.
-    pub(super) fn decimals_of(&self, column: &Column) -> usize {
+    pub(super) fn decimals_of(&self, column: &ReportColumn) -> usize {
         self.decimals.unwrap_or(column.decimals)
     }
 }
 
-impl Cell {
-    fn shown(&self, decimals: usize) -> String {
+impl ReportCell {
+    fn format(&self, decimals: usize) -> String {
         match self {
-            Self::Figure(figure) => shown(*figure, decimals),
+            Self::Figure(figure) => format_figure(*figure, decimals),
             Self::Text(text) => text.clone(),
             Self::Nothing => String::new(),
         }
     }
 }
 
-impl From<f64> for Cell {
+impl From<f64> for ReportCell {
     fn from(figure: f64) -> Self {
         Self::Figure(figure)
     }
 }
 
-impl From<u64> for Cell {
+impl From<u64> for ReportCell {
     fn from(count: u64) -> Self {
         Self::Figure(quotient(count, 1))
     }
 }
 
-impl From<&str> for Cell {
+impl From<&str> for ReportCell {
     fn from(text: &str) -> Self {
         Self::Text(text.to_owned())
     }
 }
 
-impl From<Option<f64>> for Cell {
+impl From<Option<f64>> for ReportCell {
     fn from(figure: Option<f64>) -> Self {
         figure.map_or(Self::Nothing, Self::Figure)
     }
 }
 
-impl fmt::Display for Table {
+impl fmt::Display for ReportTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let headings = self.columns.iter().map(|column| column.name.clone());
         let mut lines: Vec<Vec<String>> =
@@ -167,10 +168,10 @@ mod tests {
 
     #[test]
     fn a_table_aligns_names_to_the_left_and_figures_to_the_right() {
-        let mut table = Table::new("work", [("/s", 0), ("µs", 1)]);
+        let mut table = ReportTable::new("work", [("/s", 0), ("µs", 1)]);
         table.push("PUT, 64", [36_000.2, 1.0]);
-        table.push("GET", [Cell::from(9_u64), 123.45.into()]);
-        table.push("DELETE", [Cell::from(None), "none".into()]);
+        table.push("GET", [ReportCell::from(9_u64), 123.45.into()]);
+        table.push("DELETE", [ReportCell::from(None), "none".into()]);
         assert_eq!(
             table.to_string(),
             "work          /s      µs\n\
@@ -181,11 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn cells_are_read_back_as_what_they_were() {
-        let mut table = Table::new("", [("a", 1), ("b", 1), ("c", 1)]);
-        table.push("x", [Cell::Figure(1.25), Cell::Text("no".to_owned()), Cell::Nothing]);
+    fn cells_round_trip_through_json() {
+        let mut table = ReportTable::new("", [("a", 1), ("b", 1), ("c", 1)]);
+        table.push(
+            "x",
+            [ReportCell::Figure(1.25), ReportCell::Text("no".to_owned()), ReportCell::Nothing],
+        );
         let text = serde_json::to_string(&table).unwrap();
         assert!(text.contains(r#"[1.25,"no",null]"#), "{text}");
-        assert_eq!(serde_json::from_str::<Table>(&text).unwrap(), table);
+        assert_eq!(serde_json::from_str::<ReportTable>(&text).unwrap(), table);
     }
 }

@@ -42,7 +42,7 @@ impl Percentiles {
 /// A named latency histogram.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(try_from = "Written")]
-pub(crate) struct Times {
+pub(crate) struct LatencyCurve {
     pub(crate) name: String,
     /// In nanoseconds.
     pub(crate) ns: Histogram<u64>,
@@ -56,7 +56,7 @@ struct Written {
     hdr_v2_ns: String,
 }
 
-impl Serialize for Times {
+impl Serialize for LatencyCurve {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = Vec::new();
         let encoded = V2DeflateSerializer::new().serialize(&self.ns, &mut bytes);
@@ -70,7 +70,7 @@ impl Serialize for Times {
     }
 }
 
-impl TryFrom<Written> for Times {
+impl TryFrom<Written> for LatencyCurve {
     type Error = String;
 
     fn try_from(written: Written) -> Result<Self, Self::Error> {
@@ -112,12 +112,12 @@ mod tests {
 
     #[test]
     fn whole_histograms_are_read_back_and_damaged_ones_are_refused_by_name() {
-        let times = Times { name: "PUT".to_owned(), ns: up_to_a_millisecond() };
+        let times = LatencyCurve { name: "PUT".to_owned(), ns: up_to_a_millisecond() };
         let text = serde_json::to_string(&times).unwrap();
         assert!(text.contains(r#""hdr_v2_ns":"HISTFAAA"#), "{text}");
-        assert_eq!(serde_json::from_str::<Times>(&text).unwrap(), times);
+        assert_eq!(serde_json::from_str::<LatencyCurve>(&text).unwrap(), times);
         let damaged = text.replace("HISTF", "AAAAA");
-        let refused = serde_json::from_str::<Times>(&damaged).unwrap_err().to_string();
+        let refused = serde_json::from_str::<LatencyCurve>(&damaged).unwrap_err().to_string();
         assert!(refused.starts_with("the histogram of PUT: "), "{refused}");
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout};
 
 use super::configuration::{Configuration, STALENESS_BOUND_MS};
-use crate::http::{self, Connection};
+use crate::http::{self, KeepAliveConnection};
 
 /// The `timeout_ms` of every write.
 pub(super) const WRITE_TIMEOUT_MS: u32 = 2_000;
@@ -19,14 +19,14 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A client of one table in one region.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Client {
+pub(super) struct TableClient {
     pub(super) api: SocketAddr,
     pub(super) configuration: Configuration,
 }
 
 /// An answer of any status.
 #[derive(Debug)]
-pub(super) struct Reply {
+pub(super) struct TimedResponse {
     pub(super) status: u16,
     pub(super) body: Value,
     pub(super) session: String,
@@ -34,7 +34,7 @@ pub(super) struct Reply {
     pub(super) received: Instant,
 }
 
-impl Reply {
+impl TimedResponse {
     pub(super) fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
@@ -50,8 +50,8 @@ impl Reply {
     }
 }
 
-impl Client {
-    pub(super) async fn write(self, key: &str) -> anyhow::Result<Reply> {
+impl TableClient {
+    pub(super) async fn write(self, key: &str) -> anyhow::Result<TimedResponse> {
         let concern = match self.configuration {
             Configuration::MultiLeader { w } => format!("&w={w}"),
             _ => String::new(),
@@ -60,7 +60,12 @@ impl Client {
     }
 
     /// Reads `key`. Only the session levels get the token, so that it helps no other level.
-    pub(super) async fn read(self, key: &str, level: &str, session: &str) -> anyhow::Result<Reply> {
+    pub(super) async fn read(
+        self,
+        key: &str,
+        level: &str,
+        session: &str,
+    ) -> anyhow::Result<TimedResponse> {
         let parameter = match level {
             "bounded" => format!("&max_staleness_ms={STALENESS_BOUND_MS}"),
             "read_your_writes" | "monotonic_reads" | "session" => format!("&session={session}"),
@@ -83,14 +88,19 @@ impl Client {
         }
     }
 
-    async fn call(self, method: &str, rest: &str, body: Option<&str>) -> anyhow::Result<Reply> {
+    async fn call(
+        self,
+        method: &str,
+        rest: &str,
+        body: Option<&str>,
+    ) -> anyhow::Result<TimedResponse> {
         let path = format!("{}/items{rest}", self.configuration.path());
         let request = http::request(self.api, method, &path, body);
-        let mut connection = Connection::open(self.api).await?;
+        let mut connection = KeepAliveConnection::open(self.api).await?;
         let sent = Instant::now();
         let answer = timeout(ANSWER_TIMEOUT, connection.exchange(request.as_bytes())).await;
         let answer = answer.with_context(|| format!("no answer to {method} {path}"))??;
-        Ok(Reply {
+        Ok(TimedResponse {
             received: Instant::now(),
             sent,
             status: answer.status(),

@@ -4,12 +4,16 @@ use core::fmt::Write as _;
 
 use super::configuration::REGIONS;
 use super::picture;
-use super::tables::{Section, round_trip_ms};
-use crate::report::Report;
+use super::tables::{CaptionedTable, round_trip_ms};
+use crate::report::BenchReport;
 
 pub(super) const FILE: &str = "strategies-measured.md";
 
-pub(super) fn text(report: &Report, samples: u32, sections: &[Section]) -> anyhow::Result<String> {
+pub(super) fn text(
+    report: &BenchReport,
+    samples: u32,
+    sections: &[CaptionedTable],
+) -> anyhow::Result<String> {
     let [home, second, third] = REGIONS;
     let mut page = format!(
         "# Strategies, measured\n\n\
@@ -34,7 +38,7 @@ pub(super) fn text(report: &Report, samples: u32, sections: &[Section]) -> anyho
         report.circumstances.without_paths(),
         report.surroundings
     )?;
-    for Section { title, text, table } in sections {
+    for CaptionedTable { title, text, table } in sections {
         write!(page, "\n## {title}\n\n{text}\n\n{}", table.markdown())?;
     }
     Ok(page)

@@ -9,10 +9,10 @@ use anyhow::Context as _;
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::client::{Client, Reply};
+use super::client::{TableClient, TimedResponse};
 use super::concurrently;
 use super::configuration::{ASYNC, CONFIGURATIONS, Configuration, REGIONS};
-use crate::cluster::{Cluster, Distance};
+use crate::cluster::{BenchCluster, EmulatedWan};
 use crate::http;
 
 /// The region that survives every failure. Reads and missing writes are judged there.
@@ -34,7 +34,7 @@ const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The part of the cluster that is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Failure {
+pub(super) enum FailureScenario {
     Follower,
     Home,
     Link,
@@ -42,7 +42,7 @@ pub(super) enum Failure {
 
 /// The effect of a failure on one configuration.
 #[derive(Debug)]
-pub(super) struct Outcome {
+pub(super) struct FailureImpact {
     pub(super) configuration: Configuration,
     /// By region: the time until writes went on, or the code of the last refusal.
     pub(super) writes: Vec<Result<Duration, String>>,
@@ -57,9 +57,9 @@ pub(super) struct Outcome {
 }
 
 /// The writes of one client, in order, each with its key.
-type Log = Vec<(String, Reply)>;
+type Log = Vec<(String, TimedResponse)>;
 
-impl Failure {
+impl FailureScenario {
     pub(super) const ALL: [Self; 3] = [Self::Follower, Self::Home, Self::Link];
 
     pub(super) fn title(self) -> &'static str {
@@ -88,14 +88,14 @@ impl Failure {
 
     pub(super) async fn measure(
         self,
-        cluster: &mut Cluster,
-        distance: &Distance,
-    ) -> anyhow::Result<Vec<Outcome>> {
+        cluster: &mut BenchCluster,
+        distance: &EmulatedWan,
+    ) -> anyhow::Result<Vec<FailureImpact>> {
         let (api, admin) = (cluster.regions[OBSERVER].api, cluster.regions[OBSERVER].admin);
         let due = Instant::now() + WARM_UP;
         let writers = CONFIGURATIONS.map(|configuration| {
             let writer = |region: usize| {
-                let client = Client { api: cluster.regions[region].api, configuration };
+                let client = TableClient { api: cluster.regions[region].api, configuration };
                 self.keep_writing(client, region, due)
             };
             concurrently([0, 1, 2].map(writer))
@@ -104,19 +104,20 @@ impl Failure {
             tokio::try_join!(concurrently(writers), self.inject(cluster, distance, due))?;
         sleep(SETTLING).await;
         let observed = CONFIGURATIONS.into_iter().zip(logs);
-        let observed = observed
-            .map(|(configuration, logs)| observe(Client { api, configuration }, logs, failed_at));
+        let observed = observed.map(|(configuration, logs)| {
+            observe(TableClient { api, configuration }, logs, failed_at)
+        });
         let mut outcomes = concurrently(observed).await?;
 
-        self.cut_links().try_for_each(|[one, other]| distance.set_contact(one, other, true))?;
+        self.cut_links().try_for_each(|[one, other]| distance.set_connected(one, other, true))?;
         if let Some(victim) = self.victim() {
-            cluster.regions[victim].start_again().await?;
+            cluster.regions[victim].restart().await?;
         }
         cluster.wait_linked().await?;
-        cluster.wait_level(RECOVERY_TIME_MAX).await?;
+        cluster.wait_converged(RECOVERY_TIME_MAX).await?;
         for outcome in &mut outcomes {
             let configuration = outcome.configuration;
-            let keys = Client { api, configuration }.keys().await?;
+            let keys = TableClient { api, configuration }.keys().await?;
             outcome.lost = outcome.acknowledged.difference(&keys).count();
             if configuration.has_home() {
                 let home =
@@ -132,13 +133,13 @@ impl Failure {
     /// Causes the failure when it is `due`, and plays the operator. Returns the time of the failure.
     async fn inject(
         self,
-        cluster: &mut Cluster,
-        distance: &Distance,
+        cluster: &mut BenchCluster,
+        distance: &EmulatedWan,
         due: Instant,
     ) -> anyhow::Result<Instant> {
         sleep_until(due).await;
         let failed_at = Instant::now();
-        self.cut_links().try_for_each(|[one, other]| distance.set_contact(one, other, false))?;
+        self.cut_links().try_for_each(|[one, other]| distance.set_connected(one, other, false))?;
         if let Some(victim) = self.victim() {
             sleep(ISOLATION).await;
             cluster.regions[victim].process.kill()?;
@@ -154,7 +155,7 @@ impl Failure {
 
     async fn keep_writing(
         self,
-        client: Client,
+        client: TableClient,
         region: usize,
         due: Instant,
     ) -> anyhow::Result<Log> {
@@ -173,8 +174,12 @@ impl Failure {
 }
 
 /// Judges one table in the observer while the failure lasts.
-async fn observe(client: Client, logs: Vec<Log>, failed_at: Instant) -> anyhow::Result<Outcome> {
-    let is_acknowledged = |(_, reply): &&(String, Reply)| reply.is_success();
+async fn observe(
+    client: TableClient,
+    logs: Vec<Log>,
+    failed_at: Instant,
+) -> anyhow::Result<FailureImpact> {
+    let is_acknowledged = |(_, reply): &&(String, TimedResponse)| reply.is_success();
     let acknowledged = logs.iter().flatten().filter(is_acknowledged);
     let acknowledged: BTreeSet<_> = acknowledged.map(|(key, _)| key.clone()).collect();
     let (key, last) = logs[OBSERVER].iter().rfind(is_acknowledged).context("no write succeeded")?;
@@ -182,7 +187,7 @@ async fn observe(client: Client, logs: Vec<Log>, failed_at: Instant) -> anyhow::
         let (key, session) = (key.clone(), last.session.clone());
         async move { Ok((!client.read(&key, level, &session).await?.is_success()).then_some(level)) }
     });
-    Ok(Outcome {
+    Ok(FailureImpact {
         configuration: client.configuration,
         writes: logs.iter().map(|log| resumed_after(log, failed_at)).collect(),
         refused_levels: concurrently(reads).await?.into_iter().flatten().collect(),
@@ -203,9 +208,9 @@ fn resumed_after(log: &Log, failed_at: Instant) -> Result<Duration, String> {
     })
 }
 
-impl Outcome {
+impl FailureImpact {
     /// The broken guarantee, if any: a write with two copies survives one failure, and every write returns.
-    pub(super) fn broken(&self, failure: Failure) -> Option<String> {
+    pub(super) fn broken(&self, failure: FailureScenario) -> Option<String> {
         let Self { configuration, missing, lost, .. } = self;
         (*lost > 0 || (*missing > 0 && configuration.copies() > 1)).then(|| {
             format!("{}, {configuration}: {missing} writes missing, {lost} lost", failure.title())
@@ -225,7 +230,13 @@ mod tests {
                 let (sent, body) = (start + second * nth, json!({"code": "refused"}));
                 (
                     String::new(),
-                    Reply { status, body, session: String::new(), sent, received: sent + second },
+                    TimedResponse {
+                        status,
+                        body,
+                        session: String::new(),
+                        sent,
+                        received: sent + second,
+                    },
                 )
             };
             resumed_after(&statuses.iter().zip(0..).map(write).collect(), start + second)

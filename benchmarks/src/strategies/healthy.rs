@@ -8,10 +8,10 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
 
-use super::client::Client;
+use super::client::TableClient;
 use super::concurrently;
 use super::configuration::{CONFIGURATIONS, Configuration, STALENESS_BOUND_MS};
-use crate::cluster::Cluster;
+use crate::cluster::BenchCluster;
 use crate::report::median;
 
 /// The pause before a stale read is repeated.
@@ -28,12 +28,12 @@ const VISIBLE_WITHIN: Duration = Duration::from_secs(10);
 pub(super) struct Measured {
     pub(super) configuration: Configuration,
     pub(super) write_ms: Vec<f64>,
-    pub(super) reads: Vec<Reads>,
+    pub(super) reads: Vec<ReadFigures>,
 }
 
 /// The figures of one read level.
 #[derive(Debug)]
-pub(super) struct Reads {
+pub(super) struct ReadFigures {
     pub(super) level: &'static str,
     pub(super) latency_ms: Vec<f64>,
     pub(super) count: usize,
@@ -41,7 +41,7 @@ pub(super) struct Reads {
     pub(super) stale_ms: Vec<f64>,
 }
 
-impl Reads {
+impl ReadFigures {
     pub(super) fn staleness_ms(&self) -> Option<f64> {
         self.stale_ms.iter().copied().reduce(f64::max)
     }
@@ -60,12 +60,12 @@ impl Measured {
     }
 }
 
-pub(super) async fn measure(cluster: &Cluster, samples: u32) -> anyhow::Result<Vec<Measured>> {
+pub(super) async fn measure(cluster: &BenchCluster, samples: u32) -> anyhow::Result<Vec<Measured>> {
     concurrently(CONFIGURATIONS.into_iter().zip(0..).map(|(configuration, nth)| {
         let clients: Vec<_> = cluster
             .regions
             .iter()
-            .map(|region| Client { api: region.api, configuration })
+            .map(|region| TableClient { api: region.api, configuration })
             .collect();
         async move {
             sleep(PAUSE * nth).await;
@@ -86,7 +86,7 @@ pub(super) async fn measure(cluster: &Cluster, samples: u32) -> anyhow::Result<V
     .await
 }
 
-async fn write_latency(client: Client, samples: u32) -> anyhow::Result<f64> {
+async fn write_latency(client: TableClient, samples: u32) -> anyhow::Result<f64> {
     let mut times = Vec::new();
     for nth in 0..=samples {
         let key = format!("{}-{nth}", client.api.port());
@@ -98,21 +98,21 @@ async fn write_latency(client: Client, samples: u32) -> anyhow::Result<f64> {
 }
 
 async fn read_level(
-    clients: &[Client],
+    clients: &[TableClient],
     level: &'static str,
     samples: u32,
-) -> anyhow::Result<Reads> {
+) -> anyhow::Result<ReadFigures> {
     let mut rounds = Vec::new();
     for nth in 0..samples {
         let key = format!("{level}-{nth}");
         let written = clients[0].write(&key).await?.success()?;
-        let read = |client: &Client| {
+        let read = |client: &TableClient| {
             read_until_fresh(*client, key.clone(), level, written.session.clone(), written.received)
         };
         rounds.push(concurrently(clients.iter().map(read)).await?);
     }
     let latency = |region: usize| median(rounds.iter().map(|round| round[region].0));
-    Ok(Reads {
+    Ok(ReadFigures {
         level,
         latency_ms: (0..clients.len()).map(latency).collect(),
         count: rounds.len() * clients.len(),
@@ -122,7 +122,7 @@ async fn read_level(
 
 /// Returns the latency of the first read, and the write's age when the last stale read began, in ms.
 async fn read_until_fresh(
-    client: Client,
+    client: TableClient,
     key: String,
     level: &'static str,
     session: String,
@@ -149,7 +149,8 @@ mod tests {
     #[test]
     fn staleness_fails_a_run_only_where_it_is_ruled_out() {
         let broken = |(level, ms)| {
-            let reads = vec![Reads { level, latency_ms: vec![], count: 1, stale_ms: vec![ms] }];
+            let reads =
+                vec![ReadFigures { level, latency_ms: vec![], count: 1, stale_ms: vec![ms] }];
             Measured { configuration: ASYNC, write_ms: vec![], reads }.broken().count()
         };
         let cases = [("eventual", 900.0), ("bounded", 499.0), ("bounded", 501.0), ("strong", 0.0)];

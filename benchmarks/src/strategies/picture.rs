@@ -1,7 +1,7 @@
 //! Draws one SVG with a row per configuration: bars for latency and a box for each failure.
 
 use super::configuration::{ASYNC, REGIONS};
-use super::failures::{Failure, OBSERVER, Outcome};
+use super::failures::{FailureImpact, FailureScenario, OBSERVER};
 use super::healthy::Measured;
 
 pub(super) const FILE: &str = "strategies-measured.svg";
@@ -27,7 +27,10 @@ const SMALL: &str = r##"font-size="11" fill="#57606a""##;
 #[derive(Debug, Default)]
 struct Canvas(Vec<String>);
 
-pub(super) fn draw(healthy: &[Measured], failures: &[(Failure, Vec<Outcome>)]) -> String {
+pub(super) fn draw(
+    healthy: &[Measured],
+    failures: &[(FailureScenario, Vec<FailureImpact>)],
+) -> String {
     let mut canvas = Canvas::default();
     canvas.headings(failures);
     let reads = healthy
@@ -68,7 +71,7 @@ fn steps(first: f64, step: f64) -> impl Iterator<Item = f64> {
 }
 
 impl Canvas {
-    fn headings(&mut self, failures: &[(Failure, Vec<Outcome>)]) {
+    fn headings(&mut self, failures: &[(FailureScenario, Vec<FailureImpact>)]) {
         self.text((WRITES_X, 28.0), HEADING, "Median latency, by the client's region");
         for ((region, colour), x) in REGIONS.into_iter().zip(COLOURS).zip(steps(WRITES_X, 120.0)) {
             self.rectangle((x, 39.0), (10.0, 10.0), colour);
@@ -101,8 +104,8 @@ impl Canvas {
         }
     }
 
-    fn outcome(&mut self, (x, y): (f64, f64), failure: Failure, outcome: &Outcome) {
-        let is_manual = failure == Failure::Home && outcome.configuration == ASYNC;
+    fn outcome(&mut self, (x, y): (f64, f64), failure: FailureScenario, outcome: &FailureImpact) {
+        let is_manual = failure == FailureScenario::Home && outcome.configuration == ASYNC;
         let (writes, colour) = match &outcome.writes[OBSERVER] {
             Err(_) => ("fail".to_owned(), "#ffdcd7"),
             Ok(_) if is_manual => ("need an operator".to_owned(), "#fff1c2"),
@@ -113,8 +116,8 @@ impl Canvas {
         };
         self.rectangle((x, y + 6.0), (BOX_WIDTH - 4.0, ROW_HEIGHT - 11.0), colour);
         self.text((x + 8.0, y + 24.0), PLAIN, &writes);
-        let has_victim_written = failure == Failure::Home
-            || (failure == Failure::Follower && !outcome.configuration.has_home());
+        let has_victim_written = failure == FailureScenario::Home
+            || (failure == FailureScenario::Follower && !outcome.configuration.has_home());
         match outcome.missing {
             0 if has_victim_written && outcome.configuration.copies() == 1 => {
                 self.text((x + 8.0, y + 40.0), SMALL, "0 missing, by luck");

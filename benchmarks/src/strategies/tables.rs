@@ -2,21 +2,23 @@
 
 use super::client::WRITE_TIMEOUT_MS;
 use super::configuration::{REGIONS, STALENESS_BOUND_MS};
-use super::failures::{Failure, ISOLATION, OBSERVER, OPERATOR_DELAY, Outcome, PAUSE, WINDOW};
+use super::failures::{
+    FailureImpact, FailureScenario, ISOLATION, OBSERVER, OPERATOR_DELAY, PAUSE, WINDOW,
+};
 use super::healthy::Measured;
 use crate::cluster::one_way;
-use crate::report::{Cell, Report, Table};
+use crate::report::{BenchReport, ReportCell, ReportTable};
 
 /// A table under its heading.
 #[derive(Debug)]
-pub(super) struct Section {
+pub(super) struct CaptionedTable {
     pub(super) title: &'static str,
     pub(super) text: String,
-    pub(super) table: Table,
+    pub(super) table: ReportTable,
 }
 
-impl Section {
-    pub(super) fn add_to(&self, report: &mut Report) {
+impl CaptionedTable {
+    pub(super) fn add_to(&self, report: &mut BenchReport) {
         report.push(self.title, &self.text, self.table.clone());
     }
 }
@@ -32,36 +34,37 @@ fn latency_columns() -> impl Iterator<Item = (String, usize)> {
 }
 
 /// Each region's latency in ms, and in round trips to its nearest peer.
-fn latency_cells(latency_ms: &[f64]) -> anyhow::Result<Vec<Cell>> {
+fn latency_cells(latency_ms: &[f64]) -> anyhow::Result<Vec<ReportCell>> {
     let mut cells = Vec::new();
     for (region, &ms) in REGIONS.into_iter().zip(latency_ms) {
         let mut nearest_ms = f64::INFINITY;
         for peer in REGIONS.into_iter().filter(|peer| *peer != region) {
             nearest_ms = nearest_ms.min(round_trip_ms(region, peer)?);
         }
-        cells.extend([ms, ms / nearest_ms].map(Cell::from));
+        cells.extend([ms, ms / nearest_ms].map(ReportCell::from));
     }
     Ok(cells)
 }
 
-pub(super) fn writes(healthy: &[Measured]) -> anyhow::Result<Section> {
-    let mut table = Table::new("configuration", latency_columns());
+pub(super) fn writes(healthy: &[Measured]) -> anyhow::Result<CaptionedTable> {
+    let mut table = ReportTable::new("configuration", latency_columns());
     for measured in healthy {
         table.push(measured.configuration.to_string(), latency_cells(&measured.write_ms)?);
     }
     let text = "The median latency of a write, by the client's region. RTT is the same time in round trips\n\
         from that region to its nearest peer. A quorum write first asks N - W + 1 regions for the\n\
         writes that it must follow, unless the table is unordered.";
-    Ok(Section { title: "Writes", text: text.to_owned(), table })
+    Ok(CaptionedTable { title: "Writes", text: text.to_owned(), table })
 }
 
-pub(super) fn reads(healthy: &[Measured]) -> anyhow::Result<Section> {
+pub(super) fn reads(healthy: &[Measured]) -> anyhow::Result<CaptionedTable> {
     let staleness = ["stale reads", "stale for ms"].map(|name| (name.to_owned(), 0));
-    let mut table = Table::new("configuration, read level", latency_columns().chain(staleness));
+    let mut table =
+        ReportTable::new("configuration, read level", latency_columns().chain(staleness));
     for measured in healthy {
         for reads in &measured.reads {
             let mut cells = latency_cells(&reads.latency_ms)?;
-            cells.push(Cell::Text(format!("{} of {}", reads.stale_ms.len(), reads.count)));
+            cells.push(ReportCell::Text(format!("{} of {}", reads.stale_ms.len(), reads.count)));
             cells.push(reads.staleness_ms().into());
             table.push(format!("{}, {}", measured.configuration, reads.level), cells);
         }
@@ -73,19 +76,19 @@ pub(super) fn reads(healthy: &[Measured]) -> anyhow::Result<Section> {
          The three session levels carry the writer's token, and `bounded` allows {STALENESS_BOUND_MS} ms.",
         REGIONS[0]
     );
-    Ok(Section { title: "Reads and staleness", text, table })
+    Ok(CaptionedTable { title: "Reads and staleness", text, table })
 }
 
-pub(super) fn failure(failure: Failure, outcomes: &[Outcome]) -> Section {
+pub(super) fn failure(failure: FailureScenario, outcomes: &[FailureImpact]) -> CaptionedTable {
     let survivors = || (0..REGIONS.len()).filter(|region| failure.victim() != Some(*region));
     let writes = survivors().map(|region| (format!("writes in {} after s", REGIONS[region]), 2));
     let others = ["reads refused", "acknowledged", "missing", "stranded", "lost"];
     let mut table =
-        Table::new("configuration", writes.chain(others.map(|name| (name.to_owned(), 0))));
+        ReportTable::new("configuration", writes.chain(others.map(|name| (name.to_owned(), 0))));
     for outcome in outcomes {
         let writes = survivors().map(|region| match &outcome.writes[region] {
-            Ok(after) => Cell::from(after.as_secs_f64()),
-            Err(code) => Cell::from(code.as_str()),
+            Ok(after) => ReportCell::from(after.as_secs_f64()),
+            Err(code) => ReportCell::from(code.as_str()),
         });
         let counts = [
             Some(outcome.acknowledged.len()),
@@ -93,18 +96,19 @@ pub(super) fn failure(failure: Failure, outcomes: &[Outcome]) -> Section {
             outcome.stranded,
             Some(outcome.lost),
         ];
-        let counts = counts.map(|count| count.map_or(Cell::Nothing, |count| (count as u64).into()));
+        let counts =
+            counts.map(|count| count.map_or(ReportCell::Nothing, |count| (count as u64).into()));
         let refused = outcome.refused_levels.join(", ");
-        let refused = Cell::from(if refused.is_empty() { "none" } else { &refused });
+        let refused = ReportCell::from(if refused.is_empty() { "none" } else { &refused });
         table.push(outcome.configuration.to_string(), writes.chain([refused]).chain(counts));
     }
-    Section { title: failure.title(), text: explanation(failure), table }
+    CaptionedTable { title: failure.title(), text: explanation(failure), table }
 }
 
-fn explanation(failure: Failure) -> String {
+fn explanation(failure: FailureScenario) -> String {
     let (home, observer, follower) = (REGIONS[0], REGIONS[OBSERVER], REGIONS[2]);
     match failure {
-        Failure::Follower => format!(
+        FailureScenario::Follower => format!(
             "{follower} is cut off, killed {ISOLATION:?} later, and finally restarted on its disk. One client per\n\
              region and table writes new keys, with pauses of {PAUSE:?} and `timeout_ms={WRITE_TIMEOUT_MS}`. Each failure\n\
              happens once. The columns of this table and the next two are:\n\n\
@@ -116,11 +120,11 @@ fn explanation(failure: Failure) -> String {
              - stranded: the writes that `tombolo failover` lists after recovery, acknowledged or not.\n\
              - lost: the acknowledged writes that are still missing after recovery."
         ),
-        Failure::Home => format!(
+        FailureScenario::Home => format!(
             "{home} is lost in the same way. `semi_sync` and `sync` tables fail over by themselves. The `async`\n\
              table does not, so its time includes {OPERATOR_DELAY:?} until an operator moves it to {observer}."
         ),
-        Failure::Link => format!(
+        FailureScenario::Link => format!(
             "The link between {home} and {observer} drops everything. Both still reach {follower}, which\n\
              relays changes. It does not relay forwarded requests or quorum probes."
         ),

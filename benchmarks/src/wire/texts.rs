@@ -27,7 +27,7 @@ pub(super) struct Texts(Vec<&'static str>);
 
 impl Texts {
     /// Splits the documents into parts of `bytes`, rounded down to a character boundary.
-    pub(super) fn of(bytes: usize) -> Self {
+    pub(super) fn split(bytes: usize) -> Self {
         let mut rests = DOCUMENTS;
         let mut parts = Vec::new();
         // Each document's short remainder is dropped.
@@ -58,7 +58,7 @@ mod tests {
     #[test]
     fn more_parts_than_a_batch_holds_are_all_different_and_of_the_length_asked_for() {
         // A batch aims at 256 KiB before it is compressed, and is cut where a group of writes ends.
-        let texts = Texts::of(900);
+        let texts = Texts::split(900);
         let parts: BTreeSet<_> = texts.0.iter().collect();
         assert_eq!(parts.len(), texts.0.len());
         assert!(parts.len() > 2 * 64, "{}", parts.len());

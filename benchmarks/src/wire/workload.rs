@@ -3,14 +3,14 @@
 use serde_json::json;
 
 use super::texts::Texts;
-use crate::load::Key;
+use crate::load::KeyNumber;
 
 /// Items of a workload that has many.
 const ITEMS: u64 = 10_000;
 
 /// A kind of writes; each has a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Workload {
+pub(super) enum WireWorkload {
     /// Increments of many counters.
     Counters,
     /// Short texts of about 100 bytes.
@@ -25,20 +25,20 @@ pub(super) enum Workload {
 
 /// Makes the writes of all workloads.
 #[derive(Debug)]
-pub(super) struct Author {
+pub(super) struct RequestGenerator {
     short: Texts,
     long: Texts,
 }
 
 /// A request.
 #[derive(Debug)]
-pub(super) struct Write {
+pub(super) struct GeneratedRequest {
     pub(super) method: &'static str,
     pub(super) path: String,
     pub(super) body: String,
 }
 
-impl Workload {
+impl WireWorkload {
     pub(super) const ALL: [Self; 5] =
         [Self::Counters, Self::Registers, Self::Records, Self::Sets, Self::SameRecord];
 
@@ -74,26 +74,26 @@ impl Workload {
     }
 }
 
-impl Author {
+impl RequestGenerator {
     pub(super) fn new() -> Self {
-        Self { short: Texts::of(85), long: Texts::of(900) }
+        Self { short: Texts::split(85), long: Texts::split(900) }
     }
 
     /// Builds the run's `nth` write, for `workload`.
-    pub(super) fn write(&self, workload: Workload, nth: u64) -> Write {
+    pub(super) fn write(&self, workload: WireWorkload, nth: u64) -> GeneratedRequest {
         // Ids are incompressible, like real ones.
         let id = format!("{:016x}", (nth + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let record = |text| json!({"id": id, "revision": nth, "text": text}).to_string();
         let (method, body) = match workload {
-            Workload::Counters => ("PATCH", json!({"increment": 1 + nth % 9}).to_string()),
-            Workload::Registers => ("PUT", json!({"text": self.short.part(nth)}).to_string()),
-            Workload::Records => ("PUT", record(self.long.part(nth))),
-            Workload::Sets => ("PATCH", json!({"add": [id]}).to_string()),
-            Workload::SameRecord => ("PUT", record(self.long.part(0))),
+            WireWorkload::Counters => ("PATCH", json!({"increment": 1 + nth % 9}).to_string()),
+            WireWorkload::Registers => ("PUT", json!({"text": self.short.part(nth)}).to_string()),
+            WireWorkload::Records => ("PUT", record(self.long.part(nth))),
+            WireWorkload::Sets => ("PATCH", json!({"add": [id]}).to_string()),
+            WireWorkload::SameRecord => ("PUT", record(self.long.part(0))),
         };
-        let item = if workload == Workload::SameRecord { 0 } else { nth * 7_919 % ITEMS };
-        let key = Key(u32::try_from(item).unwrap_or_default());
-        Write { method, path: format!("{}/items/{key}", workload.table()), body }
+        let item = if workload == WireWorkload::SameRecord { 0 } else { nth * 7_919 % ITEMS };
+        let key = KeyNumber(u32::try_from(item).unwrap_or_default());
+        GeneratedRequest { method, path: format!("{}/items/{key}", workload.table()), body }
     }
 }
 
@@ -102,10 +102,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_have_the_length_that_is_told() {
-        let author = Author::new();
-        for (workload, expected) in [(Workload::Registers, 100), (Workload::Records, 1_000)] {
-            let bytes: usize = (0..1_000).map(|nth| author.write(workload, nth).body.len()).sum();
+    fn values_have_the_stated_length() {
+        let generator = RequestGenerator::new();
+        for (workload, expected) in [(WireWorkload::Registers, 100), (WireWorkload::Records, 1_000)]
+        {
+            let bytes: usize =
+                (0..1_000).map(|nth| generator.write(workload, nth).body.len()).sum();
             let mean = bytes / 1_000;
             assert!((expected * 95 / 100..=expected * 105 / 100).contains(&mean), "{mean}");
         }
@@ -113,9 +115,9 @@ mod tests {
 
     #[test]
     fn one_record_is_written_again_and_again_and_the_others_are_many() {
-        let author = Author::new();
-        let path = |workload, nth| author.write(workload, nth).path;
-        assert_eq!(path(Workload::SameRecord, 1), path(Workload::SameRecord, 2));
-        assert_ne!(path(Workload::Records, 1), path(Workload::Records, 2));
+        let generator = RequestGenerator::new();
+        let path = |workload, nth| generator.write(workload, nth).path;
+        assert_eq!(path(WireWorkload::SameRecord, 1), path(WireWorkload::SameRecord, 2));
+        assert_ne!(path(WireWorkload::Records, 1), path(WireWorkload::Records, 2));
     }
 }

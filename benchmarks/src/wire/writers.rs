@@ -8,21 +8,21 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::workload::{Author, Workload, Write};
-use crate::http::{self, Connection};
+use super::workload::{GeneratedRequest, RequestGenerator, WireWorkload};
+use crate::http::{self, KeepAliveConnection};
 
 /// The clients of one region.
 #[derive(Debug)]
 pub(super) struct Writers {
     server: SocketAddr,
-    author: Rc<Author>,
+    generator: Rc<RequestGenerator>,
     /// The number of writes so far, which keeps them distinct.
     writes: Rc<Cell<u64>>,
 }
 
 /// The totals of the acknowledged writes.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Written {
+pub(super) struct WriteTotals {
     pub(super) changes: u64,
     /// The size of all request bodies.
     pub(super) payload_bytes: u64,
@@ -30,25 +30,25 @@ pub(super) struct Written {
 
 impl Writers {
     pub(super) fn new(server: SocketAddr) -> Self {
-        Self { server, author: Rc::new(Author::new()), writes: Rc::default() }
+        Self { server, generator: Rc::new(RequestGenerator::new()), writes: Rc::default() }
     }
 
     /// Runs `clients` writers for `time`.
     pub(super) async fn write(
         &self,
-        workload: Workload,
+        workload: WireWorkload,
         clients: u32,
         time: Duration,
-    ) -> anyhow::Result<Written> {
+    ) -> anyhow::Result<WriteTotals> {
         let mut writing = JoinSet::new();
         let end = Instant::now() + time;
         for _ in 0..clients {
-            let (author, writes) = (Rc::clone(&self.author), Rc::clone(&self.writes));
-            writing.spawn_local(client(self.server, author, writes, workload, end));
+            let (generator, writes) = (Rc::clone(&self.generator), Rc::clone(&self.writes));
+            writing.spawn_local(client(self.server, generator, writes, workload, end));
         }
-        let mut all = Written::default();
+        let mut all = WriteTotals::default();
         while let Some(written) = writing.join_next().await {
-            let Written { changes, payload_bytes } = written??;
+            let WriteTotals { changes, payload_bytes } = written??;
             all.changes += changes;
             all.payload_bytes += payload_bytes;
         }
@@ -58,15 +58,16 @@ impl Writers {
 
 async fn client(
     server: SocketAddr,
-    author: Rc<Author>,
+    generator: Rc<RequestGenerator>,
     writes: Rc<Cell<u64>>,
-    workload: Workload,
+    workload: WireWorkload,
     end: Instant,
-) -> anyhow::Result<Written> {
-    let mut connection = Connection::open(server).await?;
-    let mut written = Written::default();
+) -> anyhow::Result<WriteTotals> {
+    let mut connection = KeepAliveConnection::open(server).await?;
+    let mut written = WriteTotals::default();
     while Instant::now() < end {
-        let Write { method, path, body } = author.write(workload, writes.replace(writes.get() + 1));
+        let GeneratedRequest { method, path, body } =
+            generator.write(workload, writes.replace(writes.get() + 1));
         let request = http::request(server, method, &path, Some(&body));
         connection.exchange(request.as_bytes()).await?.check()?;
         written.changes += 1;

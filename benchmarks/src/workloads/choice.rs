@@ -27,21 +27,21 @@ pub(super) enum Popularity {
 
 /// A client's draws.
 #[derive(Debug)]
-pub(super) struct Choice {
+pub(super) struct KeyChooser {
     popularity: Popularity,
     /// The key space, including future inserts, so that an insert does not change which records are popular.
-    room: u64,
+    key_space: u64,
     ranks: Zipf<f64>,
     random: SmallRng,
 }
 
-impl Choice {
+impl KeyChooser {
     /// Creates a seeded generator for `records` initial records.
     pub(super) fn new(popularity: Popularity, records: u64, seed: u64) -> anyhow::Result<Self> {
         Ok(Self {
             popularity,
             // YCSB reserves twice the expected inserts. A timed run does not know their number.
-            room: records + records / 10,
+            key_space: records + records / 10,
             ranks: Zipf::new(RANKS, EXPONENT)?,
             random: SmallRng::seed_from_u64(seed),
         })
@@ -52,7 +52,7 @@ impl Choice {
         match self.popularity {
             Popularity::Uniform => Ok(self.below(records)),
             Popularity::Zipfian => loop {
-                let record = scatter(rank(&self.ranks, &mut self.random)) % self.room;
+                let record = scatter(rank(&self.ranks, &mut self.random)) % self.key_space;
                 if record < records {
                     return Ok(record);
                 }
@@ -107,7 +107,7 @@ mod tests {
 
     /// Counts the draws of each record.
     fn drawn(popularity: Popularity, records: u64) -> BTreeMap<u64, u32> {
-        let mut choice = Choice::new(popularity, records, 7).unwrap();
+        let mut choice = KeyChooser::new(popularity, records, 7).unwrap();
         let mut times = BTreeMap::new();
         for _ in 0..DRAWS {
             *times.entry(choice.record(records).unwrap()).or_insert(0) += 1;
@@ -148,9 +148,9 @@ mod tests {
         let times = drawn(Popularity::Zipfian, records);
         // A draw of a future record is repeated. That is computed for the first ranks, and is one in eleven
         // for the rest.
-        let room = records + records / 10;
+        let key_space = records + records / 10;
         let share = |rank: u32| (f64::from(rank) + 1.0).powf(-EXPONENT) / SUM;
-        let first = (0..10).map(|rank| (rank, scatter(rank.into()) % room));
+        let first = (0..10).map(|rank| (rank, scatter(rank.into()) % key_space));
         let (there, to_come): (Vec<_>, Vec<_>) = first.partition(|(_, record)| *record < records);
         let first: f64 = (0..10).map(share).sum();
         let repeated: f64 = to_come.iter().map(|(rank, _)| share(*rank)).sum();
@@ -171,8 +171,8 @@ mod tests {
 
     #[test]
     fn an_insert_changes_nobodys_popularity() {
-        let mut before = Choice::new(Popularity::Zipfian, 1_000, 3).unwrap();
-        let mut after = Choice::new(Popularity::Zipfian, 1_000, 3).unwrap();
+        let mut before = KeyChooser::new(Popularity::Zipfian, 1_000, 3).unwrap();
+        let mut after = KeyChooser::new(Popularity::Zipfian, 1_000, 3).unwrap();
         let (mut same, mut new) = (0, 0);
         for _ in 0..1_000 {
             let (old, now) = (before.record(1_000).unwrap(), after.record(1_001).unwrap());

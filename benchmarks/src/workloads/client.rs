@@ -9,41 +9,41 @@ use hdrhistogram::Histogram;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::choice::Choice;
-use super::mix::{Operation, Workload};
-use super::records::{RECORD_BYTES_MIN, Records, field, record};
-use crate::http::{self, Connection};
+use super::choice::KeyChooser;
+use super::mix::{YcsbOperation, YcsbWorkload};
+use super::records::{RECORD_BYTES_MIN, ReadableRecords, field, record};
+use crate::http::{self, KeepAliveConnection};
 use crate::load::{self, ITEMS_PATH};
 
 /// The longest scan. Each length is drawn uniformly.
 const SCAN_RECORDS_MAX: u64 = 100;
 
-/// The latencies of each operation, indexed like [`Operation::ALL`].
-pub(super) type Times = [Histogram<u64>; Operation::ALL.len()];
+/// The latencies of each operation, indexed like [`YcsbOperation::ALL`].
+pub(super) type OperationLatencies = [Histogram<u64>; YcsbOperation::ALL.len()];
 
 /// One client of a workload.
-pub(super) struct Client {
+pub(super) struct YcsbClient {
     pub(super) server: SocketAddr,
-    pub(super) connection: Connection,
-    pub(super) choice: Choice,
-    pub(super) records: Rc<RefCell<Records>>,
+    pub(super) connection: KeepAliveConnection,
+    pub(super) choice: KeyChooser,
+    pub(super) records: Rc<RefCell<ReadableRecords>>,
 }
 
 /// Creates empty histograms.
-pub(super) fn times() -> anyhow::Result<Times> {
+pub(super) fn times() -> anyhow::Result<OperationLatencies> {
     let times: Vec<_> =
-        Operation::ALL.iter().map(|_| load::histogram()).collect::<Result<_, _>>()?;
+        YcsbOperation::ALL.iter().map(|_| load::histogram()).collect::<Result<_, _>>()?;
     times.try_into().ok().context("one for each operation")
 }
 
-impl Client {
+impl YcsbClient {
     /// Runs until `end`, measuring the operations that complete from `measured_from` on.
     pub(super) async fn run(
         mut self,
-        workload: Workload,
+        workload: YcsbWorkload,
         measured_from: Instant,
         end: Instant,
-        times_ns: Rc<RefCell<Times>>,
+        times_ns: Rc<RefCell<OperationLatencies>>,
     ) -> anyhow::Result<()> {
         let mut begun = Instant::now();
         while begun < end {
@@ -60,21 +60,21 @@ impl Client {
         Ok(())
     }
 
-    async fn operate(&mut self, operation: Operation) -> anyhow::Result<()> {
-        if operation == Operation::Insert {
-            let place = self.records.borrow_mut().begin_insert();
-            let key = self.records.borrow().key(place);
+    async fn operate(&mut self, operation: YcsbOperation) -> anyhow::Result<()> {
+        if operation == YcsbOperation::Insert {
+            let index = self.records.borrow_mut().begin_insert();
+            let key = self.records.borrow().key(index);
             self.write(&key).await?;
-            self.records.borrow_mut().end_insert(place);
+            self.records.borrow_mut().end_insert(index);
             return Ok(());
         }
-        let place = self.choice.record(self.records.borrow().count())?;
-        let key = self.records.borrow().key(place);
+        let index = self.choice.record(self.records.borrow().count())?;
+        let key = self.records.borrow().key(index);
         match operation {
-            Operation::Read => self.read(&key).await.map(drop),
-            Operation::Update | Operation::Insert => self.write(&key).await,
-            Operation::Scan => self.scan(&key).await,
-            Operation::ReadModifyWrite => {
+            YcsbOperation::Read => self.read(&key).await.map(drop),
+            YcsbOperation::Update | YcsbOperation::Insert => self.write(&key).await,
+            YcsbOperation::Scan => self.scan(&key).await,
+            YcsbOperation::ReadModifyWrite => {
                 let mut item: Value = serde_json::from_slice(self.read(&key).await?)?;
                 let (name, value) = field(&mut self.choice);
                 item["value"][name] = value.into();

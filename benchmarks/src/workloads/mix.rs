@@ -9,7 +9,7 @@ use super::choice::Popularity;
 /// One of the workloads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Workload {
+pub(super) enum YcsbWorkload {
     /// Update heavy: sessions that record recent actions.
     A,
     /// Read mostly: tags on photographs.
@@ -26,7 +26,7 @@ pub(super) enum Workload {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Operation {
+pub(super) enum YcsbOperation {
     /// Reads a record with all its fields.
     Read,
     /// Overwrites an existing record.
@@ -39,7 +39,7 @@ pub(super) enum Operation {
     ReadModifyWrite,
 }
 
-impl Operation {
+impl YcsbOperation {
     /// All operations, in the order of their discriminants.
     pub(super) const ALL: [Self; 5] =
         [Self::Read, Self::Update, Self::Insert, Self::Scan, Self::ReadModifyWrite];
@@ -56,7 +56,7 @@ impl Operation {
     }
 }
 
-impl Workload {
+impl YcsbWorkload {
     /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
@@ -70,14 +70,14 @@ impl Workload {
     }
 
     /// Returns the operations with their percentages.
-    pub(super) fn operations(self) -> &'static [(Operation, u32)] {
+    pub(super) fn operations(self) -> &'static [(YcsbOperation, u32)] {
         match self {
-            Self::A => &[(Operation::Read, 50), (Operation::Update, 50)],
-            Self::B => &[(Operation::Read, 95), (Operation::Update, 5)],
-            Self::C => &[(Operation::Read, 100)],
-            Self::D => &[(Operation::Read, 95), (Operation::Insert, 5)],
-            Self::E => &[(Operation::Scan, 95), (Operation::Insert, 5)],
-            Self::F => &[(Operation::Read, 50), (Operation::ReadModifyWrite, 50)],
+            Self::A => &[(YcsbOperation::Read, 50), (YcsbOperation::Update, 50)],
+            Self::B => &[(YcsbOperation::Read, 95), (YcsbOperation::Update, 5)],
+            Self::C => &[(YcsbOperation::Read, 100)],
+            Self::D => &[(YcsbOperation::Read, 95), (YcsbOperation::Insert, 5)],
+            Self::E => &[(YcsbOperation::Scan, 95), (YcsbOperation::Insert, 5)],
+            Self::F => &[(YcsbOperation::Read, 50), (YcsbOperation::ReadModifyWrite, 50)],
         }
     }
 
@@ -87,14 +87,14 @@ impl Workload {
     }
 
     /// Maps `draw`, a number below 100, to an operation.
-    pub(super) fn operation(self, mut draw: u32) -> Operation {
+    pub(super) fn operation(self, mut draw: u32) -> YcsbOperation {
         for (operation, share) in self.operations() {
             if draw < *share {
                 return *operation;
             }
             draw -= share;
         }
-        Operation::Read
+        YcsbOperation::Read
     }
 }
 
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn every_workload_has_the_proportions_of_its_definition() {
-        for workload in Workload::value_variants() {
+        for workload in YcsbWorkload::value_variants() {
             for (operation, share) in workload.operations() {
                 let drawn = (0..100).filter(|draw| workload.operation(*draw) == *operation);
                 assert_eq!(drawn.count(), *share as usize, "{workload:?} {operation:?}");

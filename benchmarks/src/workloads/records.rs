@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::choice::{Choice, scatter};
+use super::choice::{KeyChooser, scatter};
 
 /// Fields of a record.
 const FIELDS: u64 = 10;
@@ -15,32 +15,32 @@ pub(super) const RECORD_BYTES_MIN: usize = 1_000;
 ///
 /// Each region numbers its own inserts, so they never collide and no client reads one still in flight.
 #[derive(Debug)]
-pub(super) struct Records {
+pub(super) struct ReadableRecords {
     loaded: u64,
     region: u64,
     regions: u64,
     begun: u64,
     /// All inserts below this index are acknowledged.
-    there: u64,
+    acknowledged: u64,
     /// Inserts acknowledged out of order.
     ahead: BTreeSet<u64>,
 }
 
-impl Records {
+impl ReadableRecords {
     /// Starts with `loaded` records, for region number `region` of `regions`.
     pub(super) fn new(loaded: u64, region: u64, regions: u64) -> Self {
-        Self { loaded, region, regions, begun: 0, there: 0, ahead: BTreeSet::new() }
+        Self { loaded, region, regions, begun: 0, acknowledged: 0, ahead: BTreeSet::new() }
     }
 
     /// Returns the number of readable records.
     pub(super) fn count(&self) -> u64 {
-        self.loaded + self.there
+        self.loaded + self.acknowledged
     }
 
     /// Returns the key of a readable record or a pending insert.
-    pub(super) fn key(&self, place: u64) -> String {
-        match place.checked_sub(self.loaded) {
-            None => key(place),
+    pub(super) fn key(&self, index: u64) -> String {
+        match index.checked_sub(self.loaded) {
+            None => key(index),
             Some(new) => key(self.loaded + new * self.regions + self.region),
         }
     }
@@ -52,10 +52,10 @@ impl Records {
     }
 
     /// Marks an insert as acknowledged.
-    pub(super) fn end_insert(&mut self, place: u64) {
-        self.ahead.insert(place - self.loaded);
-        while self.ahead.remove(&self.there) {
-            self.there += 1;
+    pub(super) fn end_insert(&mut self, index: u64) {
+        self.ahead.insert(index - self.loaded);
+        while self.ahead.remove(&self.acknowledged) {
+            self.acknowledged += 1;
         }
     }
 }
@@ -66,7 +66,7 @@ pub(super) fn key(number: u64) -> String {
 }
 
 /// Generates a record as JSON.
-pub(super) fn record(choice: &mut Choice) -> String {
+pub(super) fn record(choice: &mut KeyChooser) -> String {
     let mut text = String::with_capacity(1_200);
     for field in 0..FIELDS {
         let before = if field == 0 { '{' } else { ',' };
@@ -80,7 +80,7 @@ pub(super) fn record(choice: &mut Choice) -> String {
 }
 
 /// Returns a random field's name and a new value for it.
-pub(super) fn field(choice: &mut Choice) -> (String, String) {
+pub(super) fn field(choice: &mut KeyChooser) -> (String, String) {
     let name = format!("field{}", choice.below(FIELDS));
     let mut value = String::with_capacity(FIELD_BYTES);
     push_value(&mut value, choice);
@@ -88,13 +88,13 @@ pub(super) fn field(choice: &mut Choice) -> (String, String) {
 }
 
 /// Appends a field value of random letters, which compress to three quarters at best.
-fn push_value(text: &mut String, choice: &mut Choice) {
+fn push_value(text: &mut String, choice: &mut KeyChooser) {
     const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    const OF_A_NUMBER: usize = 10;
-    for _ in 0..FIELD_BYTES / OF_A_NUMBER {
+    const LETTERS_PER_DRAW: usize = 10;
+    for _ in 0..FIELD_BYTES / LETTERS_PER_DRAW {
         let number = choice.number();
         // Each letter takes six bits of the number.
-        let bytes = (0..OF_A_NUMBER).map(|place| (number >> (6 * place)).to_le_bytes()[0]);
+        let bytes = (0..LETTERS_PER_DRAW).map(|index| (number >> (6 * index)).to_le_bytes()[0]);
         text.extend(bytes.map(|byte| char::from(LETTERS[usize::from(byte % 64)])));
     }
 }
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn a_record_has_ten_fields_of_a_hundred_bytes() {
-        let mut choice = Choice::new(Popularity::Uniform, 1, 1).unwrap();
+        let mut choice = KeyChooser::new(Popularity::Uniform, 1, 1).unwrap();
         let text = record(&mut choice);
         let record: serde_json::Map<_, _> = serde_json::from_str(&text).unwrap();
         assert_eq!(record.len(), 10);
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_record_may_be_asked_for_once_it_and_all_before_it_are_there() {
-        let mut records = Records::new(10, 0, 1);
+        let mut records = ReadableRecords::new(10, 0, 1);
         let places = [records.begin_insert(), records.begin_insert(), records.begin_insert()];
         assert_eq!(places, [10, 11, 12]);
         records.end_insert(11);
@@ -134,11 +134,11 @@ mod tests {
     fn no_two_regions_insert_the_same() {
         let mut keys = BTreeSet::new();
         for region in 0..3 {
-            let mut records = Records::new(5, region, 3);
+            let mut records = ReadableRecords::new(5, region, 3);
             assert_eq!(records.key(4), key(4));
             for _ in 0..100 {
-                let place = records.begin_insert();
-                assert!(keys.insert(records.key(place)));
+                let index = records.begin_insert();
+                assert!(keys.insert(records.key(index)));
             }
         }
         assert!((0..5).all(|number| !keys.contains(&key(number))));

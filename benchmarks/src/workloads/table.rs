@@ -4,64 +4,68 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-use super::client::Times;
-use super::mix::{Operation, Workload};
+use super::client::OperationLatencies;
+use super::mix::{YcsbOperation, YcsbWorkload};
 use crate::load;
-use crate::report::{self, Table, median, per_second, quotient};
+use crate::report::{self, ReportTable, median, per_second, quotient};
 
 /// One run of a workload.
 #[derive(Debug)]
-pub(super) struct Turn {
-    /// The latencies of each operation, indexed like [`Operation::ALL`].
-    pub(super) times_ns: Times,
+pub(super) struct WorkloadTrial {
+    /// The latencies of each operation, indexed like [`YcsbOperation::ALL`].
+    pub(super) times_ns: OperationLatencies,
     /// The measured time.
     pub(super) measured: Duration,
     /// The time from the last response to convergence.
-    pub(super) level: Duration,
+    pub(super) convergence: Duration,
 }
 
 /// All runs of a workload.
 #[derive(Debug)]
-pub(super) struct Seen {
-    pub(super) workload: Workload,
-    pub(super) turns: Vec<Turn>,
+pub(super) struct WorkloadResults {
+    pub(super) workload: YcsbWorkload,
+    pub(super) trials: Vec<WorkloadTrial>,
 }
 
-impl Turn {
+impl WorkloadTrial {
     /// Operations of all kinds a second, in all regions.
     fn per_second(&self) -> f64 {
         per_second(self.times_ns.iter().map(Histogram::len).sum(), self.measured)
     }
 
-    fn ms(&self, operation: Operation, quantile: f64) -> f64 {
+    fn ms(&self, operation: YcsbOperation, quantile: f64) -> f64 {
         quotient(self.times_ns[operation as usize].value_at_quantile(quantile), 1_000_000)
     }
 }
 
-impl Seen {
+impl WorkloadResults {
     /// Merges all rounds into a latency curve per operation.
-    pub(super) fn times(&self) -> anyhow::Result<Vec<report::Times>> {
-        let all = |(operation, _): &(Operation, u32)| {
-            let ns = self.turns.iter().try_fold(load::histogram()?, |mut all, turn| {
-                all.add(&turn.times_ns[*operation as usize])?;
+    pub(super) fn times(&self) -> anyhow::Result<Vec<report::LatencyCurve>> {
+        let all = |(operation, _): &(YcsbOperation, u32)| {
+            let ns = self.trials.iter().try_fold(load::histogram()?, |mut all, trial| {
+                all.add(&trial.times_ns[*operation as usize])?;
                 anyhow::Ok::<Histogram<u64>>(all)
             })?;
-            Ok(report::Times { name: operation.title().to_owned(), ns })
+            Ok(report::LatencyCurve { name: operation.title().to_owned(), ns })
         };
         self.workload.operations().iter().map(all).collect()
     }
 }
 
 /// Builds a row for each workload and each of its operations.
-pub(super) fn table(seen: &[Seen]) -> Table {
+pub(super) fn table(results: &[WorkloadResults]) -> ReportTable {
     let columns = [("/s", 0), ("p50 ms", 3), ("p99 ms", 3), ("p99.9 ms", 3), ("level after s", 2)];
-    let mut table = Table::new("", columns);
-    for Seen { workload, turns } in seen {
-        let middle = |figure: &dyn Fn(&Turn) -> f64| Some(median(turns.iter().map(figure)));
-        let level = middle(&|turn| turn.level.as_secs_f64());
-        table.push(workload.title(), [middle(&Turn::per_second), None, None, None, level]);
+    let mut table = ReportTable::new("", columns);
+    for WorkloadResults { workload, trials } in results {
+        let middle =
+            |figure: &dyn Fn(&WorkloadTrial) -> f64| Some(median(trials.iter().map(figure)));
+        let convergence = middle(&|trial| trial.convergence.as_secs_f64());
+        table.push(
+            workload.title(),
+            [middle(&WorkloadTrial::per_second), None, None, None, convergence],
+        );
         for (operation, share) in workload.operations() {
-            let ms = |quantile| middle(&|turn| turn.ms(*operation, quantile));
+            let ms = |quantile| middle(&|trial| trial.ms(*operation, quantile));
             let name = format!("  {share} % {}", operation.title());
             table.push(name, [None, ms(0.5), ms(0.99), ms(0.999)]);
         }

@@ -8,9 +8,9 @@ use std::fmt;
 use anyhow::Context as _;
 use serde::Serialize;
 
-use super::comparison::Comparison;
-use crate::cluster::Region;
-use crate::load::{Client, Key, Language, Stamp, Work};
+use super::comparison::FloorComparison;
+use crate::cluster::BenchRegion;
+use crate::load::{KeyNumber, StoreClient, StoreProtocol, Work, WriteNumber};
 use crate::report::{median, milliseconds};
 
 /// The results of the checks.
@@ -23,7 +23,7 @@ pub(super) struct Checks {
     /// The comparison with the disk, if a single client was measured.
     lone_put: Option<LonePut>,
     #[serde(skip)]
-    last_written: Vec<(Key, Stamp)>,
+    last_written: Vec<(KeyNumber, WriteNumber)>,
 }
 
 /// A single client's PUT latency and the disk's sync latency.
@@ -39,8 +39,8 @@ impl Checks {
     /// Fails unless a trial's writes read back as acknowledged.
     pub(super) async fn read_back(
         &mut self,
-        region: &Region,
-        written: Vec<(Key, Stamp)>,
+        region: &BenchRegion,
+        written: Vec<(KeyNumber, WriteNumber)>,
     ) -> anyhow::Result<()> {
         if written.is_empty() {
             return Ok(());
@@ -51,7 +51,7 @@ impl Checks {
     }
 
     /// Kills and restarts `region`, then reads back the last trial's writes.
-    pub(super) async fn survive_crash(&mut self, region: &mut Region) -> anyhow::Result<()> {
+    pub(super) async fn survive_crash(&mut self, region: &mut BenchRegion) -> anyhow::Result<()> {
         region.crash_and_start().await.context("after a SIGKILL")?;
         let written = std::mem::take(&mut self.last_written);
         let read = read_all(region, &written).await;
@@ -60,10 +60,10 @@ impl Checks {
     }
 
     /// Compares a single client's PUT latency with the disk's at the time.
-    pub(super) fn compare_with_disk(&mut self, comparisons: &[Comparison]) {
-        let is_lone = |one: &&Comparison| one.work == Work::Put && one.connections == 1;
+    pub(super) fn compare_with_disk(&mut self, comparisons: &[FloorComparison]) {
+        let is_lone = |one: &&FloorComparison| one.work == Work::Put && one.connections == 1;
         self.lone_put = comparisons.iter().find(is_lone).map(|lone| {
-            let puts = lone.tombolo.iter().map(|turn| turn.latency().p50_us);
+            let puts = lone.tombolo.iter().map(|trial| trial.latency().p50_us);
             let syncs = lone.disk.iter().map(|disk| disk.p50_us);
             let ratios = puts.clone().zip(syncs.clone()).map(|(put, sync)| put / sync.max(1.0));
             LonePut {
@@ -75,7 +75,7 @@ impl Checks {
     }
 
     /// Returns true if all checks passed.
-    pub(super) fn hold(&self) -> bool {
+    pub(super) fn passed(&self) -> bool {
         self.lone_put.is_none_or(|lone| lone.put_over_sync >= 1.0)
     }
 }
@@ -96,7 +96,7 @@ impl fmt::Display for Checks {
                     "lone PUT p50 {put} ms, write and fdatasync of 4 KiB beside it {sync} ms: "
                 )?;
                 write!(f, "× {put_over_sync:.2}, ")?;
-                f.write_str(if self.hold() {
+                f.write_str(if self.passed() {
                     "at least × 1 holds"
                 } else {
                     "FAILS: it was not durable, or the machine was not idle"
@@ -106,48 +106,51 @@ impl fmt::Display for Checks {
     }
 }
 
-async fn read_all(region: &Region, written: &[(Key, Stamp)]) -> anyhow::Result<usize> {
-    Client::open(region.api, &Language::Tombolo).await?.read_back(written).await?;
+async fn read_all(
+    region: &BenchRegion,
+    written: &[(KeyNumber, WriteNumber)],
+) -> anyhow::Result<usize> {
+    StoreClient::open(region.api, &StoreProtocol::Tombolo).await?.read_back(written).await?;
     Ok(written.len())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::comparison::tests::turn;
+    use super::super::comparison::tests::trial;
     use super::*;
 
     /// Runs the checks on pairs of PUT and disk latencies.
     fn checked(rounds_us: &[(u64, u64)]) -> Checks {
-        let mut lone = Comparison::new(Work::Put, 1);
+        let mut lone = FloorComparison::new(Work::Put, 1);
         for (put_p50_us, sync_p50_us) in rounds_us {
-            lone.tombolo.push(turn(1.0, *put_p50_us));
-            lone.disk.push(turn(1.0, *sync_p50_us).latency());
+            lone.tombolo.push(trial(1.0, *put_p50_us));
+            lone.disk.push(trial(1.0, *sync_p50_us).latency());
         }
         let mut checks = Checks::default();
-        checks.compare_with_disk(&[Comparison::new(Work::Put, 64), lone]);
+        checks.compare_with_disk(&[FloorComparison::new(Work::Put, 64), lone]);
         checks
     }
 
     #[test]
-    fn a_lone_write_that_is_faster_than_the_disk_is_not_believed() {
-        assert!(checked(&[(150, 150)]).hold());
+    fn a_write_faster_than_the_disk_fails_the_check() {
+        assert!(checked(&[(150, 150)]).passed());
         let checks = checked(&[(120, 150)]);
-        assert!(!checks.hold());
+        assert!(!checks.passed());
         let shown = checks.to_string();
         assert!(shown.contains("beside it 0.150 ms: × 0.80, FAILS"), "{shown}");
     }
 
     #[test]
-    fn a_disk_that_was_slow_in_one_round_alone_accuses_nobody() {
-        assert!(checked(&[(300, 150), (1_400, 900), (310, 1_000)]).hold());
-        assert!(!checked(&[(100, 150), (1_400, 1_500), (310, 150)]).hold());
+    fn one_slow_disk_round_does_not_fail_the_check() {
+        assert!(checked(&[(300, 150), (1_400, 900), (310, 1_000)]).passed());
+        assert!(!checked(&[(100, 150), (1_400, 1_500), (310, 150)]).passed());
     }
 
     #[test]
     fn without_a_lone_client_nothing_is_claimed_about_the_disk() {
         let mut checks = Checks::default();
-        checks.compare_with_disk(&[Comparison::new(Work::Put, 8)]);
-        assert!(checks.hold());
+        checks.compare_with_disk(&[FloorComparison::new(Work::Put, 8)]);
+        assert!(checks.passed());
         assert!(checks.to_string().ends_with("no lone client was measured"));
     }
 }

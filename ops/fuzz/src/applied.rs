@@ -13,13 +13,14 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
-use crate::property::check_comes_back;
+use crate::property::check_round_trip;
 
 /// Applies `change` with its dependencies met, under every resolver that its tables may have.
 pub(crate) fn check_applied(change: &Change) {
     let resolvers = match &change.body {
         Body::Items(items) => {
-            let kinds = items.iter().map(|item| ResolverKind::of(item.delta.body.data_type()));
+            let kinds =
+                items.iter().map(|item| ResolverKind::for_type(item.delta.body.data_type()));
             kinds.map(<[_]>::len).max().unwrap_or(1)
         }
         _ => 1,
@@ -43,13 +44,13 @@ fn check_under(change: &Change, resolver: usize) {
         Err(error) => unreachable!("a change in its place is not taken: {error}"),
     };
     assert!(joined.is_new && region.applied().contains(&change.dot), "it is not applied");
-    assert!(joined.set_aside.is_none() || joined.states.is_empty(), "set aside, and it shows");
+    assert!(joined.quarantined.is_none() || joined.states.is_empty(), "set aside, and it shows");
     for (_, state) in &joined.states {
-        check_comes_back(state, encode_row, |row| decode_row(row));
+        check_round_trip(state, encode_row, |row| decode_row(row));
     }
     assert!(encode_catalog(region.catalog()).is_ok(), "a catalog that cannot be written");
     let exceptions: Exceptions =
-        joined.set_aside.into_iter().map(|reason| (change.dot, reason)).collect();
+        joined.quarantined.into_iter().map(|reason| (change.dot, reason)).collect();
     assert!(encode_exceptions(&exceptions).is_ok(), "an exception that cannot be written");
 }
 
@@ -66,7 +67,7 @@ fn tables(change: &Change, resolver: usize) -> Catalog {
             continue;
         }
         let data_type = item.delta.body.data_type();
-        let fitting = ResolverKind::of(data_type);
+        let fitting = ResolverKind::for_type(data_type);
         let Some(resolver) = fitting.get(resolver % fitting.len()).copied() else { continue };
         let Ok(name) = TableName::new(&format!("t{nth}")) else { continue };
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);

@@ -8,7 +8,7 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonFault, JsonText, Operation};
 use tombolo_resolvers::ResolverKind;
 
-use crate::property::check_clear;
+use crate::property::check_error;
 
 /// The width of a counter's range.
 const MOVE_MAX: i64 = 2 * ((1 << 53) - 1);
@@ -29,7 +29,7 @@ pub fn bodies(bytes: &[u8]) {
     let regions: Vec<_> = ["us-east", "eu-west"].iter().flat_map(|n| RegionId::new(n)).collect();
     match parse_definition(bytes, &regions) {
         Ok(shape) => {
-            let fits = ResolverKind::of(shape.data_type).contains(&shape.resolver);
+            let fits = ResolverKind::for_type(shape.data_type).contains(&shape.resolver);
             assert!(fits, "a table whose resolver is of another type");
         }
         Err(refusal) => check_refusal(&refusal),
@@ -53,14 +53,14 @@ fn value(bytes: &[u8]) {
                 }
                 // `serde_json` stores numbers as doubles.
                 Err(error) => {
-                    let said = error.to_string();
-                    assert!(said.contains("number out of range"), "taken here alone: {said}");
+                    let message = error.to_string();
+                    assert!(message.contains("number out of range"), "taken here alone: {message}");
                 }
             }
             check_value(&text);
         }
         (Err(error), oracle) => {
-            check_clear(&error);
+            check_error(&error);
             assert!(error.offset <= bytes.len(), "a fault past the end");
             let stricter =
                 matches!(error.fault, JsonFault::DuplicateName { .. } | JsonFault::TooDeep);
@@ -102,7 +102,7 @@ fn check_operation(operation: &Operation) {
 }
 
 fn check_refusal(refusal: &BodyRefusal) {
-    check_clear(refusal);
+    check_error(refusal);
     assert!(matches!(refusal.status, 400 | 422), "refused with {refusal}");
     let is_code = |c: char| c.is_ascii_lowercase() || c == '_';
     assert!(refusal.code.chars().all(is_code), "a code that programs cannot hold on to");

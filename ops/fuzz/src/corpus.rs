@@ -70,14 +70,14 @@ fn read(root: &Path, name: String) -> Result<Seed, CorpusError> {
     if Path::new(&name).extension().is_none_or(|extension| extension != "hex") {
         return Ok(Seed { name, bytes });
     }
-    match core::str::from_utf8(&bytes).ok().and_then(of_hex) {
+    match core::str::from_utf8(&bytes).ok().and_then(from_hex) {
         Some(bytes) => Ok(Seed { name, bytes }),
         None => Err(CorpusError::NotHex { name }),
     }
 }
 
 /// Decodes hexadecimal text, ignoring whitespace and `#` comments.
-pub fn of_hex(text: &str) -> Option<Vec<u8>> {
+pub fn from_hex(text: &str) -> Option<Vec<u8>> {
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
     let digits = lines.flat_map(str::chars).filter(|c| !c.is_whitespace());
     let digits: Vec<_> = digits.map(|c| c.to_digit(16)).collect::<Option<_>>()?;
@@ -110,11 +110,11 @@ mod tests {
     #[test]
     fn hexadecimal_comes_back_and_comments_are_left_out() {
         let bytes: Vec<u8> = (0..=255).collect();
-        assert_eq!(of_hex(&to_hex(&bytes)), Some(bytes));
-        assert_eq!(of_hex("# a comment\n01 2f # another\n"), Some(vec![1, 0x2f]));
-        assert_eq!(of_hex(""), Some(vec![]));
+        assert_eq!(from_hex(&to_hex(&bytes)), Some(bytes));
+        assert_eq!(from_hex("# a comment\n01 2f # another\n"), Some(vec![1, 0x2f]));
+        assert_eq!(from_hex(""), Some(vec![]));
         for text in ["0", "0x01", "zz", "01 2"] {
-            assert_eq!(of_hex(text), None, "{text}");
+            assert_eq!(from_hex(text), None, "{text}");
         }
     }
 }

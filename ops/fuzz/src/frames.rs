@@ -8,7 +8,7 @@ use tombolo_protocol::{
 use tombolo_replication::RunningHash;
 
 use crate::applied::check_applied;
-use crate::property::{check_clear, check_comes_back};
+use crate::property::{check_error, check_round_trip};
 
 const FRAME_BYTES_MAX: usize = 1 << 20;
 const UNPACKED_BYTES_MAX: usize = 1 << 20;
@@ -27,14 +27,14 @@ pub fn frames(bytes: &[u8]) {
 /// Reads `bytes` as a probe and as the reply to one.
 fn probe(bytes: &[u8]) {
     match Probe::decode(bytes) {
-        Ok(probe) => check_comes_back(&probe, Probe::encode, |bytes| Probe::decode(bytes)),
-        Err(error) => check_clear(&error),
+        Ok(probe) => check_round_trip(&probe, Probe::encode, |bytes| Probe::decode(bytes)),
+        Err(error) => check_error(&error),
     }
     match ProbeReply::decode(bytes) {
         Ok(reply) => {
-            check_comes_back(&reply, ProbeReply::encode, |bytes| ProbeReply::decode(bytes));
+            check_round_trip(&reply, ProbeReply::encode, |bytes| ProbeReply::decode(bytes));
         }
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
 }
 
@@ -43,20 +43,20 @@ fn connection(mut bytes: &[u8]) {
     while let Some((header, rest)) = bytes.split_first_chunk::<FRAME_HEADER_BYTES>() {
         let header = match FrameHeader::decode(*header, FRAME_BYTES_MAX) {
             Ok(header) => header,
-            Err(error) => return check_clear(&error),
+            Err(error) => return check_error(&error),
         };
         assert!(header.payload_bytes <= FRAME_BYTES_MAX, "a header passes its bound");
         let Some((payload, after)) = rest.split_at_checked(header.payload_bytes) else { return };
         match decode_frame(header, payload) {
             Ok(frame) => check_frame(&frame),
-            Err(error) => return check_clear(&error),
+            Err(error) => return check_error(&error),
         }
         bytes = after;
     }
 }
 
 fn check_frame(frame: &Frame) {
-    check_comes_back(frame, encode_frame, |encoded| read(encoded));
+    check_round_trip(frame, encode_frame, |encoded| read(encoded));
     match frame {
         Frame::Batch(batch) => check_batch(batch),
         Frame::Forward(request) => probe(&request.body),
@@ -74,13 +74,13 @@ fn read(bytes: &[u8]) -> Result<Frame, FrameError> {
 fn check_batch(batch: &BatchFrame) {
     let unpacked = match batch.unpack(UNPACKED_BYTES_MAX) {
         Ok(unpacked) => unpacked,
-        Err(error) => return check_clear(&error),
+        Err(error) => return check_error(&error),
     };
     let bytes: usize = unpacked.changes.iter().map(|sealed| sealed.bytes.len() + 4).sum();
     assert_eq!(u32::try_from(bytes), Ok(batch.unpacked_bytes), "a batch of another size");
     for sealed in &unpacked.changes {
         assert_eq!(change_dot(&sealed.bytes), Ok(sealed.change.dot), "a change of another name");
-        check_comes_back(
+        check_round_trip(
             &sealed.change,
             |change| seal(change.clone()).map(|sealed| sealed.bytes),
             |encoded| decode_change(encoded),

@@ -6,16 +6,18 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    JoinedItem, JournalFrame, Record, change_dot, decode_catalog, decode_change, decode_exceptions,
-    decode_joined_item, decode_kept_record, decode_position, decode_row, decode_voter_record,
-    encode_catalog, encode_exceptions, encode_joined_item, encode_kept_record, encode_position,
-    encode_row, encode_voter_record, row_is_contested,
+    JoinedItem, JournalFrame, JournalRecord, change_dot, decode_catalog, decode_change,
+    decode_exceptions, decode_joined_item, decode_ledger_record, decode_position, decode_row,
+    decode_voter_record, encode_catalog, encode_exceptions, encode_joined_item,
+    encode_ledger_record, encode_position, encode_row, encode_voter_record, row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::disk::Disk;
-use tombolo_storage::journal::{Frame, Journal, JournalOptions, OpenError, SEGMENT_BYTES_MIN};
+use tombolo_storage::journal::{
+    Journal, JournalOptions, OpenError, SEGMENT_BYTES_MIN, StoredFrame,
+};
 
-use crate::property::{check_clear, check_comes_back};
+use crate::property::{check_error, check_round_trip};
 
 /// Inputs are truncated to this length, to keep the runs fast.
 const FILE_BYTES_MAX: usize = 8 << 10;
@@ -34,15 +36,15 @@ pub fn journal(bytes: &[u8]) {
     voter_record(&[content, &crc32c::crc32c(content).to_le_bytes()].concat());
     payload(bytes);
     file(bytes);
-    file(&mended(bytes));
+    file(&with_valid_checksums(bytes));
 }
 
 fn voter_record(bytes: &[u8]) {
     match decode_voter_record(bytes) {
         Ok(record) => {
-            check_comes_back(&record, encode_voter_record, |bytes| decode_voter_record(bytes));
+            check_round_trip(&record, encode_voter_record, |bytes| decode_voter_record(bytes));
         }
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
 }
 
@@ -50,30 +52,32 @@ fn voter_record(bytes: &[u8]) {
 fn stored(bytes: &[u8]) {
     match decode_position(bytes) {
         Ok(position) => {
-            check_comes_back(&position, encode_position, |bytes| decode_position(bytes));
+            check_round_trip(&position, encode_position, |bytes| decode_position(bytes));
         }
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
-    match decode_kept_record(bytes) {
-        Ok(kept) => check_comes_back(&kept, encode_kept_record, |bytes| decode_kept_record(bytes)),
-        Err(error) => check_clear(&error),
+    match decode_ledger_record(bytes) {
+        Ok(kept) => {
+            check_round_trip(&kept, encode_ledger_record, |bytes| decode_ledger_record(bytes));
+        }
+        Err(error) => check_error(&error),
     }
     match decode_catalog(bytes) {
-        Ok(catalog) => check_comes_back(&catalog, encode_catalog, |bytes| decode_catalog(bytes)),
-        Err(error) => check_clear(&error),
+        Ok(catalog) => check_round_trip(&catalog, encode_catalog, |bytes| decode_catalog(bytes)),
+        Err(error) => check_error(&error),
     }
     match decode_exceptions(bytes) {
         Ok(exceptions) => {
-            check_comes_back(&exceptions, encode_exceptions, |bytes| decode_exceptions(bytes));
+            check_round_trip(&exceptions, encode_exceptions, |bytes| decode_exceptions(bytes));
         }
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
     match decode_row(bytes) {
         Ok(state) => {
             assert_eq!(row_is_contested(bytes), state.is_contested(), "a row's flag is wrong");
-            check_comes_back(&state, encode_row, |bytes| decode_row(bytes));
+            check_round_trip(&state, encode_row, |bytes| decode_row(bytes));
         }
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
 }
 
@@ -81,55 +85,55 @@ fn stored(bytes: &[u8]) {
 fn payload(bytes: &[u8]) {
     let frame = match JournalFrame::decode(bytes) {
         Ok(frame) => frame,
-        Err(error) => return check_clear(&error),
+        Err(error) => return check_error(&error),
     };
-    let mut told = 0;
+    let mut record_bytes = 0;
     for record in frame.records() {
         let record = match record {
-            Ok(Record::Change(record)) => {
+            Ok(JournalRecord::Change(record)) => {
                 if let Ok(change) = decode_change(record) {
                     assert_eq!(change_dot(record), Ok(change.dot), "a change of another name");
                 }
                 record
             }
-            Ok(Record::Joined(record)) => {
+            Ok(JournalRecord::Joined(record)) => {
                 match decode_joined_item(record) {
-                    Ok(JoinedItem { item, state }) => check_comes_back(
+                    Ok(JoinedItem { item, state }) => check_round_trip(
                         &(item, state),
                         |(item, state)| encode_joined_item(item, state),
                         |bytes| decode_joined_item(bytes).map(|joined| (joined.item, joined.state)),
                     ),
-                    Err(error) => check_clear(&error),
+                    Err(error) => check_error(&error),
                 }
                 record
             }
             // `stored` covers the contents of these records.
             Ok(
-                Record::Catalog(bytes)
-                | Record::Request(bytes)
-                | Record::Position(bytes)
-                | Record::Exceptions(bytes)
-                | Record::Unknown { bytes, .. },
+                JournalRecord::Catalog(bytes)
+                | JournalRecord::Request(bytes)
+                | JournalRecord::Position(bytes)
+                | JournalRecord::Exceptions(bytes)
+                | JournalRecord::Unknown { bytes, .. },
             ) => bytes,
-            Err(error) => return check_clear(&error),
+            Err(error) => return check_error(&error),
         };
-        told += record.len();
+        record_bytes += record.len();
     }
-    assert!(told <= bytes.len(), "more records than bytes");
+    assert!(record_bytes <= bytes.len(), "more records than bytes");
 }
 
 /// Opens a journal whose first segment is `bytes`. Recovered frames must survive an append and a reopening.
 fn file(bytes: &[u8]) {
     let disk = SimulatedDisk::new(0);
     write_segment(&disk, bytes);
-    let (mut journal, shown) = match open(&disk) {
+    let (mut journal, recovered) = match open(&disk) {
         Ok(opened) => opened,
-        Err(error) => return check_clear(&error),
+        Err(error) => return check_error(&error),
     };
-    let payloads: usize = shown.iter().map(|frame| frame.payload.len()).sum();
+    let payloads: usize = recovered.iter().map(|frame| frame.payload.len()).sum();
     assert!(payloads <= bytes.len(), "more payloads than bytes");
     if let Err(error) = journal.append(&[b"next"], Vec::new) {
-        return check_clear(&error);
+        return check_error(&error);
     }
     assert!(journal.sync().is_ok(), "a sound disk does not sync");
     drop(journal);
@@ -138,12 +142,12 @@ fn file(bytes: &[u8]) {
         Err(error) => unreachable!("what was recovered once is refused: {error}"),
     };
     let again: Vec<_> = again.into_iter().map(|frame| frame.payload).collect();
-    let mut expected: Vec<_> = shown.into_iter().map(|frame| frame.payload).collect();
+    let mut expected: Vec<_> = recovered.into_iter().map(|frame| frame.payload).collect();
     expected.push(b"next".to_vec());
     assert_eq!(again, expected, "a journal shows something else when it is opened again");
 }
 
-fn open(disk: &SimulatedDisk) -> Result<(Journal, Vec<Frame>), OpenError> {
+fn open(disk: &SimulatedDisk) -> Result<(Journal, Vec<StoredFrame>), OpenError> {
     let options = JournalOptions {
         segment_bytes: SEGMENT_BYTES_MIN,
         spares_max: 0,
@@ -169,7 +173,7 @@ fn write_segment(disk: &SimulatedDisk, bytes: &[u8]) {
 }
 
 /// Repairs the checksum of every frame that the lengths lead to.
-fn mended(bytes: &[u8]) -> Vec<u8> {
+fn with_valid_checksums(bytes: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let mut at = 0;
     while let Some(header) = bytes.get(at..at + HEADER_BYTES) {

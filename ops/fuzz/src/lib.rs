@@ -23,11 +23,11 @@ mod target;
 mod tokens;
 
 pub use bodies::bodies;
-pub use corpus::{CorpusError, Seed, of_hex, seeds, to_hex};
+pub use corpus::{CorpusError, Seed, from_hex, seeds, to_hex};
 pub use frames::frames;
 pub use journal::journal;
 pub use mutator::Mutator;
 pub use settings::settings;
-pub use smoke::{Found, Smoke, Tally};
+pub use smoke::{FailingInput, Smoke, SmokeTotals};
 pub use target::{Target, target};
 pub use tokens::tokens;

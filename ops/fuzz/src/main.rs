@@ -20,13 +20,10 @@ enum Failure {
     Corpus(#[from] CorpusError),
     /// A file or folder cannot be read or written.
     #[error("{path}: {source}")]
-    File {
-        path: String,
-        source: io::Error,
-    },
+    File { path: String, source: io::Error },
     /// The input fails.
     #[error(transparent)]
-    Found(#[from] tombolo_fuzz::Found),
+    Found(#[from] tombolo_fuzz::FailingInput),
 }
 
 fn main() -> ExitCode {

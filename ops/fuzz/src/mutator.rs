@@ -11,7 +11,7 @@ const INPUT_BYTES_MAX: usize = 4 << 10;
 const MUTATIONS_MAX: u64 = 4;
 
 /// Boundary values of comparisons and integer widths.
-const TURNING_BYTES: [u8; 10] = [0x00, 0x01, 0x02, 0x0f, 0x10, 0x3f, 0x7f, 0x80, 0xfe, 0xff];
+const BOUNDARY_BYTES: [u8; 10] = [0x00, 0x01, 0x02, 0x0f, 0x10, 0x3f, 0x7f, 0x80, 0xfe, 0xff];
 
 /// Fragments that often break text and varint decoders.
 const PIECES: [&[u8]; 20] = [
@@ -66,13 +66,13 @@ impl<'a> Mutator<'a> {
     fn mutate(&mut self, bytes: &mut Vec<u8>) {
         match self.random.below(10) {
             0 | 1 => self.flip(bytes),
-            2 => self.turn(bytes),
+            2 => self.set_boundary(bytes),
             3 => bytes.truncate(self.below(bytes.len() + 1)),
             4 => self.remove(bytes),
             5 => self.duplicate(bytes),
             6 => self.splice(bytes),
-            7 => self.lengthen(bytes),
-            8 => self.count(bytes),
+            7 => self.write_length(bytes),
+            8 => self.step_byte(bytes),
             _ => self.insert_piece(bytes),
         }
     }
@@ -86,9 +86,9 @@ impl<'a> Mutator<'a> {
     }
 
     /// Sets one byte to a boundary value.
-    fn turn(&mut self, bytes: &mut [u8]) {
-        let (at, to) = (self.below(bytes.len()), self.below(TURNING_BYTES.len()));
-        if let (Some(byte), Some(to)) = (bytes.get_mut(at), TURNING_BYTES.get(to)) {
+    fn set_boundary(&mut self, bytes: &mut [u8]) {
+        let (at, to) = (self.below(bytes.len()), self.below(BOUNDARY_BYTES.len()));
+        if let (Some(byte), Some(to)) = (bytes.get_mut(at), BOUNDARY_BYTES.get(to)) {
             *byte = *to;
         }
     }
@@ -115,7 +115,7 @@ impl<'a> Mutator<'a> {
     }
 
     /// Writes a four-byte length that is correct, off by one, tiny or huge.
-    fn lengthen(&mut self, bytes: &mut [u8]) {
+    fn write_length(&mut self, bytes: &mut [u8]) {
         let at = self.below(bytes.len());
         let follows = u32::try_from(bytes.len().saturating_sub(at + 4)).unwrap_or(u32::MAX);
         let lengths = [0, 1, follows.wrapping_sub(1), follows, follows + 1, 1 << 31, u32::MAX];
@@ -126,7 +126,7 @@ impl<'a> Mutator<'a> {
     }
 
     /// Increments or decrements one byte.
-    fn count(&mut self, bytes: &mut [u8]) {
+    fn step_byte(&mut self, bytes: &mut [u8]) {
         let (at, up) = (self.below(bytes.len()), self.random.one_in(2));
         if let Some(byte) = bytes.get_mut(at) {
             *byte = if up { byte.wrapping_add(1) } else { byte.wrapping_sub(1) };
@@ -151,8 +151,8 @@ impl<'a> Mutator<'a> {
 
 /// Inserts as much of `part` as fits.
 fn insert(bytes: &mut Vec<u8>, at: usize, part: &[u8]) {
-    let room = INPUT_BYTES_MAX.saturating_sub(bytes.len());
-    bytes.splice(at..at, part.iter().take(room).copied());
+    let space = INPUT_BYTES_MAX.saturating_sub(bytes.len());
+    bytes.splice(at..at, part.iter().take(space).copied());
 }
 
 #[cfg(test)]
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_made_of_nothing_and_that_is_no_failure() {
+    fn missing_and_empty_seeds_are_handled() {
         assert_eq!(Mutator::new(&[], Random::new(1)).next_input(), ("nothing", vec![]));
         let empty = [Seed { name: "empty".to_owned(), bytes: vec![] }];
         let mut mutator = Mutator::new(&empty, Random::new(1));

@@ -7,17 +7,17 @@ const ERROR_CHARS_MAX: usize = 1_500;
 
 /// Asserts that an error is not empty, is short, and has no control characters except newlines.
 #[track_caller]
-pub(crate) fn check_clear(error: &impl Display) {
-    let said = error.to_string();
-    assert!(!said.trim().is_empty(), "an error that says nothing");
-    assert!(said.chars().count() <= ERROR_CHARS_MAX, "an error of {} bytes", said.len());
-    let is_shown = |c: char| !c.is_control() || c == '\n';
-    assert!(said.chars().all(is_shown), "an error with control characters: {said:?}");
+pub(crate) fn check_error(error: &impl Display) {
+    let message = error.to_string();
+    assert!(!message.trim().is_empty(), "an error that says nothing");
+    assert!(message.chars().count() <= ERROR_CHARS_MAX, "an error of {} bytes", message.len());
+    let is_printable = |c: char| !c.is_control() || c == '\n';
+    assert!(message.chars().all(is_printable), "an error with control characters: {message:?}");
 }
 
 /// Asserts that a decoded value can be encoded and decodes to the same value.
 #[track_caller]
-pub(crate) fn check_comes_back<Value, Encoded, Unwritable, Unreadable>(
+pub(crate) fn check_round_trip<Value, Encoded, Unwritable, Unreadable>(
     value: &Value,
     write: impl Fn(&Value) -> Result<Encoded, Unwritable>,
     read: impl Fn(&Encoded) -> Result<Value, Unreadable>,

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use tombolo_topology::Settings;
 
-use crate::property::check_clear;
+use crate::property::check_error;
 
 const MARK: &str = "#env ";
 
@@ -22,7 +22,7 @@ pub fn settings(bytes: &[u8]) {
     let path = Path::new("tombolo.toml");
     let settings = match Settings::parse(text, path, variables(text)) {
         Ok(settings) => settings,
-        Err(error) => return check_clear(&error),
+        Err(error) => return check_error(&error),
     };
     if let Err(error) = settings.check() {
         unreachable!("what was taken does not pass: {error}");

@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_matters_is_left() {
+    fn only_the_failing_bytes_remain() {
         let fails = |bytes: &[u8]| bytes.contains(&7) && bytes.ends_with(b"!");
         let input = [&[1; 100][..], &[7, 2, 3], b"and more!"].concat();
         assert_eq!(shrink(input, fails), b"\x07!");

@@ -23,7 +23,7 @@ pub struct Smoke {
 
 /// The totals of a successful run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Tally {
+pub struct SmokeTotals {
     /// The number of inputs.
     pub inputs: u64,
     /// The highest peak memory of any input.
@@ -32,7 +32,7 @@ pub struct Tally {
 
 /// An input that fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub struct Found {
+pub struct FailingInput {
     /// The target.
     pub target: &'static str,
     /// The name of the original seed.
@@ -42,13 +42,13 @@ pub struct Found {
     /// The shrunk input.
     pub input: Vec<u8>,
     /// The failure message.
-    pub said: String,
+    pub message: String,
 }
 
-impl fmt::Display for Found {
+impl fmt::Display for FailingInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { target, from, mutation, input, said } = self;
-        writeln!(f, "{target}: {said}")?;
+        let Self { target, from, mutation, input, message } = self;
+        writeln!(f, "{target}: {message}")?;
         match mutation {
             Some(mutation) => writeln!(f, "input: mutation {mutation}, of {from}, made shorter")?,
             None => writeln!(f, "input: {from}, made shorter")?,
@@ -60,23 +60,23 @@ impl fmt::Display for Found {
 
 impl Smoke {
     /// Tries `target` on `seeds`, then on their mutations, up to the first that fails.
-    pub fn run(&self, target: &Target, seeds: &[Seed]) -> Result<Tally, Found> {
-        let mut tally = Tally { inputs: 0, memory_bytes: 0 };
+    pub fn run(&self, target: &Target, seeds: &[Seed]) -> Result<SmokeTotals, FailingInput> {
+        let mut tally = SmokeTotals { inputs: 0, memory_bytes: 0 };
         let mut random = Random::new(self.seed);
         for seed in seeds {
-            tally.add(tried(target, (&seed.name, None), &seed.bytes)?);
+            tally.add(run_or_shrink(target, (&seed.name, None), &seed.bytes)?);
         }
         for mutation in 0..self.mutations {
             // Each mutation has its own generator, so earlier mutations do not affect it.
             let mut mutator = Mutator::new(seeds, Random::new(random.next_u64()));
             let (from, input) = mutator.next_input();
-            tally.add(tried(target, (from, Some(mutation)), &input)?);
+            tally.add(run_or_shrink(target, (from, Some(mutation)), &input)?);
         }
         Ok(tally)
     }
 }
 
-impl Tally {
+impl SmokeTotals {
     fn add(&mut self, memory_bytes: u64) {
         self.inputs += 1;
         self.memory_bytes = self.memory_bytes.max(memory_bytes);
@@ -84,15 +84,15 @@ impl Tally {
 }
 
 /// Returns the peak memory of `input`, or the shrunk failure.
-fn tried(
+fn run_or_shrink(
     target: &Target,
     (from, mutation): (&str, Option<u64>),
     input: &[u8],
-) -> Result<u64, Found> {
+) -> Result<u64, FailingInput> {
     attempt(target, input).map_err(|_| {
         let input = shrink(input.to_vec(), |shorter| attempt(target, shorter).is_err());
-        let said = attempt(target, &input).err().unwrap_or_default();
-        Found { target: target.name, from: from.to_owned(), mutation, input, said }
+        let message = attempt(target, &input).err().unwrap_or_default();
+        FailingInput { target: target.name, from: from.to_owned(), mutation, input, message }
     })
 }
 

@@ -12,7 +12,7 @@ use tombolo_protocol::{
     encode_version,
 };
 
-use crate::property::{check_clear, check_comes_back};
+use crate::property::{check_error, check_round_trip};
 
 const CLUSTER: &str = "prod";
 const SECRET: &str = "secret";
@@ -33,7 +33,7 @@ pub fn tokens(bytes: &[u8]) {
 fn session(key: &SessionKey, text: &[u8]) {
     let session = match decode_session(key, text) {
         Ok(session) => session,
-        Err(error) => return check_clear(&error),
+        Err(error) => return check_error(&error),
     };
     let token = match encode_session(key, &session, VersionVector::new) {
         Ok(token) => token,
@@ -44,28 +44,28 @@ fn session(key: &SessionKey, text: &[u8]) {
     let write = |session: &Session| {
         encode_session(key, session, VersionVector::new).map(|token| token.text)
     };
-    check_comes_back(&session, write, |text| decode_session(key, text.as_bytes()));
+    check_round_trip(&session, write, |text| decode_session(key, text.as_bytes()));
 }
 
 fn texts(text: &str) {
     match decode_version(text) {
-        Ok(version) => check_comes_back(&version, encode_version, |text| decode_version(text)),
-        Err(error) => check_clear(&error),
+        Ok(version) => check_round_trip(&version, encode_version, |text| decode_version(text)),
+        Err(error) => check_error(&error),
     }
     match decode_cursor(text) {
         Ok(cursor) => {
             assert_eq!(encode_cursor(&cursor), text, "two texts for one cursor");
         }
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
     match decode_conflict_cursor(text) {
         Ok(cursor) => check_conflict_cursor(&cursor),
-        Err(error) => check_clear(&error),
+        Err(error) => check_error(&error),
     }
 }
 
 fn check_conflict_cursor(cursor: &ConflictCursor) {
-    check_comes_back(cursor, encode_conflict_cursor, |text| decode_conflict_cursor(text));
+    check_round_trip(cursor, encode_conflict_cursor, |text| decode_conflict_cursor(text));
 }
 
 /// Signs `plain` with the cluster's key by appending a 16-byte keyed hash.

@@ -1,7 +1,7 @@
 //! Checks that the smoke run finds and reports planted bugs.
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
-use tombolo_fuzz::{Found, Seed, Smoke, Target, of_hex};
+use tombolo_fuzz::{FailingInput, Seed, Smoke, Target, from_hex};
 
 /// Enough mutations for every bug here.
 const SMOKE: Smoke = Smoke { seed: 1, mutations: 20_000 };
@@ -26,12 +26,12 @@ fn seeds() -> Vec<Seed> {
 
 /// Returns the failure, after checking that it reproduces alone and in a second run.
 #[track_caller]
-fn found(run: fn(&[u8])) -> Found {
+fn found(run: fn(&[u8])) -> FailingInput {
     let found = SMOKE.run(&target(run), &seeds()).unwrap_err();
     assert!(found.mutation.is_some(), "{found}");
     let alone = [Seed { name: "alone".to_owned(), bytes: found.input.clone() }];
     let again = Smoke { mutations: 0, ..SMOKE }.run(&target(run), &alone).unwrap_err();
-    assert_eq!((&again.input, &again.said), (&found.input, &found.said));
+    assert_eq!((&again.input, &again.message), (&found.input, &found.message));
     assert_eq!(SMOKE.run(&target(run), &seeds()), Err(found.clone()));
     found
 }
@@ -44,7 +44,7 @@ fn sound(bytes: &[u8]) {
 }
 
 /// Trusts the declared length.
-fn believes_lengths(bytes: &[u8]) {
+fn trusts_lengths(bytes: &[u8]) {
     if let [1, length, rest @ ..] = bytes {
         assert_eq!(rest[..usize::from(*length)].len(), usize::from(*length));
     }
@@ -68,10 +68,10 @@ fn loses_a_bit(bytes: &[u8]) {
 }
 
 /// Allocates memory for the declared length.
-fn makes_room(bytes: &[u8]) {
+fn overallocates(bytes: &[u8]) {
     if let [1, length, ..] = bytes {
-        let room = Vec::<u8>::with_capacity(usize::from(*length) << 8);
-        assert_eq!(room.len(), 0);
+        let buffer = Vec::<u8>::with_capacity(usize::from(*length) << 8);
+        assert_eq!(buffer.len(), 0);
     }
 }
 
@@ -82,35 +82,35 @@ fn a_sound_decoder_passes() {
 }
 
 #[test]
-fn a_length_that_is_believed_is_found_and_made_as_short_as_can_be() {
-    let found = found(believes_lengths);
+fn an_unchecked_length_is_found_and_shrunk() {
+    let found = found(trusts_lengths);
     assert!(matches!(*found.input, [1, 1..=255]), "{found}");
-    assert!(found.said.contains("out of range"), "{found}");
+    assert!(found.message.contains("out of range"), "{found}");
 }
 
 #[test]
 fn one_structure_in_which_it_panics_is_found() {
     let found = found(trips_over_one_structure);
     assert_eq!(found.input.len(), 6, "{found}");
-    assert!(found.said.contains("the structure"), "{found}");
+    assert!(found.message.contains("the structure"), "{found}");
 }
 
 #[test]
-fn a_value_that_does_not_come_back_is_found() {
-    assert!(found(loses_a_bit).said.contains("another value comes back"));
+fn a_broken_round_trip_is_found() {
+    assert!(found(loses_a_bit).message.contains("another value comes back"));
 }
 
 #[test]
-fn memory_for_what_is_only_claimed_is_found() {
-    let found = found(makes_room);
-    assert!(found.said.contains("bytes of memory"), "{found}");
+fn overallocation_is_found() {
+    let found = found(overallocates);
+    assert!(found.message.contains("bytes of memory"), "{found}");
     assert!(matches!(*found.input, [1, 17..=255]), "{found}");
 }
 
 #[test]
-fn what_is_said_holds_the_input_as_the_corpus_would() {
+fn the_report_contains_a_corpus_file() {
     let found = found(trips_over_one_structure);
-    let said = found.to_string();
-    let (_, hex) = said.split_once("NAME.hex:\n").unwrap();
-    assert_eq!(of_hex(hex), Some(found.input));
+    let message = found.to_string();
+    let (_, hex) = message.split_once("NAME.hex:\n").unwrap();
+    assert_eq!(from_hex(hex), Some(found.input));
 }

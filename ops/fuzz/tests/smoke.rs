@@ -33,27 +33,27 @@ fn holds(name: &str) {
 }
 
 #[test]
-fn what_peers_send_is_taken_whole_or_refused() {
+fn peer_frames_round_trip_or_are_refused() {
     holds("frames");
 }
 
 #[test]
-fn what_lies_on_the_disk_is_taken_whole_or_refused() {
+fn stored_data_round_trips_or_is_refused() {
     holds("journal");
 }
 
 #[test]
-fn what_clients_hand_back_is_taken_whole_or_refused() {
+fn tokens_round_trip_or_are_refused() {
     holds("tokens");
 }
 
 #[test]
-fn what_operators_set_is_taken_whole_or_refused() {
+fn settings_round_trip_or_are_refused() {
     holds("settings");
 }
 
 #[test]
-fn what_clients_send_is_taken_whole_or_refused() {
+fn request_bodies_are_valid_or_refused() {
     holds("bodies");
 }
 

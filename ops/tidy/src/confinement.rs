@@ -2,7 +2,7 @@
 //!
 //! Only direct dependencies are checked.
 
-use crate::manifest::{Kind, manifests};
+use crate::manifest::{DependencyKind, manifests};
 use crate::{Finding, Tree};
 
 /// A family of crates and the folders it may be used in.
@@ -10,59 +10,59 @@ struct Confined {
     /// A crate name, which also matches as a prefix before `-` or `_`.
     family: &'static str,
     /// The folders that may use it. `name/` includes all subfolders.
-    homes: &'static [&'static str],
+    allowed: &'static [&'static str],
     /// Further folders whose tests may use it.
-    homes_of_tests: &'static [&'static str],
+    allowed_in_tests: &'static [&'static str],
     reason: &'static str,
 }
 
 const CONFINED: [Confined; 8] = [
     Confined {
         family: "actix",
-        homes: &["regions/actors", "services/", "benchmarks"],
-        homes_of_tests: &[],
+        allowed: &["regions/actors", "services/", "benchmarks"],
+        allowed_in_tests: &[],
         reason: "actors are shells around machines that do not know them",
     },
     Confined {
         family: "redb",
-        homes: &["regions/storage"],
-        homes_of_tests: &["regions/simulation"],
+        allowed: &["regions/storage"],
+        allowed_in_tests: &["regions/simulation"],
         reason: "storage is behind a seam",
     },
     Confined {
         family: "tokio",
-        homes: &["regions/", "services/", "benchmarks"],
-        homes_of_tests: &[],
+        allowed: &["regions/", "services/", "benchmarks"],
+        allowed_in_tests: &[],
         reason: OUTSIDE_SHARED,
     },
     Confined {
         family: "futures",
-        homes: &["regions/", "services/", "benchmarks"],
-        homes_of_tests: &[],
+        allowed: &["regions/", "services/", "benchmarks"],
+        allowed_in_tests: &[],
         reason: OUTSIDE_SHARED,
     },
     Confined {
         family: "rand",
-        homes: &["regions/", "services/", "benchmarks"],
-        homes_of_tests: &[],
+        allowed: &["regions/", "services/", "benchmarks"],
+        allowed_in_tests: &[],
         reason: OUTSIDE_SHARED,
     },
     Confined {
         family: "getrandom",
-        homes: &["regions/", "services/", "benchmarks"],
-        homes_of_tests: &[],
+        allowed: &["regions/", "services/", "benchmarks"],
+        allowed_in_tests: &[],
         reason: OUTSIDE_SHARED,
     },
     Confined {
         family: "serde_json",
-        homes: &["regions/", "services/", "benchmarks", "ops/"],
-        homes_of_tests: &["shared/"],
+        allowed: &["regions/", "services/", "benchmarks", "ops/"],
+        allowed_in_tests: &["shared/"],
         reason: "serde_json does not keep numbers and member order as they were sent",
     },
     Confined {
         family: "anyhow",
-        homes: &["services/tombolo", "benchmarks"],
-        homes_of_tests: &[],
+        allowed: &["services/tombolo", "benchmarks"],
+        allowed_in_tests: &[],
         reason: "a library's errors can be told apart",
     },
 ];
@@ -70,12 +70,12 @@ const CONFINED: [Confined; 8] = [
 const OUTSIDE_SHARED: &str = "shared has no I/O, no clock, no randomness and no async";
 
 /// Checks that external crates are used only in their allowed folders.
-pub fn foreign_crates_stay_where_they_belong(tree: &Tree) -> Vec<Finding> {
+pub fn external_crates_are_confined(tree: &Tree) -> Vec<Finding> {
     let (manifests, mut findings) = manifests(tree);
     for manifest in &manifests {
         for dependency in &manifest.dependencies {
             for confined in CONFINED.iter().filter(|one| one.is_of_family(&dependency.package)) {
-                if !confined.is_at_home(&manifest.folder, dependency.kind) {
+                if !confined.is_allowed(&manifest.folder, dependency.kind) {
                     let what = format!("depends on {}: {}", dependency.package, confined.reason);
                     findings.push(Finding::of(manifest.path(), what));
                 }
@@ -92,13 +92,13 @@ impl Confined {
             .is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '_']))
     }
 
-    fn is_at_home(&self, folder: &str, kind: Kind) -> bool {
-        let is_in = |homes: &[&str]| {
-            homes
+    fn is_allowed(&self, folder: &str, kind: DependencyKind) -> bool {
+        let is_in = |allowed: &[&str]| {
+            allowed
                 .iter()
-                .any(|home| folder == *home || home.ends_with('/') && folder.starts_with(home))
+                .any(|entry| folder == *entry || entry.ends_with('/') && folder.starts_with(entry))
         };
-        is_in(self.homes) || kind == Kind::Tests && is_in(self.homes_of_tests)
+        is_in(self.allowed) || kind == DependencyKind::Tests && is_in(self.allowed_in_tests)
     }
 }
 
@@ -109,11 +109,11 @@ mod tests {
     fn found(folder: &str, section: &str, package: &str) -> usize {
         let path = format!("{folder}/Cargo.toml");
         let text = format!("[package]\nname = \"x\"\n[{section}]\n{package} = \"1\"");
-        foreign_crates_stay_where_they_belong(&Tree::sample([(&path, &text)])).len()
+        external_crates_are_confined(&Tree::sample([(&path, &text)])).len()
     }
 
     #[test]
-    fn a_crate_away_from_home_is_found() {
+    fn a_crate_in_a_forbidden_folder_is_found() {
         for (folder, package) in [
             ("regions/storage", "actix"),
             ("regions/actors-more", "actix-web"),
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crate_at_home_is_not() {
+    fn a_crate_in_an_allowed_folder_passes() {
         for (folder, package) in [
             ("regions/actors", "actix"),
             ("services/console", "actix-web"),

@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crate_that_the_workspace_excludes_by_name_is_not() {
+    fn an_excluded_crate_passes() {
         let tree = Tree::sample([
             ("Cargo.toml", "[workspace]\nmembers = [\"a\"]\nexclude = [\"a/b\"]"),
             ("a/Cargo.toml", "[package]\nname = \"a\""),

@@ -3,7 +3,7 @@
 //! The order is services → regions → shared, and shared has its own order. Tests of services and regions may
 //! also use the simulation. In the product only the binary may, for `tombolo simulate`.
 
-use crate::manifest::{Dependency, Kind, Manifest, manifests};
+use crate::manifest::{CrateManifest, Dependency, DependencyKind, manifests};
 use crate::{Finding, Tree};
 
 /// A crate in shared may depend on those before it.
@@ -37,7 +37,11 @@ pub fn dependencies_point_down(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-fn refusal(from: &Manifest, to: &Manifest, dependency: &Dependency) -> Option<&'static str> {
+fn refusal(
+    from: &CrateManifest,
+    to: &CrateManifest,
+    dependency: &Dependency,
+) -> Option<&'static str> {
     let (from, to) = (from.folder.as_str(), to.folder.as_str());
     match (top(from), top(to)) {
         _ if from == WAN => Some("the relay knows no crate of this repository"),
@@ -47,16 +51,16 @@ fn refusal(from: &Manifest, to: &Manifest, dependency: &Dependency) -> Option<&'
         | ("services", "shared" | "services")
         | ("regions", "shared") => None,
         ("services", "regions")
-            if to != SIMULATION || from == BINARY || dependency.kind == Kind::Tests =>
+            if to != SIMULATION || from == BINARY || dependency.kind == DependencyKind::Tests =>
         {
             None
         }
         ("regions", "regions") => match dependency.kind {
-            Kind::Code if to == SIMULATION => Some("what is simulated does not know it"),
-            Kind::Code if to == WAN && from != SIMULATION => {
+            DependencyKind::Code if to == SIMULATION => Some("what is simulated does not know it"),
+            DependencyKind::Code if to == WAN && from != SIMULATION => {
                 Some("what is relayed does not know it")
             }
-            Kind::Code | Kind::Tests => None,
+            DependencyKind::Code | DependencyKind::Tests => None,
         },
         ("shared", "shared") => {
             let place = |folder| SHARED_ORDER.iter().position(|known| *known == folder);
@@ -113,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn down_is_not() {
+    fn downward_dependencies_pass() {
         for (from, to) in [
             ("shared/resolvers", "shared/causality"),
             ("shared/protocol", "shared/replication"),

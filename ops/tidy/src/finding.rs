@@ -10,26 +10,26 @@ pub struct Finding {
     /// The line, from 1, or `None` for the whole file.
     pub line: Option<usize>,
     /// The problem, and the remedy if it is not obvious.
-    pub what: String,
+    pub message: String,
 }
 
 impl Finding {
     /// A finding about all of `path`.
-    pub fn of(path: impl Into<String>, what: impl Into<String>) -> Self {
-        Self { path: path.into(), line: None, what: what.into() }
+    pub fn of(path: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { path: path.into(), line: None, message: message.into() }
     }
 
     /// A finding on one line, counted from 1.
-    pub fn at(path: impl Into<String>, line: usize, what: impl Into<String>) -> Self {
-        Self { path: path.into(), line: Some(line), what: what.into() }
+    pub fn at(path: impl Into<String>, line: usize, message: impl Into<String>) -> Self {
+        Self { path: path.into(), line: Some(line), message: message.into() }
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
-            Some(line) => write!(f, "{}:{line}: {}", self.path, self.what),
-            None => write!(f, "{}: {}", self.path, self.what),
+            Some(line) => write!(f, "{}:{line}: {}", self.path, self.message),
+            None => write!(f, "{}: {}", self.path, self.message),
         }
     }
 }

@@ -20,7 +20,7 @@ const PRODUCT: [&str; 5] =
 const UNREACHED: &str = "none: ";
 
 /// Checks that every limit is documented, and that every documented bound and test exists.
-pub fn limits_are_told(tree: &Tree) -> Vec<Finding> {
+pub fn limits_are_documented(tree: &Tree) -> Vec<Finding> {
     let pages: Vec<_> =
         tree.texts_ending(".md").filter(|(path, _)| path.starts_with(PAGES)).collect();
     if pages.is_empty() {
@@ -165,17 +165,17 @@ mod tests {
             ("regions/wan/src/k.rs", CODE),
             ("shared/x/tests/k.rs", "#[test]\nfn keys_are_few() {}"),
         ]);
-        limits_are_told(&tree).iter().map(ToString::to_string).collect()
+        limits_are_documented(&tree).iter().map(ToString::to_string).collect()
     }
 
     #[test]
-    fn a_table_that_tells_everything_as_it_is_has_no_findings() {
+    fn an_accurate_table_passes() {
         let head = "| what | bound | when it is reached | tests |\n|---|---|---|---|\n";
         assert_eq!(found(&format!("Text.\n\n{head}{TRUE}")), [] as [&str; 0]);
     }
 
     #[test]
-    fn limits_that_are_not_told_are_found() {
+    fn undocumented_limits_are_found() {
         assert_eq!(
             found(""),
             [
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_longer_so_is_found() {
+    fn stale_rows_are_found() {
         for (was, is, expected) in [
             ("`keys_are_few`", "`gone`", "docs/limits/b.md:1: there is no test `gone`"),
             ("`keys_are_few`", "", "docs/limits/b.md:1: names no test, nor why there is none"),
@@ -213,6 +213,6 @@ mod tests {
 
     #[test]
     fn a_missing_table_is_found() {
-        assert_eq!(limits_are_told(&Tree::default()), [Finding::of(PAGES, "is missing")]);
+        assert_eq!(limits_are_documented(&Tree::default()), [Finding::of(PAGES, "is missing")]);
     }
 }

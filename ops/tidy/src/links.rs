@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_lead_somewhere_are_not() {
+    fn valid_links_pass() {
         let text = "[a](check) [b](../LICENSE-MIT#x) [c](../shared/causality/) [d](#here)\n\
                     [e](https://example.org/x) [f](mailto:a@example.org)\n[g]: check";
         assert_eq!(found(text), [] as [&str; 0]);

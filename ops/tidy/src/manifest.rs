@@ -6,7 +6,7 @@ use crate::{Finding, Tree};
 
 /// The manifest of one crate.
 #[derive(Debug)]
-pub(crate) struct Manifest {
+pub(crate) struct CrateManifest {
     /// The folder, from the root of the repository.
     pub(crate) folder: String,
     /// The name of the package.
@@ -23,19 +23,19 @@ pub(crate) struct Manifest {
 pub(crate) struct Dependency {
     /// The package's real name, even if the dependency is renamed.
     pub(crate) package: String,
-    pub(crate) kind: Kind,
+    pub(crate) kind: DependencyKind,
 }
 
 /// The user of a dependency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum DependencyKind {
     /// The crate itself, or its build script.
     Code,
     /// Its tests, examples and benches.
     Tests,
 }
 
-impl Manifest {
+impl CrateManifest {
     /// The path of the manifest.
     pub(crate) fn path(&self) -> String {
         format!("{}/Cargo.toml", self.folder)
@@ -44,7 +44,7 @@ impl Manifest {
 
 /// Parses the manifests of all crates that the workspace does not exclude, sorted by folder. An invalid
 /// manifest becomes a finding.
-pub(crate) fn manifests(tree: &Tree) -> (Vec<Manifest>, Vec<Finding>) {
+pub(crate) fn manifests(tree: &Tree) -> (Vec<CrateManifest>, Vec<Finding>) {
     let mut findings = Vec::new();
     let mut parsed = |path: &str, text: &str| {
         text.parse::<Table>()
@@ -79,13 +79,13 @@ fn listed(tree: &Tree, list: &str) -> Vec<String> {
     folders.into_iter().flatten().filter_map(|folder| Some(folder.as_str()?.to_owned())).collect()
 }
 
-fn manifest(folder: String, table: &Table, shared: Option<&Value>) -> Manifest {
+fn manifest(folder: String, table: &Table, shared: Option<&Value>) -> CrateManifest {
     let package = |key: &str| {
         let value = table.get("package").and_then(|package| package.get(key)?.as_str());
         value.unwrap_or_default().to_owned()
     };
     let lints = table.get("lints").and_then(|lints| lints.get("workspace")?.as_bool());
-    Manifest {
+    CrateManifest {
         name: package("name"),
         description: package("description"),
         has_workspace_lints: lints == Some(true),
@@ -100,9 +100,9 @@ fn dependencies(table: &Table, shared: Option<&Value>) -> Vec<Dependency> {
     let mut found = Vec::new();
     for scope in [table].into_iter().chain(per_target) {
         let sections = [
-            ("dependencies", Kind::Code),
-            ("build-dependencies", Kind::Code),
-            ("dev-dependencies", Kind::Tests),
+            ("dependencies", DependencyKind::Code),
+            ("build-dependencies", DependencyKind::Code),
+            ("dev-dependencies", DependencyKind::Tests),
         ];
         for (section, kind) in sections {
             let Some(section) = scope.get(section).and_then(Value::as_table) else { continue };
@@ -138,10 +138,10 @@ mod tests {
         assert_eq!(
             found,
             [
-                ("tokio", Kind::Code),
-                ("cc", Kind::Code),
-                ("proptest", Kind::Tests),
-                ("redb", Kind::Code)
+                ("tokio", DependencyKind::Code),
+                ("cc", DependencyKind::Code),
+                ("proptest", DependencyKind::Tests),
+                ("redb", DependencyKind::Code)
             ]
         );
     }

@@ -1,7 +1,7 @@
 //! Checks that the code map in `ARCHITECTURE.md` is complete.
 
 use crate::code::is_word;
-use crate::tree::Entry;
+use crate::tree::PathKind;
 use crate::{Finding, Tree};
 
 const MAP: &str = "ARCHITECTURE.md";
@@ -14,7 +14,7 @@ pub fn folders_are_on_the_map(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for parent in ["shared", "regions", "services"] {
         for (name, kind) in tree.names_in(parent) {
-            if kind == Entry::Folder && !names_folder(map, parent, name) {
+            if kind == PathKind::Folder && !names_folder(map, parent, name) {
                 let what = format!("does not name `{parent}/{name}`");
                 findings.push(Finding::of(MAP, what));
             }

@@ -1,55 +1,55 @@
 //! Checks for vague names and for unknown entries at the root.
 
 use crate::code::{code, words};
-use crate::tree::Entry;
+use crate::tree::PathKind;
 use crate::{Finding, Tree};
 
 /// Names that could mean anything. `mod` bans `mod.rs`: a module is `foo.rs`.
-const EMPTY_NAMES: [&str; 9] =
+const VAGUE_NAMES: [&str; 9] =
     ["common", "helper", "helpers", "misc", "mod", "types", "util", "utils", "utilities"];
 
 /// The entries allowed at the root, besides those that start with a dot.
-const TOP_LEVEL: [(&str, Entry); 17] = [
-    ("ARCHITECTURE.md", Entry::File),
-    ("CHANGELOG.md", Entry::File),
-    ("CONTRIBUTING.md", Entry::File),
-    ("Cargo.lock", Entry::File),
-    ("Cargo.toml", Entry::File),
-    ("LICENSE-APACHE", Entry::File),
-    ("LICENSE-MIT", Entry::File),
-    ("README.md", Entry::File),
-    ("SECURITY.md", Entry::File),
-    ("benchmarks", Entry::Folder),
-    ("docs", Entry::Folder),
-    ("clippy.toml", Entry::File),
-    ("ops", Entry::Folder),
-    ("regions", Entry::Folder),
-    ("rustfmt.toml", Entry::File),
-    ("services", Entry::Folder),
-    ("shared", Entry::Folder),
+const TOP_LEVEL: [(&str, PathKind); 17] = [
+    ("ARCHITECTURE.md", PathKind::File),
+    ("CHANGELOG.md", PathKind::File),
+    ("CONTRIBUTING.md", PathKind::File),
+    ("Cargo.lock", PathKind::File),
+    ("Cargo.toml", PathKind::File),
+    ("LICENSE-APACHE", PathKind::File),
+    ("LICENSE-MIT", PathKind::File),
+    ("README.md", PathKind::File),
+    ("SECURITY.md", PathKind::File),
+    ("benchmarks", PathKind::Folder),
+    ("docs", PathKind::Folder),
+    ("clippy.toml", PathKind::File),
+    ("ops", PathKind::Folder),
+    ("regions", PathKind::Folder),
+    ("rustfmt.toml", PathKind::File),
+    ("services", PathKind::Folder),
+    ("shared", PathKind::Folder),
 ];
 
 /// Checks that no crate, folder, file or module has a vague name.
-pub fn names_say_what_is_inside(tree: &Tree) -> Vec<Finding> {
+pub fn names_are_specific(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs") {
         let stem = path.strip_suffix(".rs").unwrap_or(path);
         findings.extend(
             stem.split('/')
-                .filter(|part| EMPTY_NAMES.contains(part))
+                .filter(|part| VAGUE_NAMES.contains(part))
                 .map(|part| Finding::of(path, format!("`{part}` does not say what is inside"))),
         );
         let code = code(text);
         let pairs = words(&code).zip(words(&code).skip(1));
         for ((_, keyword), (line, name)) in pairs {
-            if keyword == "mod" && EMPTY_NAMES.contains(&name) {
+            if keyword == "mod" && VAGUE_NAMES.contains(&name) {
                 let what = format!("module `{name}` does not say what is inside");
                 findings.push(Finding::at(path, line, what));
             }
         }
     }
     for (path, _) in tree.texts_ending("/Cargo.toml") {
-        if path.split('/').any(|part| EMPTY_NAMES.contains(&part)) {
+        if path.split('/').any(|part| VAGUE_NAMES.contains(&part)) {
             findings.push(Finding::of(path, "the crate's name does not say what is inside"));
         }
     }
@@ -72,21 +72,21 @@ mod tests {
     #[test]
     fn empty_names_of_files_folders_and_crates_are_found() {
         for path in ["a/src/utils.rs", "a/src/x/mod.rs", "a/tests/common/x.rs", "misc/Cargo.toml"] {
-            let found = names_say_what_is_inside(&Tree::sample([(path, "")]));
+            let found = names_are_specific(&Tree::sample([(path, "")]));
             assert_eq!(found.len(), 1, "{path}");
         }
         let fine = [("a/src/datatypes.rs", "use x::types;"), ("a/src/model.rs", "// mod util")];
-        assert_eq!(names_say_what_is_inside(&Tree::sample(fine)), []);
+        assert_eq!(names_are_specific(&Tree::sample(fine)), []);
     }
 
     #[test]
     fn empty_names_of_inline_modules_are_found() {
-        let found = names_say_what_is_inside(&Tree::sample([("a.rs", "\npub mod helpers {}")]));
+        let found = names_are_specific(&Tree::sample([("a.rs", "\npub mod helpers {}")]));
         assert_eq!(found.iter().map(|f| f.line).collect::<Vec<_>>(), [Some(2)]);
     }
 
     #[test]
-    fn strangers_at_the_root_are_found() {
+    fn unknown_root_entries_are_found() {
         let tree = Tree::sample([
             ("src/lib.rs", ""),
             ("notes.md", ""),

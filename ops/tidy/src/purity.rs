@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn prose_tests_and_other_folders_may() {
+    fn prose_tests_and_other_folders_are_exempt() {
         assert_eq!(lines("// HashMap\n/// std::fs"), [] as [usize; 0]);
         assert_eq!(lines("#[cfg(test)]\nmod tests { use std::fs; }"), [] as [usize; 0]);
         assert_eq!(lines("use core::time::Duration; mystd::fs();"), [] as [usize; 0]);

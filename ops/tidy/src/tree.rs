@@ -96,14 +96,14 @@ impl Tree {
     }
 
     /// The names directly below `folder` (the root is the empty path), sorted, each once.
-    pub fn names_in(&self, folder: &str) -> Vec<(&str, Entry)> {
+    pub fn names_in(&self, folder: &str) -> Vec<(&str, PathKind)> {
         let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
         let mut names: Vec<_> = self
             .paths()
             .filter_map(|path| path.strip_prefix(prefix.as_str()))
             .map(|rest| match rest.split_once('/') {
-                Some((name, _)) => (name, Entry::Folder),
-                None => (rest, Entry::File),
+                Some((name, _)) => (name, PathKind::Folder),
+                None => (rest, PathKind::File),
             })
             .collect();
         names.sort_unstable();
@@ -114,7 +114,7 @@ impl Tree {
 
 /// The kind of a directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Entry {
+pub enum PathKind {
     /// A file, or anything else that is not a folder.
     File,
     /// A folder.
@@ -137,10 +137,10 @@ mod tests {
     }
 
     #[test]
-    fn each_name_below_a_folder_is_told_once() {
+    fn each_name_below_a_folder_is_listed_once() {
         let tree = Tree::sample([("a/x.rs", ""), ("a/y.rs", ""), ("a.md", "")]);
-        assert_eq!(tree.names_in(""), [("a", Entry::Folder), ("a.md", Entry::File)]);
-        assert_eq!(tree.names_in("a"), [("x.rs", Entry::File), ("y.rs", Entry::File)]);
+        assert_eq!(tree.names_in(""), [("a", PathKind::Folder), ("a.md", PathKind::File)]);
+        assert_eq!(tree.names_in("a"), [("x.rs", PathKind::File), ("y.rs", PathKind::File)]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use tombolo_tidy::{
     Tree, crates_are_members, crates_obey_the_workspace, dependencies_point_down,
-    foreign_crates_stay_where_they_belong, report,
+    external_crates_are_confined, report,
 };
 
 #[test]
@@ -13,7 +13,7 @@ fn dependencies_point_down_only() {
 
 #[test]
 fn frameworks_stay_where_they_belong() {
-    let found = foreign_crates_stay_where_they_belong(&Tree::of_this_repository().unwrap());
+    let found = external_crates_are_confined(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }
 

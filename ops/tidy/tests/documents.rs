@@ -1,7 +1,8 @@
 //! Checks this repository's documents and root folder.
 
 use tombolo_tidy::{
-    Tree, folders_are_on_the_map, limits_are_told, links_lead_somewhere, report, top_level_is_known,
+    Tree, folders_are_on_the_map, limits_are_documented, links_lead_somewhere, report,
+    top_level_is_known,
 };
 
 #[test]
@@ -17,13 +18,13 @@ fn every_folder_is_on_the_map() {
 }
 
 #[test]
-fn nothing_strange_lies_at_the_root() {
+fn the_root_holds_only_known_entries() {
     let found = top_level_is_known(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }
 
 #[test]
-fn every_limit_is_told_with_what_reaches_it() {
-    let found = limits_are_told(&Tree::of_this_repository().unwrap());
+fn every_limit_is_documented_with_its_test() {
+    let found = limits_are_documented(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }

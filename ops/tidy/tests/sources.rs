@@ -1,8 +1,8 @@
 //! Checks the content, names and length of this repository's sources.
 
 use tombolo_tidy::{
-    Tree, files_open_with_a_summary, files_stay_short, names_say_what_is_inside,
-    nothing_is_unfinished, report, shared_is_pure,
+    Tree, files_open_with_a_summary, files_stay_short, names_are_specific, nothing_is_unfinished,
+    report, shared_is_pure,
 };
 
 #[test]
@@ -12,7 +12,7 @@ fn the_core_has_no_clock_no_chance_and_no_io() {
 }
 
 #[test]
-fn every_file_opens_with_what_it_is() {
+fn every_file_opens_with_a_summary() {
     let found = files_open_with_a_summary(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }
@@ -24,8 +24,8 @@ fn every_file_is_short() {
 }
 
 #[test]
-fn no_name_fits_anything() {
-    let found = names_say_what_is_inside(&Tree::of_this_repository().unwrap());
+fn no_name_is_vague() {
+    let found = names_are_specific(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }
 

@@ -13,14 +13,14 @@ mod transport;
 use std::sync::Arc;
 
 use tokio::sync::{Mutex, mpsc};
-use tombolo_agreement::{Node, Options, Packet, Proposal, Status, Stored};
+use tombolo_agreement::{Node, Options, Packet, Proposal, Status, VoterRecord};
 use tombolo_causality::{Partition, RegionId, ReplicaId};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, voter_record, with_causes};
 use tombolo_topology::Settings;
 
 pub(crate) use self::driver::Driver;
-pub(crate) use self::member::Member;
+pub(crate) use self::member::LocalMember;
 pub(crate) use self::transport::Transport;
 use crate::clock::{ms, random, wall_ms};
 use crate::error::{StartError, SubmitError};
@@ -44,13 +44,13 @@ pub(crate) enum Input {
 
 /// The handle of a running driver.
 #[derive(Debug)]
-pub(crate) struct Agreement {
+pub(crate) struct AgreementHandle {
     pub(crate) status: watch::Receiver<Arc<Status>>,
     pub(crate) transport: Arc<Transport>,
     /// Serializes this region's proposals, which would otherwise displace each other.
-    pub(crate) proposing: Mutex<()>,
+    pub(crate) proposal_lock: Mutex<()>,
     /// Held while the sequencer decides, so that no group is founded meanwhile.
-    pub(crate) sequencing: Mutex<()>,
+    pub(crate) sequencer_lock: Mutex<()>,
     inputs: mpsc::Sender<Input>,
     /// The number of the latest read.
     reads: watch::Sender<u64>,
@@ -60,12 +60,12 @@ pub(crate) struct Agreement {
 #[derive(Debug)]
 pub(crate) struct Voter {
     pub(crate) own: ReplicaId,
-    pub(crate) stored: Stored,
+    pub(crate) stored: VoterRecord,
     /// True if every member has confirmed the directory.
     pub(crate) is_confirmed: bool,
 }
 
-impl Agreement {
+impl AgreementHandle {
     /// Creates the handle and its driver. The caller runs the driver.
     pub(crate) fn new(
         settings: &Settings,
@@ -93,8 +93,8 @@ impl Agreement {
         let agreement = Arc::new(Self {
             status,
             transport: Arc::new(transport),
-            proposing: Mutex::default(),
-            sequencing: Mutex::default(),
+            proposal_lock: Mutex::default(),
+            sequencer_lock: Mutex::default(),
             inputs,
             reads: watch::Sender::new(0),
         });
@@ -129,11 +129,11 @@ impl Agreement {
 }
 
 /// Reads the voter's record. A damaged one counts as lost: the region rejoins under a new id.
-pub(crate) fn read_record(disk: &dyn Disk) -> Result<Stored, StorageError> {
+pub(crate) fn read_record(disk: &dyn Disk) -> Result<VoterRecord, StorageError> {
     match voter_record::read(disk) {
         Err(error) if error.is_damage() => {
             tracing::warn!(error = with_causes(&error), "this region takes a new voter id");
-            Ok(Stored::default())
+            Ok(VoterRecord::default())
         }
         read => read,
     }

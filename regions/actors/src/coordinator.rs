@@ -25,8 +25,8 @@ use tombolo_replication::{Consistency, Quorum};
 
 use crate::error::{RequestError, RouteError};
 use crate::forwarding::{ForwardReply, ForwardRequest};
-use crate::leader::Answer;
-use crate::region::{MayWait, Region};
+use crate::leader::WriteAnswer;
+use crate::region::{Region, WaitPermit};
 
 /// The guarantees that a request asks for. The table supplies the defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ impl Default for Guarantees {
 
 /// The client's state during a request. The response reports it, even after a failure.
 #[derive(Clone, Debug)]
-pub struct Client {
+pub struct ClientContext {
     /// The request's origin: the client itself, or a forwarding region.
     pub hop: Hop,
     /// The client's writes and reads, updated as the request proceeds.
@@ -76,7 +76,7 @@ pub struct Client {
     pub weak_quorum: Option<Quorum>,
 }
 
-impl Client {
+impl ClientContext {
     /// Creates the context for a client with `session`.
     pub fn new(hop: Hop, session: Session) -> Self {
         Self { hop, session, lost: BTreeMap::new(), is_decided_globally: false, weak_quorum: None }
@@ -94,9 +94,9 @@ pub enum Served<T> {
 
 /// A write that has met its guarantees.
 #[derive(Debug)]
-pub struct Written {
+pub struct ConfirmedWrite {
     /// The leader's answer.
-    pub answer: Answer,
+    pub answer: WriteAnswer,
     /// The regions that hold the write, if others than this one may.
     pub holders: Option<Vec<RegionId>>,
 }
@@ -105,8 +105,8 @@ pub struct Written {
 #[derive(Debug)]
 pub struct Coordinator<'a, F> {
     region: &'a Region,
-    client: &'a mut Client,
-    asked: Guarantees,
+    client: &'a mut ClientContext,
+    guarantees: Guarantees,
     to_forward: F,
 }
 
@@ -114,18 +114,18 @@ impl<'a, F: Fn(Duration) -> ForwardRequest> Coordinator<'a, F> {
     /// Creates a coordinator. `to_forward` packs the request for a peer, with a timeout.
     pub fn new(
         region: &'a Region,
-        client: &'a mut Client,
-        asked: Guarantees,
+        client: &'a mut ClientContext,
+        guarantees: Guarantees,
         to_forward: F,
     ) -> Self {
-        Self { region, client, asked, to_forward }
+        Self { region, client, guarantees, to_forward }
     }
 
     fn members(&self) -> usize {
         self.region.members().members().len()
     }
 
-    fn may_wait(&self) -> Result<MayWait, RequestError> {
-        Ok(self.region.may_wait().ok_or(RouteError::Overloaded)?)
+    fn wait_permit(&self) -> Result<WaitPermit, RequestError> {
+        Ok(self.region.wait_permit().ok_or(RouteError::Overloaded)?)
     }
 }

@@ -44,6 +44,6 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
 }
 
 /// Returns a new random incarnation.
-pub(crate) fn mint() -> Result<Incarnation, StartError> {
+pub(crate) fn new_incarnation() -> Result<Incarnation, StartError> {
     clock::random().map(Incarnation).map_err(StartError::Random)
 }

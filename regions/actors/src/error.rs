@@ -6,7 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::{Command, Refusal};
+use tombolo_replication::leader::{ItemCommand, WriteRefusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
 
@@ -50,7 +50,7 @@ pub enum StartError {
     },
     /// The voter's record cannot be used.
     #[error(transparent)]
-    Agreement(#[from] tombolo_agreement::Fault),
+    Agreement(#[from] tombolo_agreement::AgreementError),
     /// A thread could not be started or has ended.
     #[error("a thread of the region ended while it was starting")]
     Thread,
@@ -110,10 +110,10 @@ pub enum SubmitError {
     Stopping,
     /// The table has another home, or a takeover is under way. The caller gets its command back.
     #[error("this region is not the table's home")]
-    NotHome(Box<Command>),
+    NotHome(Box<ItemCommand>),
     /// The leader refused the command. Nothing was done.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] WriteRefusal),
     /// The present state could not be read. Nothing was done.
     #[error("the present state cannot be read: {detail}")]
     Unreadable {
@@ -182,7 +182,7 @@ pub enum TableError {
     },
     /// The region that orders tables is unreachable. The call may or may not have been applied.
     #[error("{region}, which orders table definitions, cannot be reached")]
-    OrdererUnreachable {
+    SequencerUnreachable {
         /// The unreachable region.
         region: RegionId,
     },
@@ -209,7 +209,7 @@ pub enum MemberError {
     },
     /// The region was asked to remove itself, but only a remaining member can confirm that. Nothing was done.
     #[error("the region that is asked is the one that is to be removed")]
-    AskedToLeave,
+    SelfRemoval,
     /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
     #[error(
         "it is not known yet what {regions:?} have of what was ordered before; a region that is gone \
@@ -224,7 +224,7 @@ pub enum MemberError {
         "{region}, which orders members, does not know yet what others have of what was ordered before; \
          asked itself, it names them"
     )]
-    UnsettledThere {
+    SequencerUnsettled {
         /// The sequencer.
         region: RegionId,
     },
@@ -245,7 +245,7 @@ pub enum MemberError {
     NotPromoted,
     /// The region that orders members is unreachable. The call may or may not have been applied.
     #[error("{region}, which orders members, cannot be reached")]
-    OrdererUnreachable {
+    SequencerUnreachable {
         /// The unreachable region.
         region: RegionId,
     },

@@ -10,12 +10,12 @@
 //! The old directory is kept whole. Recovery needs an answer from every peer that the operator has not
 //! excluded.
 
-mod answering;
-mod asking;
-mod feeding;
-mod finding;
-mod recovering;
-mod rewriting;
+mod history_client;
+mod history_server;
+mod recovery;
+mod replay;
+mod rewrite;
+mod search;
 
 use std::path::PathBuf;
 
@@ -24,22 +24,22 @@ use tombolo_replication::fork::LeftOver;
 use tombolo_storage::StorageError;
 use tombolo_storage::disk::DiskOpenError;
 
-pub(crate) use self::answering::tell_history;
-pub(crate) use self::asking::{Known, Witness, first_forked, lives};
-pub(crate) use self::feeding::Feeding;
-pub use self::recovering::recover_fork;
-pub use self::rewriting::{ForkedDisk, Rewritten};
+pub(crate) use self::history_client::{HistoryClient, StreamPositions, first_forked, incarnations};
+pub(crate) use self::history_server::serve_history;
+pub use self::recovery::recover_fork;
+pub(crate) use self::replay::ForkReplay;
+pub use self::rewrite::{ForkedDisk, Rewritten};
 use crate::error::StartError;
 
 /// The result of a fork recovery.
 #[derive(Clone, Debug)]
-pub struct Recovered {
+pub struct ForkRecovery {
     /// The incarnation whose history forked, or one of them if several did.
     pub from: ReplicaId,
     /// The last sequence that both histories share.
     pub common: u64,
     /// The new author of the changes after the fork.
-    pub heir: ReplicaId,
+    pub successor: ReplicaId,
     /// The number of rewritten changes, including those of later incarnations, which depend on them.
     pub reauthored: u64,
     /// The number of other regions' changes that are carried over because no peer has them.
@@ -47,13 +47,13 @@ pub struct Recovered {
     /// The parts of changes that cannot be rewritten.
     pub left_over: Vec<LeftOver>,
     /// The new path of the old directory.
-    pub set_aside: PathBuf,
+    pub old_directory: PathBuf,
 }
 
 /// The reason why fork recovery failed. The old directory's data is unchanged.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum NotRecovered {
+pub enum ForkRecoveryError {
     /// The directory could not be opened: a region may still run on it.
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
@@ -65,7 +65,7 @@ pub enum NotRecovered {
     Start(#[from] StartError),
     /// The directory is empty.
     #[error("there is no region in the data directory")]
-    Nothing,
+    EmptyDirectory,
     /// No peer knows another history.
     #[error("no peer knows another history of {own}: start the region as ever")]
     NotForked {
@@ -74,7 +74,7 @@ pub enum NotRecovered {
     },
     /// The region has no peers, or all were excluded.
     #[error("nobody was asked, so nobody can say whether the history of {own} has forked")]
-    NobodyAsked {
+    NoPeers {
         /// The directory's replica.
         own: ReplicaId,
     },
@@ -150,7 +150,7 @@ pub enum NotRecovered {
          removed; with one, it is the old directory, and the region can be started",
         path.display()
     )]
-    InTheWay {
+    LeftoverDirectory {
         /// The directory that it left behind.
         path: PathBuf,
     },

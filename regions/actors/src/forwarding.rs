@@ -3,9 +3,9 @@
 //! Requests use their own connection, so none waits behind a batch. Their number, size and time are bounded.
 //! Pausing a link aborts them. The API layer supplies the handler, because this crate does not know the API.
 
-mod answering;
-mod asking;
+mod client;
 mod in_flight;
+mod server;
 
 use core::fmt::Debug;
 use core::pin::Pin;
@@ -14,8 +14,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Probe;
 
-pub(crate) use self::answering::{Answering, is_safe};
-pub(crate) use self::asking::Asking;
+pub(crate) use self::client::ForwardClient;
+pub(crate) use self::server::{ForwardServer, is_safe};
 pub use crate::links::{ForwardError, ForwardReply, ForwardRequest};
 
 /// The status of an empty reply that means "nothing was done".
@@ -28,35 +28,35 @@ const UNKNOWN: u16 = 504;
 const HEALTH_CHECK: &str = "PING";
 
 /// The future reply to a forwarded request.
-pub type Answer = Pin<Box<dyn Future<Output = ForwardReply>>>;
+pub type ForwardAnswer = Pin<Box<dyn Future<Output = ForwardReply>>>;
 
 /// A handler for requests that peers forward.
-pub trait Answerer: Debug + Send + Sync {
+pub trait ForwardHandler: Debug + Send + Sync {
     /// Answers a request from the region `from`. It must not forward the request again.
-    fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> Answer;
+    fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer;
 }
 
 /// Weak references to the handlers of client requests and of probes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answers {
-    requests: Arc<OnceLock<Weak<dyn Answerer>>>,
-    probes: Arc<OnceLock<Weak<dyn Answerer>>>,
+pub(crate) struct ForwardHandlers {
+    requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
 }
 
-impl Answers {
+impl ForwardHandlers {
     /// Sets the handler of client requests. Only the first call has an effect.
-    pub(crate) fn by(&self, answerer: &Arc<dyn Answerer>) {
-        self.requests.get_or_init(|| Arc::downgrade(answerer));
+    pub(crate) fn set_request_handler(&self, handler: &Arc<dyn ForwardHandler>) {
+        self.requests.get_or_init(|| Arc::downgrade(handler));
     }
 
     /// Sets the handler of probes. Only the first call has an effect.
-    pub(crate) fn probes_by(&self, answerer: Weak<dyn Answerer>) {
-        self.probes.get_or_init(|| answerer);
+    pub(crate) fn set_probe_handler(&self, handler: Weak<dyn ForwardHandler>) {
+        self.probes.get_or_init(|| handler);
     }
 
-    fn get(&self, method: &str) -> Option<Arc<dyn Answerer>> {
-        let answerer = if method == Probe::METHOD { &self.probes } else { &self.requests };
-        answerer.get()?.upgrade()
+    fn get(&self, method: &str) -> Option<Arc<dyn ForwardHandler>> {
+        let handler = if method == Probe::METHOD { &self.probes } else { &self.requests };
+        handler.get()?.upgrade()
     }
 }
 

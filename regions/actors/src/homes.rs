@@ -9,9 +9,9 @@
 
 mod calls;
 mod events;
-mod following;
-mod repetition;
-mod serving;
+mod failover;
+mod redundancy;
+mod retries;
 mod stranded;
 mod takeover;
 
@@ -29,11 +29,11 @@ use tombolo_storage::journal::JournalReader;
 pub use self::calls::HomeReport;
 pub use self::events::{LeadershipEvent, LeadershipObserver};
 pub use self::stranded::StrandedWrite;
+use crate::catalog_order::ConfirmationScope;
 use crate::clock::monotonic_ms;
 use crate::error::TableError;
-use crate::ordering::Reach;
 use crate::replicas::Replicas;
-use crate::tables::Tables;
+use crate::tables::TableCalls;
 
 /// The pause between two rounds of a table's task.
 const TICK: Duration = Duration::from_millis(100);
@@ -46,67 +46,71 @@ const PAUSE_MS_MAX: u64 = 1_000;
 #[derive(Debug)]
 pub struct Homes {
     replicas: Arc<Replicas>,
-    tables: Tables,
+    tables: TableCalls,
     journal: JournalReader,
     observers: Mutex<Vec<Weak<dyn LeadershipObserver>>>,
     /// This region trusts its catalog until then, in monotonic ms.
-    awake_until_ms: AtomicU64,
+    trusted_until_ms: AtomicU64,
 }
 
 /// The task that works on one version of a table. Dropping it ends the task.
-struct Duty(JoinHandle<()>);
+struct TaskGuard(JoinHandle<()>);
 
-impl Drop for Duty {
+impl Drop for TaskGuard {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
 impl Homes {
-    pub(crate) fn new(replicas: Arc<Replicas>, tables: Tables, journal: JournalReader) -> Self {
-        let meters: Weak<dyn LeadershipObserver> =
-            Arc::<crate::meters::Meters>::downgrade(&tables.meters);
+    pub(crate) fn new(replicas: Arc<Replicas>, tables: TableCalls, journal: JournalReader) -> Self {
+        let metrics: Weak<dyn LeadershipObserver> =
+            Arc::<crate::metrics::RegionMetrics>::downgrade(&tables.metrics);
         Self {
             replicas,
             tables,
             journal,
-            observers: Mutex::new(vec![meters]),
-            awake_until_ms: AtomicU64::new(0),
+            observers: Mutex::new(vec![metrics]),
+            trusted_until_ms: AtomicU64::new(0),
         }
     }
 
     /// Returns true if this region accepts writes to `table` now.
     pub(crate) fn serves(&self, table: &TableDefinition) -> bool {
-        table.reign.is_held_by(self.replicas.own) && self.is_awake()
+        table.reign.is_held_by(self.replicas.own) && self.trusts_catalog()
     }
 
-    fn is_awake(&self) -> bool {
-        monotonic_ms() < self.awake_until_ms.load(Ordering::Relaxed)
+    fn trusts_catalog(&self) -> bool {
+        monotonic_ms() < self.trusted_until_ms.load(Ordering::Relaxed)
     }
 
     /// Follows the catalog for as long as the region runs.
     pub(crate) async fn watch(self: Arc<Self>) {
-        let mut catalogs = self.replicas.roster.watch_catalog();
-        let mut duties = BTreeMap::<TableId, (Arc<TableDefinition>, Duty)>::new();
+        let mut catalogs = self.replicas.membership.watch_catalog();
+        let mut tasks = BTreeMap::<TableId, (Arc<TableDefinition>, TaskGuard)>::new();
         let mut awake = None;
         loop {
             let catalog = Arc::clone(&catalogs.borrow_and_update());
-            let mut before = core::mem::take(&mut duties);
+            let mut before = core::mem::take(&mut tasks);
             for table in catalog.iter() {
                 let Some(settings) = table.shape.strategy.leader_follower() else { continue };
-                let duty = match before.remove(&table.id) {
-                    Some((known, duty)) if known == *table => duty,
+                let task = match before.remove(&table.id) {
+                    Some((known, task)) if known == *table => task,
                     known => {
                         self.announce(
                             known.as_ref().map(|(known, _)| &**known),
                             table,
                             settings.home,
                         );
-                        Duty(actix_rt::spawn(Arc::clone(&self).work(Arc::clone(table), settings)))
+                        TaskGuard(actix_rt::spawn(
+                            Arc::clone(&self).drive_reign(Arc::clone(table), settings),
+                        ))
                     }
                 };
-                duties.insert(table.id, (Arc::clone(table), duty));
-                awake.get_or_insert_with(|| Duty(actix_rt::spawn(Arc::clone(&self).stay_awake())));
+                tasks.insert(table.id, (Arc::clone(table), task));
+                awake.get_or_insert_with(|| {
+                    TaskGuard(actix_rt::spawn(Arc::clone(&self).keep_catalog_trusted()))
+                });
             }
             drop(before);
             if catalogs.changed().await.is_err() {
@@ -119,22 +123,23 @@ impl Homes {
     ///
     /// Safety does not depend on this. It keeps a former `async` home from stranding more writes. Without a
     /// majority the region serves anyway, as a partitioned `async` home does.
-    async fn stay_awake(self: Arc<Self>) {
+    async fn keep_catalog_trusted(self: Arc<Self>) {
         loop {
-            if !self.is_awake() && self.tables.ordering.read_index(ROUND).await.is_err() {
+            if !self.trusts_catalog() && self.tables.catalog_order.read_index(ROUND).await.is_err()
+            {
                 tracing::warn!("no majority confirms the homes of the tables");
             }
-            self.awake_until_ms.store(monotonic_ms() + PAUSE_MS_MAX, Ordering::Relaxed);
+            self.trusted_until_ms.store(monotonic_ms() + PAUSE_MS_MAX, Ordering::Relaxed);
             sleep(TICK).await;
         }
     }
 
     /// Proposes the next step for `table` until the table changes.
-    async fn work(self: Arc<Self>, table: Arc<TableDefinition>, settings: LeaderFollower) {
+    async fn drive_reign(self: Arc<Self>, table: Arc<TableDefinition>, settings: LeaderFollower) {
         let (own, since_ms) = (self.replicas.own, monotonic_ms());
         loop {
             let step = match table.reign.takeover {
-                _ if self.replicas.state.is_on() => None,
+                _ if self.replicas.transfer.is_running() => None,
                 _ if settings.home != own.region => self.follow(&table, settings, since_ms).await,
                 Some(takeover) => self.take_over(&table, settings, takeover).await,
                 None if table.reign.is_held_by(own) => self.serve(&table, settings).await,
@@ -162,6 +167,6 @@ impl Homes {
             condition: Some(Condition::Versions(vec![table.version()])),
             request: None,
         };
-        self.tables.call(command, Reach::Here).await.map(drop)
+        self.tables.call(command, ConfirmationScope::Here).await.map(drop)
     }
 }

@@ -13,41 +13,43 @@ use tokio::sync::oneshot;
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::StreamPosition;
-use tombolo_replication::intake::{Handed, Input, Intake as Machine, Output, Refusal};
+use tombolo_replication::intake::{
+    BatchRefusal, DeliveredChange, Input, Intake as Machine, Output,
+};
 
 use crate::clock::monotonic_ms;
-use crate::leader::{Leader, NotTaken, OpenRun, Take};
+use crate::failure_guard::FailureGuard;
+use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange};
 use crate::links::Links;
-use crate::meters::Meters;
-use crate::vital::Vital;
+use crate::metrics::RegionMetrics;
 
 /// The actor around the intake's state machine.
 #[derive(Debug)]
-pub(crate) struct Intake {
+pub(crate) struct IntakeActor {
     machine: Machine,
-    leader: Addr<Leader>,
+    leader: Addr<LeaderActor>,
     links: Arc<Links>,
-    meters: Arc<Meters>,
+    metrics: Arc<RegionMetrics>,
     /// The run that the leader has not accepted yet.
     handed_over: Option<OpenRun>,
     /// The bytes added to that run since the handover.
     added_bytes: usize,
-    waiting: VecDeque<Waiting>,
-    _vital: Vital,
+    queue: VecDeque<Queued>,
+    _failure_guard: FailureGuard,
 }
 
 /// A queued message.
 #[derive(Debug)]
-enum Waiting {
-    Input(Input, oneshot::Sender<Result<(), Refusal>>),
-    Question(ReplicaId, oneshot::Sender<StreamPosition>),
+enum Queued {
+    Input(Input, oneshot::Sender<Result<(), BatchRefusal>>),
+    Position(ReplicaId, oneshot::Sender<StreamPosition>),
 }
 
-impl Waiting {
-    fn is_given_up(&self) -> bool {
+impl Queued {
+    fn is_abandoned(&self) -> bool {
         match self {
             Self::Input(_, reply) => reply.is_closed(),
-            Self::Question(_, reply) => reply.is_closed(),
+            Self::Position(_, reply) => reply.is_closed(),
         }
     }
 
@@ -65,111 +67,116 @@ const ADDED_BYTES_MAX: usize = 32 << 10;
 /// refusal means that the connection must close. The input is skipped if its sender has left.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Arrived {
+pub(crate) struct DeliverInput {
     pub(crate) input: Input,
-    pub(crate) reply: oneshot::Sender<Result<(), Refusal>>,
+    pub(crate) reply: oneshot::Sender<Result<(), BatchRefusal>>,
 }
 
 /// Requests a stream's position, including held-back changes. The reply follows all earlier inputs.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct HowFar {
+pub(crate) struct GetStreamPosition {
     pub(crate) replica: ReplicaId,
     pub(crate) reply: oneshot::Sender<StreamPosition>,
 }
 
-impl Intake {
+impl IntakeActor {
     pub(crate) fn new(
         machine: Machine,
-        leader: Addr<Leader>,
+        leader: Addr<LeaderActor>,
         links: Arc<Links>,
-        meters: Arc<Meters>,
-        vital: Vital,
+        metrics: Arc<RegionMetrics>,
+        failure_guard: FailureGuard,
     ) -> Self {
         Self {
             machine,
             leader,
             links,
-            meters,
+            metrics,
             handed_over: None,
             added_bytes: 0,
-            waiting: VecDeque::new(),
-            _vital: vital,
+            queue: VecDeque::new(),
+            _failure_guard: failure_guard,
         }
     }
 }
 
-impl Actor for Intake {
+impl Actor for IntakeActor {
     type Context = Context<Self>;
 }
 
-impl Handler<Arrived> for Intake {
+impl Handler<DeliverInput> for IntakeActor {
     type Result = ();
 
-    fn handle(&mut self, Arrived { input, reply }: Arrived, ctx: &mut Self::Context) {
-        if matches!(input, Input::Lost { .. }) {
+    fn handle(&mut self, DeliverInput { input, reply }: DeliverInput, ctx: &mut Self::Context) {
+        if matches!(input, Input::Disconnected { .. }) {
             // Drop a lost connection's inputs, even while the leader accepts nothing.
-            self.waiting.retain(|waiting| !waiting.is_given_up());
+            self.queue.retain(|waiting| !waiting.is_abandoned());
         }
-        self.waiting.push_back(Waiting::Input(input, reply));
-        self.go_on(ctx);
+        self.queue.push_back(Queued::Input(input, reply));
+        self.process_queue(ctx);
     }
 }
 
-impl Handler<HowFar> for Intake {
+impl Handler<GetStreamPosition> for IntakeActor {
     type Result = ();
 
-    fn handle(&mut self, HowFar { replica, reply }: HowFar, ctx: &mut Self::Context) {
-        self.waiting.push_back(Waiting::Question(replica, reply));
-        self.go_on(ctx);
+    fn handle(
+        &mut self,
+        GetStreamPosition { replica, reply }: GetStreamPosition,
+        ctx: &mut Self::Context,
+    ) {
+        self.queue.push_back(Queued::Position(replica, reply));
+        self.process_queue(ctx);
     }
 }
 
 /// Sends a reply, unless the caller has left.
-fn answer<T>(reply: oneshot::Sender<T>, result: T) {
+fn send_reply<T>(reply: oneshot::Sender<T>, result: T) {
     reply.send(result).ok();
 }
 
-impl Intake {
+impl IntakeActor {
     /// Processes queued messages until one must wait for the leader.
-    fn go_on(&mut self, ctx: &mut Context<Self>) {
+    fn process_queue(&mut self, ctx: &mut Context<Self>) {
         if let Some(handed_over) = self.handed_over.clone() {
             // The leader may block on this lock. Skip a large backlog, since one change can release all of
             // it.
             if self.machine.held_bytes() <= ADDED_BYTES_MAX
                 && let Some(run) = &mut *handed_over.lock()
             {
-                self.gather(run, ADDED_BYTES_MAX);
+                self.extend_run(run, ADDED_BYTES_MAX);
             }
             return;
         }
         let mut run = Vec::new();
-        let is_open = self.gather(&mut run, usize::MAX);
+        let is_open = self.extend_run(&mut run, usize::MAX);
         if !run.is_empty() {
             self.hand_over(run, is_open, ctx);
         }
     }
 
     /// Adds up to `bytes_max` of queued changes to `run`. Returns true if the run may be extended later.
-    fn gather(&mut self, run: &mut Vec<Handed>, bytes_max: usize) -> bool {
-        while let Some(next) = self.waiting.pop_front() {
-            if next.is_given_up() {
+    fn extend_run(&mut self, run: &mut Vec<DeliveredChange>, bytes_max: usize) -> bool {
+        while let Some(next) = self.queue.pop_front() {
+            if next.is_abandoned() {
                 continue;
             }
-            let (comes_alone, bytes) = (self.comes_alone(&next), next.bytes());
-            if self.added_bytes.saturating_add(bytes) > bytes_max || comes_alone && !run.is_empty()
+            let (needs_own_run, bytes) = (self.needs_own_run(&next), next.bytes());
+            if self.added_bytes.saturating_add(bytes) > bytes_max
+                || needs_own_run && !run.is_empty()
             {
-                self.waiting.push_front(next);
+                self.queue.push_front(next);
                 return true;
             }
             self.added_bytes += bytes;
             match next {
-                Waiting::Input(input, reply) => answer(reply, self.take_in(input, run)),
-                Waiting::Question(replica, reply) => {
-                    answer(reply, self.machine.stream_position(&replica));
+                Queued::Input(input, reply) => send_reply(reply, self.handle_input(input, run)),
+                Queued::Position(replica, reply) => {
+                    send_reply(reply, self.machine.stream_position(&replica));
                 }
             }
-            if comes_alone && !run.is_empty() {
+            if needs_own_run && !run.is_empty() {
                 return false;
             }
         }
@@ -178,33 +185,41 @@ impl Intake {
 
     /// Returns true if the leader must first accept all earlier changes. A batch that may be refused also
     /// runs alone, because a refusal discards the rest of its run.
-    fn comes_alone(&self, next: &Waiting) -> bool {
+    fn needs_own_run(&self, next: &Queued) -> bool {
         match next {
-            Waiting::Input(Input::Received { batch, .. }, _) => {
+            Queued::Input(Input::Received { batch, .. }, _) => {
                 self.machine.is_refused(monotonic_ms(), &batch.origin)
             }
-            Waiting::Input(Input::Heard { .. }, _) => false,
-            Waiting::Input(..) | Waiting::Question(..) => true,
+            Queued::Input(Input::Heartbeat { .. }, _) => false,
+            Queued::Input(..) | Queued::Position(..) => true,
         }
     }
 
-    fn take_in(&mut self, input: Input, run: &mut Vec<Handed>) -> Result<(), Refusal> {
+    fn handle_input(
+        &mut self,
+        input: Input,
+        run: &mut Vec<DeliveredChange>,
+    ) -> Result<(), BatchRefusal> {
         #[cfg(feature = "planted-bugs")]
-        let input = crate::planted::arrived(input);
+        let input = crate::planted::alter_input(input);
         let outputs = self.machine.handle(monotonic_ms(), input);
         let performed = self.perform(outputs, run);
-        self.meters.held_back_bytes.set(self.machine.held_bytes() as u64);
+        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
         performed
     }
 
     /// Performs the state machine's outputs. Changes for the leader go into `run`.
-    fn perform(&self, outputs: Vec<Output>, run: &mut Vec<Handed>) -> Result<(), Refusal> {
+    fn perform(
+        &self,
+        outputs: Vec<Output>,
+        run: &mut Vec<DeliveredChange>,
+    ) -> Result<(), BatchRefusal> {
         let mut refused = Ok(());
         for output in outputs {
             match output {
                 Output::Apply(changes) => run.extend(changes),
-                Output::Ask { peer, origin, after, up_to } => {
-                    let frame = Frame::Ask { origin, after, up_to };
+                Output::Request { peer, origin, after, up_to } => {
+                    let frame = Frame::RequestChanges { origin, after, up_to };
                     let sent = self.links.get(&peer).is_some_and(|link| link.try_send(frame));
                     if !sent {
                         // The request is repeated at the peer's next message.
@@ -220,31 +235,31 @@ impl Intake {
         refused
     }
 
-    fn hand_over(&mut self, run: Vec<Handed>, is_open: bool, ctx: &mut Context<Self>) {
+    fn hand_over(&mut self, run: Vec<DeliveredChange>, is_open: bool, ctx: &mut Context<Self>) {
         let run = OpenRun::new(run);
         self.handed_over = Some(if is_open { run.clone() } else { OpenRun::default() });
         self.added_bytes = 0;
         let leader = self.leader.clone();
-        let taken = async move {
-            let (taken, is_taken) = oneshot::channel();
-            leader.send(Take { run, taken }).await.ok()?;
+        let reply = async move {
+            let (reply, is_taken) = oneshot::channel();
+            leader.send(ApplyRun { run, reply }).await.ok()?;
             is_taken.await.ok()
         };
-        ctx.spawn(taken.into_actor(self).map(|taken, actor, ctx| {
-            match taken {
+        ctx.spawn(reply.into_actor(self).map(|reply, actor, ctx| {
+            match reply {
                 Some(Ok(())) => {}
-                Some(Err(not_taken)) => actor.not_taken(&not_taken),
+                Some(Err(rejected)) => actor.handle_rejection(&rejected),
                 // The leader has stopped, so no change can be applied.
                 None => return ctx.stop(),
             }
             actor.handed_over = None;
-            actor.go_on(ctx);
+            actor.process_queue(ctx);
         }));
     }
 
     /// Rewinds to the leader's position and closes the connection that sent the rejected change.
-    fn not_taken(&mut self, not_taken: &NotTaken) {
-        let NotTaken { dot, sender, code, detail, streams } = not_taken;
+    fn handle_rejection(&mut self, rejected: &RejectedChange) {
+        let RejectedChange { dot, sender, code, detail, streams } = rejected;
         let refusal = Frame::Refused { code: *code, detail: detail.clone() };
         let link = self.links.get(sender);
         if !link.is_some_and(|link| link.try_send(refusal)) {
@@ -252,18 +267,21 @@ impl Intake {
         }
         // If the sender was merely removed, other members may still relay the change.
         if *code != RefusalCode::Unavailable {
-            self.machine.refuses(monotonic_ms(), dot.replica);
+            self.machine.record_refusal(monotonic_ms(), dot.replica);
         }
-        let outputs = self.machine.go_back(monotonic_ms(), (*dot, *sender), streams);
+        let outputs = self.machine.rewind(monotonic_ms(), (*dot, *sender), streams);
         // These outputs only request changes: none refuses or applies any.
         self.perform(outputs, &mut Vec::new()).ok();
-        self.meters.held_back_bytes.set(self.machine.held_bytes() as u64);
+        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
     }
 }
 
 /// Delivers `input` to the intake and waits for the result. Returns `None` if the region is stopping.
-pub(crate) async fn arrives(intake: &Addr<Intake>, input: Input) -> Option<Result<(), Refusal>> {
+pub(crate) async fn deliver_to_intake(
+    intake: &Addr<IntakeActor>,
+    input: Input,
+) -> Option<Result<(), BatchRefusal>> {
     let (reply, answered) = oneshot::channel();
-    intake.send(Arrived { input, reply }).await.ok()?;
+    intake.send(DeliverInput { input, reply }).await.ok()?;
     answered.await.ok()
 }

@@ -10,49 +10,49 @@
 use std::sync::Arc;
 
 use tombolo_protocol::encode_position;
-use tombolo_storage::journal::{Journal as Log, Position, Preparer};
-use tombolo_storage::{Exhausted, Group, Room, Shortage, StorageError};
+use tombolo_storage::journal::{Journal as Log, JournalPosition, Preparer};
+use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, Shortage, StorageError};
 
 use crate::clock::instant;
-use crate::meters::Meters;
+use crate::metrics::RegionMetrics;
 
 /// The journal's writer, with its metrics and shortage state.
 #[derive(Debug)]
-pub(crate) struct Journal {
+pub(crate) struct LeaderJournal {
     log: Log,
-    meters: Arc<Meters>,
-    room: Arc<Room>,
+    metrics: Arc<RegionMetrics>,
+    disk_space: Arc<DiskSpace>,
     is_preparing: bool,
     /// Set while a resource is exhausted.
     shortage: Option<Shortage>,
 }
 
-impl Journal {
-    pub(crate) fn new(log: Log, room: Arc<Room>, meters: Arc<Meters>) -> Self {
-        Self { log, meters, room, is_preparing: false, shortage: None }
+impl LeaderJournal {
+    pub(crate) fn new(log: Log, disk_space: Arc<DiskSpace>, metrics: Arc<RegionMetrics>) -> Self {
+        Self { log, metrics, disk_space, is_preparing: false, shortage: None }
     }
 
     /// Makes a group durable, blocking on the disk. Returns the journal's new end, or the exhausted resource.
     pub(crate) fn append(
         &mut self,
-        group: &Group,
-    ) -> Result<Result<Position, Exhausted>, StorageError> {
+        group: &CommitGroup,
+    ) -> Result<Result<JournalPosition, Exhausted>, StorageError> {
         match self.write(group) {
             Ok(end) => Ok(Ok(end)),
             Err(error) => match error.exhausted() {
-                Some(exhausted) if self.room.waits() => Ok(Err(exhausted)),
+                Some(exhausted) if self.disk_space.waits() => Ok(Err(exhausted)),
                 _ => Err(error),
             },
         }
     }
 
-    fn write(&mut self, group: &Group) -> Result<Position, StorageError> {
+    fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
         let head = encode_position(group.before())?;
         let begun = instant();
         self.log.append(&[&group.payload], || head)?;
         self.log.sync()?;
-        self.meters.sync.observe((instant() - begun).as_secs_f64());
-        self.meters.journal_bytes.inc_by(group.payload.len() as u64);
+        self.metrics.sync.observe((instant() - begun).as_secs_f64());
+        self.metrics.journal_bytes.inc_by(group.payload.len() as u64);
         Ok(self.log.end())
     }
 
@@ -62,14 +62,14 @@ impl Journal {
     }
 
     /// Returns the preparer to run on another thread, if it has work and is not running.
-    pub(crate) fn prepares(&mut self) -> Option<Preparer> {
+    pub(crate) fn begin_preparation(&mut self) -> Option<Preparer> {
         let preparer = self.log.preparer();
         let begins = !self.is_preparing && preparer.has_work();
         self.is_preparing |= begins;
         begins.then_some(preparer)
     }
 
-    pub(crate) fn has_prepared(&mut self) {
+    pub(crate) fn end_preparation(&mut self) {
         self.is_preparing = false;
     }
 
@@ -78,19 +78,19 @@ impl Journal {
     }
 
     /// Stops the region from accepting writes. Returns true if the shortage is new.
-    pub(crate) fn runs_short(&mut self, of: Exhausted) -> bool {
+    pub(crate) fn begin_shortage(&mut self, resource: Exhausted) -> bool {
         let is_new = self.shortage.is_none();
         if is_new {
-            self.shortage = Some(self.room.shortage(of));
+            self.shortage = Some(self.disk_space.shortage(resource));
         }
         is_new
     }
 
-    pub(crate) fn has_room(&mut self) {
+    pub(crate) fn end_shortage(&mut self) {
         self.shortage = None;
     }
 
-    pub(crate) fn is_short(&self) -> bool {
+    pub(crate) fn has_shortage(&self) -> bool {
         self.shortage.is_some()
     }
 }

@@ -5,15 +5,15 @@
 //! fills, so a stalled disk leads to 503 answers.
 
 mod answer;
-mod applying;
-mod drafting;
-mod elsewhere;
-mod joining;
-mod journaling;
-mod materializing;
+mod continuation;
+mod drafts;
+mod group_commit;
+mod layers;
 mod messages;
 mod open_run;
-mod taking;
+mod remote_changes;
+mod repair;
+mod transfer;
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -22,31 +22,33 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::seal;
-use tombolo_replication::leader::{Decided, Leader as Machine, Refusal};
+use tombolo_replication::leader::{Decided, Leader as Machine, WriteRefusal};
 use tombolo_replication::{Change, ItemKey};
-use tombolo_storage::journal::Position;
-use tombolo_storage::{Overlay, ROOM_SOUGHT_EVERY, Room, SealedLayer, StorageError, with_causes};
+use tombolo_storage::journal::JournalPosition;
+use tombolo_storage::{
+    DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError, with_causes,
+};
 
-pub use self::answer::{After, Answer};
-pub(crate) use self::drafting::{CheckOpen, DraftChange, Drafted};
-pub(crate) use self::joining::{Join, JoinError, Joined};
-use self::journaling::Closed;
-pub(crate) use self::journaling::Release;
+pub use self::answer::{ItemAfterWrite, WriteAnswer};
+pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
+use self::group_commit::PendingGroup;
+pub(crate) use self::group_commit::ReleaseSegments;
 pub(crate) use self::messages::{
-    Collect, DecideMembers, DecideTable, Forget, MembersDecision, NotTaken, Recall, Settle, Stop,
-    Submit, TableDecision, Take,
+    ApplyRun, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision, ProposeHorizon,
+    Recall, RejectedChange, Stop, Submit, TableDecision,
 };
 pub(crate) use self::open_run::OpenRun;
-pub(crate) use self::taking::{NotTakenOver, StateStep, TakeState};
+pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
+pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
 use crate::clock::{instant, wall_ms};
 use crate::error::SubmitError;
-use crate::journal::Journal;
-use crate::materializer::{Close, Materializer};
-use crate::meters::{Meters, WriteTimes};
-use crate::observer::{Authored, Observed};
-use crate::roster::Roster;
-use crate::standing::Standing;
-use crate::vital::Vital;
+use crate::failure_guard::FailureGuard;
+use crate::journal::LeaderJournal;
+use crate::materializer::{Close, MaterializerActor};
+use crate::membership_status::MembershipStatus;
+use crate::membership_view::MembershipView;
+use crate::metrics::{RegionMetrics, WriteTimes};
+use crate::observer::{Authored, ObserverSlot};
 use crate::watch;
 
 /// The size limits of the mailbox and of a group.
@@ -58,60 +60,60 @@ pub(crate) struct Limits {
 }
 
 /// The callers that wait for a group to be durable.
-type Waiting = Vec<Waiter>;
+type Waiters = Vec<Waiter>;
 
 /// A waiting caller. Commands have their own variant to avoid an allocation.
 enum Waiter {
-    Command(oneshot::Sender<Result<Answer, SubmitError>>, Answer),
+    Command(oneshot::Sender<Result<WriteAnswer, SubmitError>>, WriteAnswer),
     Other(Box<dyn FnOnce(Result<(), SubmitError>)>),
 }
 
 impl Waiter {
     /// Reports the time at which the group became durable, or its failure.
-    fn tell(self, result: Result<Instant, SubmitError>, meters: &Meters) {
+    fn notify(self, result: Result<Instant, SubmitError>, metrics: &RegionMetrics) {
         match self {
             Self::Command(reply, mut decided) => {
                 if let (Ok(durable), Some(times)) = (&result, &mut decided.times) {
                     times.durable = *durable;
-                    meters.observe(times);
+                    metrics.observe(times);
                 }
-                answer(reply, result.map(|_| decided));
+                send_reply(reply, result.map(|_| decided));
             }
-            Self::Other(tell) => tell(result.map(drop)),
+            Self::Other(notify) => notify(result.map(drop)),
         }
     }
 }
 
 /// The actor around the leader's state machine, overlay and journal.
-pub(crate) struct Leader {
+pub(crate) struct LeaderActor {
     machine: Machine,
     overlay: Overlay,
     limits: Limits,
-    journal: Journal,
-    materializer: Addr<Materializer>,
+    journal: LeaderJournal,
+    materializer: Addr<MaterializerActor>,
     /// Signals each published view.
     published: watch::Sender<u64>,
-    vital: Vital,
+    failure_guard: FailureGuard,
     /// Publishes the position from which a restart would replay.
-    replay_from: watch::Sender<Option<Position>>,
-    meters: Arc<Meters>,
-    observed: Observed,
-    room: Arc<Room>,
-    gathering: Waiting,
+    replay_from: watch::Sender<Option<JournalPosition>>,
+    metrics: Arc<RegionMetrics>,
+    observer_slot: ObserverSlot,
+    disk_space: Arc<DiskSpace>,
+    group_waiters: Waiters,
     /// The closed group that waits for the disk.
-    held: Option<Closed>,
+    pending_group: Option<PendingGroup>,
     /// Senders of changes wait here while the overlay or the disk is full.
-    crowded_out: Vec<Box<dyn FnOnce()>>,
+    capacity_waiters: Vec<Box<dyn FnOnce()>>,
     flush_scheduled: bool,
     stopping: Option<oneshot::Sender<()>>,
     is_failed: bool,
     /// True during a state transfer.
     is_catching_up: bool,
-    roster: Arc<Roster>,
-    standing: Arc<Standing>,
+    membership: Arc<MembershipView>,
+    membership_status: Arc<MembershipStatus>,
 }
 
-impl core::fmt::Debug for Leader {
+impl core::fmt::Debug for LeaderActor {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Leader").field("machine", &self.machine).finish_non_exhaustive()
     }
@@ -119,27 +121,27 @@ impl core::fmt::Debug for Leader {
 
 /// The arguments for creating the leader actor.
 #[derive(Debug)]
-pub(crate) struct Parts {
+pub(crate) struct LeaderParts {
     pub(crate) machine: Machine,
     pub(crate) overlay: Overlay,
     pub(crate) limits: Limits,
-    pub(crate) journal: Journal,
-    pub(crate) materializer: Addr<Materializer>,
+    pub(crate) journal: LeaderJournal,
+    pub(crate) materializer: Addr<MaterializerActor>,
     /// A sealed layer to materialize first.
     pub(crate) sealed: Option<SealedLayer>,
     pub(crate) published: watch::Sender<u64>,
-    pub(crate) vital: Vital,
-    pub(crate) replay_from: watch::Sender<Option<Position>>,
-    pub(crate) meters: Arc<Meters>,
-    pub(crate) observed: Observed,
-    pub(crate) room: Arc<Room>,
+    pub(crate) failure_guard: FailureGuard,
+    pub(crate) replay_from: watch::Sender<Option<JournalPosition>>,
+    pub(crate) metrics: Arc<RegionMetrics>,
+    pub(crate) observer_slot: ObserverSlot,
+    pub(crate) disk_space: Arc<DiskSpace>,
     pub(crate) is_catching_up: bool,
-    pub(crate) roster: Arc<Roster>,
-    pub(crate) standing: Arc<Standing>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) membership_status: Arc<MembershipStatus>,
 }
 
-impl Leader {
-    pub(crate) fn new(parts: Parts, ctx: &mut Context<Self>) -> Self {
+impl LeaderActor {
+    pub(crate) fn new(parts: LeaderParts, ctx: &mut Context<Self>) -> Self {
         let mut leader = Self {
             machine: parts.machine,
             overlay: parts.overlay,
@@ -147,20 +149,20 @@ impl Leader {
             journal: parts.journal,
             materializer: parts.materializer,
             published: parts.published,
-            vital: parts.vital,
+            failure_guard: parts.failure_guard,
             replay_from: parts.replay_from,
-            meters: parts.meters,
-            observed: parts.observed,
-            room: parts.room,
-            gathering: Vec::new(),
-            held: None,
-            crowded_out: Vec::new(),
+            metrics: parts.metrics,
+            observer_slot: parts.observer_slot,
+            disk_space: parts.disk_space,
+            group_waiters: Vec::new(),
+            pending_group: None,
+            capacity_waiters: Vec::new(),
             flush_scheduled: false,
             stopping: None,
             is_failed: false,
             is_catching_up: parts.is_catching_up,
-            roster: parts.roster,
-            standing: parts.standing,
+            membership: parts.membership,
+            membership_status: parts.membership_status,
         };
         if let Some(sealed) = parts.sealed {
             leader.materialize(sealed, ctx);
@@ -169,16 +171,16 @@ impl Leader {
     }
 
     /// Returns the reason why writes are refused now, if any.
-    fn closed(&self) -> Option<SubmitError> {
+    fn admission_error(&self) -> Option<SubmitError> {
         if self.is_failed {
             Some(SubmitError::Unknown)
         } else if self.stopping.is_some() {
             Some(SubmitError::Stopping)
-        } else if self.standing.is_told() {
+        } else if self.membership_status.is_reported_removed() {
             Some(SubmitError::NotAMember)
         } else if self.is_catching_up {
             Some(SubmitError::CatchingUp)
-        } else if let Some(exhausted) = self.room.exhausted() {
+        } else if let Some(exhausted) = self.disk_space.exhausted() {
             Some(exhausted.into())
         } else if self.overlay.is_full() {
             Some(SubmitError::Overloaded)
@@ -188,28 +190,28 @@ impl Leader {
     }
 
     fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {
-        let Submit { command, offered, reply } = submit;
-        let taken = instant();
-        if let Some(error) = self.closed() {
+        let Submit { command, enqueued, reply } = submit;
+        let dequeued = instant();
+        if let Some(error) = self.admission_error() {
             if matches!(error, SubmitError::Overloaded) {
-                self.meters.refused_overlay.inc();
+                self.metrics.refused_overlay.inc();
             }
-            return answer(reply, Err(error));
+            return send_reply(reply, Err(error));
         }
         if self.machine.is_fenced(&command.item) {
             // Wait until the view shows the new home, so that the caller finds it there.
             let fenced = SubmitError::NotHome(Box::new(command));
-            return self.when_durable(move |result| answer(reply, result.and(Err(fenced))));
+            return self.when_durable(move |result| send_reply(reply, result.and(Err(fenced))));
         }
         if let Some(request) = &command.request {
             match self.machine.repeated(request) {
                 Ok(None) => {}
                 Ok(Some(kept)) => {
                     // The original change may not be durable yet, so wait for it.
-                    self.meters.repeated.inc();
-                    let repeated = Answer::repeated(command.item, kept);
+                    self.metrics.repeated.inc();
+                    let repeated = WriteAnswer::repeated(command.item, kept);
                     return self.when_durable(move |result| {
-                        answer(reply, result.map(|()| repeated));
+                        send_reply(reply, result.map(|()| repeated));
                     });
                 }
                 Err(refusal) => return self.refuse(refusal, reply),
@@ -218,21 +220,28 @@ impl Leader {
         let state = match self.overlay.latest(&command.item) {
             Ok(state) => state,
             Err(error) => {
-                answer(reply, Err(SubmitError::Unreadable { detail: with_causes(&error) }));
+                send_reply(reply, Err(SubmitError::Unreadable { detail: with_causes(&error) }));
                 return self.fail(&error);
             }
         };
         match self.machine.decide(wall_ms(), command, state.as_deref()) {
             Err(refusal) => self.refuse(refusal, reply),
             Ok(decided) => {
-                let Decided { change, item, state, resolver, existed, tells_value, settled } =
+                let Decided { change, item, state, resolver, existed, returns_value, settled } =
                     decided;
                 let (dot, state) = (change.dot, Arc::new(state));
-                let after = After::Written { state: state.clone(), resolver };
+                let after = ItemAfterWrite::Written { state: state.clone(), resolver };
                 let now = instant();
-                let times = Some(WriteTimes { offered, taken, staged: now, durable: now });
-                let decided =
-                    Answer { dot, item: item.clone(), existed, tells_value, after, settled, times };
+                let times = Some(WriteTimes { enqueued, dequeued, staged: now, durable: now });
+                let decided = WriteAnswer {
+                    dot,
+                    item: item.clone(),
+                    existed,
+                    returns_value,
+                    after,
+                    settled,
+                    times,
+                };
                 let waiter = Waiter::Command(reply, decided);
                 self.stage(change, Some((item, state)), ctx, waiter);
             }
@@ -240,27 +249,27 @@ impl Leader {
     }
 
     /// Runs the callback once everything decided so far is durable.
-    fn when_durable(&mut self, tell: impl FnOnce(Result<(), SubmitError>) + 'static) {
+    fn when_durable(&mut self, notify: impl FnOnce(Result<(), SubmitError>) + 'static) {
         if self.overlay.staged_records() > 0 {
-            self.gathering.push(Waiter::Other(Box::new(tell)));
-        } else if let Some(held) = &mut self.held {
-            held.waiting.push(Waiter::Other(Box::new(tell)));
+            self.group_waiters.push(Waiter::Other(Box::new(notify)));
+        } else if let Some(pending_group) = &mut self.pending_group {
+            pending_group.waiters.push(Waiter::Other(Box::new(notify)));
         } else {
-            tell(Ok(()));
+            notify(Ok(()));
         }
     }
 
     /// Sends a refusal once the staged changes are durable, since it may depend on them.
     fn refuse<T: 'static>(
         &mut self,
-        refusal: Refusal,
+        refusal: WriteRefusal,
         reply: oneshot::Sender<Result<T, SubmitError>>,
     ) {
-        if matches!(refusal, Refusal::VersionMismatch) {
-            self.meters.conditions_unmet.inc();
+        if matches!(refusal, WriteRefusal::VersionMismatch) {
+            self.metrics.conditions_unmet.inc();
         }
         self.when_durable(move |result| {
-            answer(reply, Err(result.err().unwrap_or(SubmitError::Refused(refusal))));
+            send_reply(reply, Err(result.err().unwrap_or(SubmitError::Refused(refusal))));
         });
     }
 
@@ -273,10 +282,12 @@ impl Leader {
         waiter: Waiter,
     ) {
         // Register the waiter first, because staging may close the group at once.
-        self.gathering.push(waiter);
+        self.group_waiters.push(waiter);
         #[cfg(feature = "planted-bugs")]
-        crate::planted::early(&mut self.gathering, |it| it.tell(Ok(instant()), &self.meters));
-        self.meters.changes_local.inc();
+        crate::planted::acknowledge_early(&mut self.group_waiters, |it| {
+            it.notify(Ok(instant()), &self.metrics);
+        });
+        self.metrics.changes_local.inc();
         self.observe_authored(&change);
         let staged = seal(change)
             .map_err(StorageError::from)
@@ -290,11 +301,11 @@ impl Leader {
     /// Reports a traced change of this region to the observer once it is durable.
     fn observe_authored(&mut self, change: &Change) {
         let Some(written_in) = change.span else { return };
-        let Some(observer) = self.observed.observer() else { return };
-        let (change, members) = (change.dot, self.roster.members());
+        let Some(observer) = self.observer_slot.get() else { return };
+        let (change, members) = (change.dot, self.membership.members());
         let regions = members.members().iter().map(|member| member.region);
         let peers: Vec<_> = regions.filter(|region| *region != change.replica.region).collect();
-        self.gathering.push(Waiter::Other(Box::new(move |result| {
+        self.group_waiters.push(Waiter::Other(Box::new(move |result| {
             if result.is_ok() {
                 observer.authored(Authored { change, written_in, durable: instant() }, &peers);
             }
@@ -302,22 +313,26 @@ impl Leader {
     }
 
     /// Runs the callback once the overlay and the disk have space for more changes.
-    fn when_roomy(&mut self, tell: impl FnOnce() + 'static, ctx: &mut Context<Self>) {
-        self.crowded_out.push(Box::new(tell));
-        self.let_in(ctx);
-        if !self.crowded_out.is_empty() {
+    fn when_capacity_available(
+        &mut self,
+        notify: impl FnOnce() + 'static,
+        ctx: &mut Context<Self>,
+    ) {
+        self.capacity_waiters.push(Box::new(notify));
+        self.wake_capacity_waiters(ctx);
+        if !self.capacity_waiters.is_empty() {
             // The next changes are delayed, so flush the staged ones without them.
             self.schedule_flush(ctx);
         }
     }
 
-    fn let_in(&mut self, ctx: &mut Context<Self>) {
-        if self.crowded_out.is_empty() || self.overlay.is_full() {
+    fn wake_capacity_waiters(&mut self, ctx: &mut Context<Self>) {
+        if self.capacity_waiters.is_empty() || self.overlay.is_full() {
             // A full overlay is checked again when the next layer is installed.
-        } else if self.room.is_short() {
-            ctx.run_later(ROOM_SOUGHT_EVERY, Self::let_in);
+        } else if self.disk_space.is_short() {
+            ctx.run_later(SPACE_RETRY_INTERVAL, Self::wake_capacity_waiters);
         } else {
-            self.crowded_out.drain(..).for_each(|tell| tell());
+            self.capacity_waiters.drain(..).for_each(|notify| notify());
         }
     }
 
@@ -325,7 +340,7 @@ impl Leader {
     fn schedule_flush(&mut self, ctx: &mut Context<Self>) {
         if self.group_is_full() {
             self.flush(ctx);
-            self.give_way(ctx);
+            self.yield_thread(ctx);
         } else if !self.flush_scheduled {
             self.flush_scheduled = true;
             ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| {
@@ -342,12 +357,15 @@ impl Leader {
 
     /// Continues a graceful stop once the leader is idle: materializes the overlay, then closes the state.
     fn stop_if_done(&mut self, ctx: &mut Context<Self>) {
-        if self.stopping.is_none() || self.held.is_some() || self.overlay.is_materializing() {
+        if self.stopping.is_none()
+            || self.pending_group.is_some()
+            || self.overlay.is_materializing()
+        {
             return;
         }
         // On a full disk the rest stays in the journal, and the next start replays it.
-        if !self.room.is_short()
-            && let Some(rest) = self.overlay.seal_rest()
+        if !self.disk_space.is_short()
+            && let Some(rest) = self.overlay.seal_active()
         {
             return self.materialize(rest, ctx);
         }
@@ -362,21 +380,21 @@ impl Leader {
     fn fail(&mut self, error: &(dyn std::error::Error + 'static)) {
         tracing::error!(error, "the region cannot go on and stops");
         self.is_failed = true;
-        self.vital.fail();
-        let held = self.held.take().map(|held| held.waiting);
-        let waiting = held.into_iter().flatten().chain(self.gathering.drain(..));
-        waiting.for_each(|waiter| waiter.tell(Err(SubmitError::Unknown), &self.meters));
+        self.failure_guard.fail();
+        let pending_group = self.pending_group.take().map(|pending_group| pending_group.waiters);
+        let waiting = pending_group.into_iter().flatten().chain(self.group_waiters.drain(..));
+        waiting.for_each(|waiter| waiter.notify(Err(SubmitError::Unknown), &self.metrics));
         // Wake a caller that waits for the stop.
         self.stopping = None;
     }
 }
 
 /// Sends a reply, unless the caller has left.
-fn answer<T>(reply: oneshot::Sender<T>, result: T) {
+fn send_reply<T>(reply: oneshot::Sender<T>, result: T) {
     reply.send(result).ok();
 }
 
-impl Actor for Leader {
+impl Actor for LeaderActor {
     type Context = Context<Self>;
 
     fn started(&mut self, ctx: &mut Self::Context) {

@@ -5,8 +5,8 @@
 
 mod breakers;
 mod forwarder;
-mod passage;
-mod replacing;
+mod mode;
+mod replacement;
 mod replication_handle;
 mod state_change;
 mod status;
@@ -18,19 +18,19 @@ use arc_swap::ArcSwap;
 use tokio::sync::{Semaphore, mpsc};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Protocols};
-use tombolo_replication::acknowledgements::{Contact, Known};
+use tombolo_replication::acknowledgements::{PeerContact, PeerProgress};
 use tombolo_replication::circuit_breaker;
 use tombolo_replication::clock_skew::ClockSkew;
-use tombolo_replication::collection::Said;
+use tombolo_replication::collection::PeerWatermark;
 use tombolo_replication::lag::Lag;
 
 pub use self::breakers::BreakerStatus;
-pub(crate) use self::breakers::{Breakers, Path};
-pub(crate) use self::forwarder::{Caller, Forwarder, Job, PROBES_IN_FLIGHT_MAX};
+pub(crate) use self::breakers::{Breakers, RequestPath};
 pub use self::forwarder::{ForwardError, ForwardReply, ForwardRequest};
-use self::passage::Passage;
+pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, ReplySlot};
+use self::mode::LinkMode;
 pub(crate) use self::replication_handle::{
-    Ask, ConnectAnew, PauseChanged, PeerCalled, Question, ReplicationHandle,
+    CatalogCall, PauseChanged, PeerConnected, Reconnect, ReplicationHandle, SendCall,
 };
 use self::state_change::StateChange;
 pub use self::status::{LinkState, LinkStatus};
@@ -62,10 +62,10 @@ pub(crate) struct Link {
     pub(crate) address: (String, u16),
     /// The change that added the peer, or `None` for a founding member.
     pub(crate) since: Option<Dot>,
-    facts: Mutex<Facts>,
+    facts: Mutex<PeerFacts>,
     pub(crate) breakers: Arc<Breakers>,
     /// Signals when the link is paused here, resumed, or ended.
-    passage: watch::Sender<Passage>,
+    mode: watch::Sender<LinkMode>,
     /// The peer's replication actor, once the region is open.
     replication: OnceLock<ReplicationHandle>,
     /// The queue of forwarded requests, once the region is open.
@@ -74,17 +74,17 @@ pub(crate) struct Link {
     pub(crate) calls: Arc<Semaphore>,
     acknowledged: watch::Sender<u64>,
     /// Counts the peer's forwarding connections.
-    forwarding: watch::Sender<u64>,
+    forward_connections: watch::Sender<u64>,
     /// Counts the peer's verification connections.
-    verifying: watch::Sender<u64>,
+    verify_connections: watch::Sender<u64>,
     /// Counts the peer's state transfer connections.
-    catching_up: watch::Sender<u64>,
+    transfer_connections: watch::Sender<u64>,
 }
 
 /// The mutable knowledge of a peer.
 #[derive(Debug)]
-pub(crate) struct Facts {
-    pub(crate) breaker: circuit_breaker::State,
+pub(crate) struct PeerFacts {
+    pub(crate) breaker: circuit_breaker::BreakerState,
     /// The reason why the link is not up.
     pub(crate) reason: Option<String>,
     pub(crate) paused_by_peer: bool,
@@ -95,21 +95,21 @@ pub(crate) struct Facts {
     pub(crate) confirmed_by: Option<ReplicaId>,
     pub(crate) lag: Lag,
     /// The staleness against the peer, by its answers to heartbeats (see `region::staleness`).
-    pub(crate) answered: Lag,
+    pub(crate) staleness: Lag,
     /// The last time that the peer sent data, or that its data was still waiting for the intake.
     pub(crate) last_heard_ms: Option<u64>,
     /// The last time that data arrived from the peer.
-    pub(crate) last_spoke_ms: Option<u64>,
+    pub(crate) last_received_ms: Option<u64>,
     pub(crate) rtt_us: Option<u64>,
     pub(crate) clock_skew: ClockSkew,
     /// The changes that the peer is known to hold durably and to have applied.
-    pub(crate) known: Known,
+    pub(crate) known: PeerProgress,
     /// The time at which the peer's current incarnation was first seen.
-    pub(crate) lives_since_ms: u64,
+    pub(crate) incarnation_since_ms: u64,
     /// The changes that the peer has itself announced and that are applied here too.
-    pub(crate) said: Said,
+    pub(crate) announced: PeerWatermark,
     /// The sequencer in the peer's settings, as last reported.
-    pub(crate) orderer: Option<RegionId>,
+    pub(crate) sequencer: Option<RegionId>,
     /// The protocol version of the last handshake.
     pub(crate) protocol: Option<u8>,
     pub(crate) in_flight_bytes: u64,
@@ -117,7 +117,7 @@ pub(crate) struct Facts {
     pub(crate) bytes_received: u64,
     pub(crate) batches_sent: u64,
     /// The time at which the peer's identity check was answered, until it connects.
-    pub(crate) let_go_on_ms: Option<u64>,
+    pub(crate) identified_at_ms: Option<u64>,
     /// The number and the send queue of the inbound connection.
     outbox: Option<(u64, mpsc::Sender<Frame>)>,
     connections: u64,
@@ -143,16 +143,16 @@ impl Links {
             peer,
             address,
             since,
-            facts: Mutex::new(Facts::new()),
+            facts: Mutex::new(PeerFacts::new()),
             breakers: Arc::new(Breakers::new(peer)),
-            passage: watch::Sender::new(Passage::of(paused)),
+            mode: watch::Sender::new(LinkMode::from_paused(paused)),
             replication: OnceLock::new(),
             forwarder: OnceLock::new(),
             calls: Arc::new(Semaphore::new(CALLS_MAX)),
             acknowledged: self.acknowledged.clone(),
-            forwarding: watch::Sender::new(0),
-            verifying: watch::Sender::new(0),
-            catching_up: watch::Sender::new(0),
+            forward_connections: watch::Sender::new(0),
+            verify_connections: watch::Sender::new(0),
+            transfer_connections: watch::Sender::new(0),
         });
         self.change(|peers| {
             peers.insert(peer, Arc::clone(&link));
@@ -166,7 +166,7 @@ impl Links {
         self.change(|peers| {
             peers.remove(&peer);
         });
-        link.passage.send_replace(Passage::Ended);
+        link.mode.send_replace(LinkMode::Ended);
         Some(link)
     }
 
@@ -193,27 +193,27 @@ impl Links {
     }
 
     /// Returns the other peers' vectors to pass on to `to`.
-    pub(crate) fn others(&self, to: RegionId) -> Vec<(ReplicaId, VersionVector)> {
-        let others = self.all().into_iter().filter(|link| link.peer != to);
-        others.filter_map(|link| link.facts().known.to_pass_on()).collect()
+    pub(crate) fn vectors_to_relay(&self, to: RegionId) -> Vec<(ReplicaId, VersionVector)> {
+        let vectors = self.all().into_iter().filter(|link| link.peer != to);
+        vectors.filter_map(|link| link.facts().known.report_to_relay()).collect()
     }
 
     /// Records the vectors that a peer reports for other regions.
-    pub(crate) fn are_said(&self, others: &[(ReplicaId, VersionVector)]) {
-        for (replica, vector) in others {
+    pub(crate) fn record_relayed_vectors(&self, vectors: &[(ReplicaId, VersionVector)]) {
+        for (replica, vector) in vectors {
             // Skip this region itself, and members that only the reporter knows.
             if let Some(link) = self.get(&replica.region)
-                && link.is_said(*replica, vector)
+                && link.record_relayed_vector(*replica, vector)
             {
-                self.somebody_begins();
+                self.reset_announcements();
             }
         }
     }
 
     /// Discards all announced vectors, because a starting region may have lost data. They no longer count
     /// towards the collection horizon.
-    pub(crate) fn somebody_begins(&self) {
-        self.all().iter().for_each(|link| link.facts().said.forget());
+    pub(crate) fn reset_announcements(&self) {
+        self.all().iter().for_each(|link| link.facts().announced.reset());
     }
 
     /// Changes whenever a peer's vector grows, and with each answer to a heartbeat.
@@ -222,31 +222,31 @@ impl Links {
     }
 }
 
-impl Facts {
+impl PeerFacts {
     fn new() -> Self {
         Self {
-            breaker: circuit_breaker::State::Open { until_ms: 0 },
+            breaker: circuit_breaker::BreakerState::Open { until_ms: 0 },
             reason: None,
             paused_by_peer: false,
             needs_snapshot: false,
             is_forked: false,
             confirmed_by: None,
             lag: Lag::new(monotonic_ms(), 0),
-            answered: Lag::new(monotonic_ms(), u64::MAX),
+            staleness: Lag::new(monotonic_ms(), u64::MAX),
             last_heard_ms: None,
-            last_spoke_ms: None,
+            last_received_ms: None,
             rtt_us: None,
             clock_skew: ClockSkew::default(),
-            known: Known::default(),
-            lives_since_ms: 0,
-            said: Said::default(),
-            orderer: None,
+            known: PeerProgress::default(),
+            incarnation_since_ms: 0,
+            announced: PeerWatermark::default(),
+            sequencer: None,
             protocol: None,
             in_flight_bytes: 0,
             bytes_sent: 0,
             bytes_received: 0,
             batches_sent: 0,
-            let_go_on_ms: None,
+            identified_at_ms: None,
             outbox: None,
             connections: 0,
             state_change: StateChange::new(wall_ms()),
@@ -254,13 +254,13 @@ impl Facts {
     }
 
     /// Records that data has arrived from the peer.
-    pub(crate) fn hears(&mut self) {
-        self.last_spoke_ms = Some(monotonic_ms());
-        self.last_heard_ms = self.last_spoke_ms;
+    pub(crate) fn record_activity(&mut self) {
+        self.last_received_ms = Some(monotonic_ms());
+        self.last_heard_ms = self.last_received_ms;
     }
 
     /// Returns whether the peer is in direct contact.
-    pub(crate) fn contact(&self) -> Contact {
+    pub(crate) fn contact(&self) -> PeerContact {
         self.breaker.into()
     }
 
@@ -272,7 +272,7 @@ impl Facts {
 
 impl Link {
     /// Locks the facts. Release the guard promptly.
-    pub(crate) fn facts(&self) -> MutexGuard<'_, Facts> {
+    pub(crate) fn facts(&self) -> MutexGuard<'_, PeerFacts> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -282,25 +282,25 @@ impl Link {
     }
 
     pub(crate) fn is_paused(&self) -> bool {
-        *self.passage.borrow() == Passage::Paused
+        *self.mode.borrow() == LinkMode::Paused
     }
 
     /// Returns true if the link is paused here or has ended.
     pub(crate) fn is_closed(&self) -> bool {
-        *self.passage.borrow() != Passage::Open
+        *self.mode.borrow() != LinkMode::Open
     }
 
     /// Returns true if the peer is no longer a member.
     pub(crate) fn has_ended(&self) -> bool {
-        *self.passage.borrow() == Passage::Ended
+        *self.mode.borrow() == LinkMode::Ended
     }
 
     /// Pauses or resumes the link, unless it has ended.
     pub(crate) fn set_paused(&self, paused: bool) {
-        self.passage.send_if_modified(|passage| {
-            let is_other = *passage != Passage::Ended && *passage != Passage::of(paused);
+        self.mode.send_if_modified(|mode| {
+            let is_other = *mode != LinkMode::Ended && *mode != LinkMode::from_paused(paused);
             if is_other {
-                *passage = Passage::of(paused);
+                *mode = LinkMode::from_paused(paused);
             }
             is_other
         });
@@ -308,21 +308,21 @@ impl Link {
 
     /// Waits until the link is paused or ends. Returns the error that closes its connections.
     pub(crate) async fn closed(&self) -> ConnectionError {
-        let mut passage = self.passage.subscribe();
+        let mut mode = self.mode.subscribe();
         // The sender lives as long as the link.
-        let closed = passage.wait_for(|passage| *passage != Passage::Open).await;
-        closed.map_or(ConnectionError::Stopped, |passage| passage.refusal(self.peer))
+        let closed = mode.wait_for(|mode| *mode != LinkMode::Open).await;
+        closed.map_or(ConnectionError::Stopped, |mode| mode.refusal(self.peer))
     }
 
     /// Waits until the peer is no longer a member.
     pub(crate) async fn ended(&self) {
-        let mut passage = self.passage.subscribe();
+        let mut mode = self.mode.subscribe();
         // The sender lives as long as the link.
-        passage.wait_for(|passage| *passage == Passage::Ended).await.ok();
+        mode.wait_for(|mode| *mode == LinkMode::Ended).await.ok();
     }
 
     /// Attaches the replication actor and the forwarder, once the region is open.
-    pub(crate) fn is_served_by(&self, replication: ReplicationHandle, forwarder: Forwarder) {
+    pub(crate) fn attach(&self, replication: ReplicationHandle, forwarder: Forwarder) {
         self.replication.get_or_init(|| replication);
         self.forwarder.get_or_init(|| forwarder);
     }
@@ -341,69 +341,74 @@ impl Link {
         let facts = self.facts();
         let heard =
             facts.last_heard_ms.is_some_and(|at| now_ms.saturating_sub(at) <= silence_ms_max);
-        let closed = facts.breaker == circuit_breaker::State::Closed;
+        let closed = facts.breaker == circuit_breaker::BreakerState::Closed;
         heard && closed && !facts.paused_by_peer && !self.is_closed()
     }
 
     /// Records the peer's welcome. Its vector is lower than before if it has lost its directory.
-    pub(crate) fn begin_from(&self, replica: ReplicaId, vector: &VersionVector) {
+    pub(crate) fn record_welcome(&self, replica: ReplicaId, vector: &VersionVector) {
         {
             let mut facts = self.facts();
             if facts.known.replica() != Some(replica) {
-                facts.lives_since_ms = monotonic_ms();
+                facts.incarnation_since_ms = monotonic_ms();
             }
-            facts.known.begins(replica, vector);
+            facts.known.record_connection(replica, vector);
         }
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
     /// Records the peer's hello: it is `replica` and holds `vector` durably.
-    pub(crate) fn greet(&self, replica: ReplicaId, vector: &VersionVector) {
-        self.facts().known.greets(replica, vector);
+    pub(crate) fn record_hello(&self, replica: ReplicaId, vector: &VersionVector) {
+        self.facts().known.record_hello(replica, vector);
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
     /// Returns true if the peer's settings and the local ones, which name `ours`, disagree on whether the
     /// peer is the sequencer.
-    pub(crate) fn disagrees(&self, ours: RegionId) -> bool {
-        let theirs = self.facts().orderer;
+    pub(crate) fn disagrees_on_sequencer(&self, ours: RegionId) -> bool {
+        let theirs = self.facts().sequencer;
         theirs.is_some_and(|theirs| (theirs == self.peer) != (ours == self.peer))
     }
 
     /// Records the changes that the peer has quarantined as `replica`.
-    pub(crate) fn sets_aside(&self, replica: ReplicaId, dots: &[Dot]) {
-        self.facts().known.sets_aside(replica, dots);
+    pub(crate) fn record_quarantined(&self, replica: ReplicaId, dots: &[Dot]) {
+        self.facts().known.record_quarantined(replica, dots);
     }
 
     /// Records that the peer holds `vector` durably.
     pub(crate) fn acknowledge(&self, vector: &VersionVector) {
-        let is_news = self.facts().known.says(vector);
-        if is_news {
+        let has_grown = self.facts().known.record_ack(vector);
+        if has_grown {
             self.acknowledged.send_modify(|count| *count += 1);
         }
     }
 
     /// Records the peer's `vector` from its answer to a heartbeat sent `rtt_us` ago. The last argument is the
     /// local vector.
-    pub(crate) fn answers(&self, rtt_us: u64, vector: VersionVector, shown: &VersionVector) {
+    pub(crate) fn record_heartbeat_reply(
+        &self,
+        rtt_us: u64,
+        vector: VersionVector,
+        applied: &VersionVector,
+    ) {
         let (now_ms, ago_ms) = (monotonic_ms(), rtt_us.div_ceil(1_000));
-        self.facts().answered.heard(now_ms, ago_ms, vector, shown);
+        self.facts().staleness.record_heartbeat(now_ms, ago_ms, vector, applied);
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
     /// Records another region's report that this peer is `replica` and holds `vector` durably. Returns true
     /// if that is a new incarnation of an unreachable peer.
-    fn is_said(&self, replica: ReplicaId, vector: &VersionVector) -> bool {
-        let (is_news, begins_anew) = {
+    fn record_relayed_vector(&self, replica: ReplicaId, vector: &VersionVector) -> bool {
+        let (has_grown, is_new_incarnation) = {
             let mut facts = self.facts();
             let contact = facts.contact();
-            let is_news = facts.known.is_said(contact, replica, vector);
-            (is_news, contact == Contact::Cut && facts.said.lives_as(replica))
+            let has_grown = facts.known.record_relayed(contact, replica, vector);
+            (has_grown, contact == PeerContact::Cut && facts.announced.record_replica(replica))
         };
-        if is_news {
+        if has_grown {
             self.acknowledged.send_modify(|count| *count += 1);
         }
-        begins_anew
+        is_new_incarnation
     }
 
     /// Registers a new inbound connection in place of the previous one. Returns its number and its send
@@ -412,14 +417,14 @@ impl Link {
         let (sender, receiver) = mpsc::channel(OUTBOX_FRAMES_MAX);
         let mut facts = self.facts();
         facts.connections += 1;
-        facts.let_go_on_ms = None;
+        facts.identified_at_ms = None;
         let connection = facts.connections;
         facts.outbox = Some((connection, sender));
         (connection, receiver)
     }
 
     /// Closes the inbound connection, if any.
-    pub(crate) fn hang_up(&self) {
+    pub(crate) fn close_inbound(&self) {
         let (connection, _) = self.open_outbox();
         self.close_outbox(connection);
     }

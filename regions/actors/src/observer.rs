@@ -47,22 +47,22 @@ pub trait Observer: Send + Sync {
 
 /// A shared slot for the region's observer.
 #[derive(Clone, Default)]
-pub(crate) struct Observed(Arc<OnceLock<Weak<dyn Observer>>>);
+pub(crate) struct ObserverSlot(Arc<OnceLock<Weak<dyn Observer>>>);
 
-impl core::fmt::Debug for Observed {
+impl core::fmt::Debug for ObserverSlot {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Observed").finish_non_exhaustive()
     }
 }
 
-impl Observed {
+impl ObserverSlot {
     /// Sets the observer, as a weak reference. Only the first call has an effect.
-    pub(crate) fn by(&self, observer: &Arc<dyn Observer>) {
+    pub(crate) fn set(&self, observer: &Arc<dyn Observer>) {
         self.0.get_or_init(|| Arc::downgrade(observer));
     }
 
     /// Returns the observer, if it is set and alive.
-    pub(crate) fn observer(&self) -> Option<Arc<dyn Observer>> {
+    pub(crate) fn get(&self) -> Option<Arc<dyn Observer>> {
         self.0.get()?.upgrade()
     }
 }

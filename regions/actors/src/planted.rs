@@ -9,11 +9,11 @@ use std::sync::Arc;
 use tombolo_causality::{HybridTimestamp, RegionId, VersionVector};
 use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta, TypeState};
 use tombolo_protocol::decode_change;
-use tombolo_replication::incarnation::Verdict;
+use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
 use tombolo_replication::reconciler::{Compare, Output, Span};
 use tombolo_replication::{Body, Change, Digest, ItemKey, Membership, SealedChange, Streams};
-use tombolo_resolvers::Shown;
+use tombolo_resolvers::VisibleItem;
 use tombolo_storage::{ListingLimits, Overlay, View};
 
 /// A bug that can be planted.
@@ -88,25 +88,25 @@ impl Drop for Planted {
     }
 }
 
-fn is(bug: Bug) -> bool {
+fn is_planted(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)
 }
 
 /// Notifies the waiters before the sync.
-pub(crate) fn early<T>(waiting: &mut Vec<T>, tell: impl FnMut(T)) {
-    if is(Bug::AcknowledgedEarly) {
-        waiting.drain(..).for_each(tell);
+pub(crate) fn acknowledge_early<T>(waiting: &mut Vec<T>, notify: impl FnMut(T)) {
+    if is_planted(Bug::AcknowledgedEarly) {
+        waiting.drain(..).for_each(notify);
     }
 }
 
 /// Overrides the verdict on an incarnation.
-pub(crate) fn judged(verdict: Verdict) -> Verdict {
-    if is(Bug::IncarnationReused) { Verdict::LivesOn } else { verdict }
+pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
+    if is_planted(Bug::IncarnationReused) { IncarnationVerdict::LivesOn } else { verdict }
 }
 
 /// Strips the `deps` from an input of the intake.
-pub(crate) fn arrived(mut input: Input) -> Input {
-    if is(Bug::NotHeldBack)
+pub(crate) fn alter_input(mut input: Input) -> Input {
+    if is_planted(Bug::NotHeldBack)
         && let Input::Received { batch, .. } = &mut input
     {
         for sealed in &mut batch.changes {
@@ -117,7 +117,7 @@ pub(crate) fn arrived(mut input: Input) -> Input {
 }
 
 /// Corrupts a remote change before the leader applies it.
-pub(crate) fn joined(mut sealed: SealedChange, overlay: &Overlay) -> SealedChange {
+pub(crate) fn alter_change(mut sealed: SealedChange, overlay: &Overlay) -> SealedChange {
     match PLANTED.get() {
         Some(Bug::NotHeldBack) => ignore_missing(&mut sealed, &overlay.position().streams),
         Some(Bug::RemovalForgotten) => forget_removed(&mut sealed.change),
@@ -163,22 +163,24 @@ fn has_stamp(state: &ItemState, stamp: HybridTimestamp) -> bool {
 }
 
 /// Replaces the peers' announced vectors with the sequencer's own, `visible`.
-pub(crate) fn said(
-    said: impl Fn(RegionId) -> Option<VersionVector>,
+pub(crate) fn announced(
+    announced: impl Fn(RegionId) -> Option<VersionVector>,
     visible: &VersionVector,
 ) -> impl Fn(RegionId) -> Option<VersionVector> {
-    move |peer| if is(Bug::CollectedEarly) { Some(visible.clone()) } else { said(peer) }
+    move |peer| {
+        if is_planted(Bug::CollectedEarly) { Some(visible.clone()) } else { announced(peer) }
+    }
 }
 
 /// Hides the agreed list of members, so that the founding one applies.
 pub(crate) fn listed(members: Option<&Arc<Membership>>) -> Option<&Arc<Membership>> {
-    members.filter(|_| !is(Bug::EpochSkipped))
+    members.filter(|_| !is_planted(Bug::EpochSkipped))
 }
 
 /// Replaces the digest of an outgoing comparison with an XOR digest.
-pub(crate) fn asked(view: &View, output: Output) -> Output {
+pub(crate) fn alter_outgoing_compare(view: &View, output: Output) -> Output {
     match output {
-        Output::Compare(compare) if is(Bug::XorDigests) => {
+        Output::Compare(compare) if is_planted(Bug::XorDigests) => {
             let digest = xor_of_values(view, &compare.span).unwrap_or(compare.digest);
             Output::Compare(Compare { digest, ..compare })
         }
@@ -187,8 +189,12 @@ pub(crate) fn asked(view: &View, output: Output) -> Output {
 }
 
 /// Makes an incoming comparison match if the XOR digests are equal.
-pub(crate) fn understood(view: &View, compare: Compare, limits: ListingLimits) -> Compare {
-    if !is(Bug::XorDigests) || xor_of_values(view, &compare.span) != Some(compare.digest) {
+pub(crate) fn alter_incoming_compare(
+    view: &View,
+    compare: Compare,
+    limits: ListingLimits,
+) -> Compare {
+    if !is_planted(Bug::XorDigests) || xor_of_values(view, &compare.span) != Some(compare.digest) {
         return compare;
     }
     let listed = view.list(compare.span.clone(), limits).ok().flatten();
@@ -202,16 +208,18 @@ fn xor_of_values(view: &View, span: &Span) -> Option<Digest> {
     let (items, _) = view.states(span, all).ok()??;
     let mut xor = Digest([0; 16]);
     for (_, state) in items {
-        let Digest(value) = Digest::of_row(text(&resolver.shown(&state)).as_bytes());
+        let Digest(value) = Digest::of_row(text(&resolver.visible(&state)).as_bytes());
         xor.0.iter_mut().zip(value).for_each(|(xor, value)| *xor ^= value);
     }
     Some(xor)
 }
 
-fn text(shown: &Shown<'_>) -> String {
+fn text(shown: &VisibleItem<'_>) -> String {
     match shown {
-        Shown::Nothing => String::new(),
-        Shown::Value(value, _) => value.to_json().as_str().to_owned(),
-        Shown::Siblings(siblings) => siblings.values().map(|(value, _)| value.as_str()).collect(),
+        VisibleItem::Absent => String::new(),
+        VisibleItem::Value(value, _) => value.to_json().as_str().to_owned(),
+        VisibleItem::Siblings(siblings) => {
+            siblings.values().map(|(value, _)| value.as_str()).collect()
+        }
     }
 }

@@ -3,7 +3,7 @@
 mod agreement;
 mod members;
 mod staleness;
-mod waiting;
+mod waits;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -13,39 +13,40 @@ use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::clock_skew::WrongClock;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::{Command, TableCommand};
+use tombolo_replication::leader::{ItemCommand, TableCommand};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Exhausted, PausedLinks, StorageError, View};
 use tombolo_topology::Settings;
 
-use crate::backing_up::{BackedUp, BackupError, LastBackups};
+use crate::backups::{CompletedBackup, LastBackups, RegionBackupError};
+use crate::catalog_order::ConfirmationScope;
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
 use crate::homes::Homes;
-use crate::leader::{Answer, Recall, Stop, Submit};
+use crate::leader::{Recall, Stop, Submit, WriteAnswer};
 use crate::links::{Link, LinkStatus};
-use crate::meters::Meters;
+use crate::metrics::RegionMetrics;
 use crate::observer::Observer;
-use crate::ordering::Reach;
-use crate::running::Running;
+use crate::region_parts::RegionParts;
 use crate::tables::TableAnswer;
-use crate::verifying::{Verification, Verified, VerifyError};
+use crate::verification::{PeerVerification, Verification, VerifyError};
 use crate::{boot, clock};
 
-pub use self::agreement::AgreementNow;
-pub use self::members::MembersNow;
-pub use self::waiting::{MayWait, Routed};
+pub use self::agreement::AgreementReport;
+pub use self::members::MembershipReport;
+pub use self::waits::{Routed, WaitPermit};
 
 /// A running region. Cloning shares it.
 #[derive(Clone, Debug)]
-pub struct Region(pub(crate) Arc<Running>);
+pub struct Region(pub(crate) Arc<RegionParts>);
 
 impl Region {
     /// Opens the region's directory, checks its identity, and starts its actors.
     ///
     /// Runs in an actix system, which must outlive the region.
     pub async fn start(settings: Settings) -> Result<Self, StartError> {
-        let disk = boot::once_possible(async || Ok(RealDisk::open(&settings.region.data_dir)?));
+        let disk =
+            boot::retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
         Self::start_on(Arc::new(disk.await?), settings).await
     }
 
@@ -107,12 +108,12 @@ impl Region {
 
     /// Returns true during a state transfer. Views must not be served to clients then.
     pub fn is_catching_up(&self) -> bool {
-        self.0.state.is_on()
+        self.0.transfer.is_running()
     }
 
     /// Returns true if the region refuses writes because its disk is full.
     pub fn is_storage_full(&self) -> bool {
-        self.0.room.exhausted() == Some(Exhausted::Space)
+        self.0.disk_space.exhausted() == Some(Exhausted::Space)
     }
 
     /// Waits until the disk fails or an essential actor ends, also by a stop. The process must then exit, and
@@ -123,8 +124,8 @@ impl Region {
     }
 
     /// The region's metrics.
-    pub fn meters(&self) -> &Meters {
-        &self.0.meters
+    pub fn metrics(&self) -> &RegionMetrics {
+        &self.0.metrics
     }
 
     /// A reader of the retained journal.
@@ -140,43 +141,46 @@ impl Region {
     /// Submits a command to the leader, in call order. The future resolves once the write is durable here.
     pub fn submit(
         &self,
-        command: Command,
-    ) -> impl Future<Output = Result<Answer, SubmitError>> + use<> {
-        let offered = self.offer(command);
-        async move { offered?.await.unwrap_or(Err(SubmitError::Unknown)) }
+        command: ItemCommand,
+    ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
+        let enqueued = self.enqueue(command);
+        async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
     }
 
-    fn offer(
+    fn enqueue(
         &self,
-        command: Command,
-    ) -> Result<oneshot::Receiver<Result<Answer, SubmitError>>, SubmitError> {
-        if let Some(exhausted) = self.0.room.exhausted() {
+        command: ItemCommand,
+    ) -> Result<oneshot::Receiver<Result<WriteAnswer, SubmitError>>, SubmitError> {
+        if let Some(exhausted) = self.0.disk_space.exhausted() {
             // Check here too, because a leader that waits for the disk may not read its mailbox.
             return Err(exhausted.into());
         }
         let (reply, answer) = oneshot::channel();
-        let submit = Submit { command, offered: clock::instant(), reply };
-        self.0.leader.try_send(submit).map_err(|error| self.not_offered(&error))?;
+        let submit = Submit { command, enqueued: clock::instant(), reply };
+        self.0.leader.try_send(submit).map_err(|error| self.mailbox_error(&error))?;
         Ok(answer)
     }
 
     /// Returns the recorded answer to an idempotent request that settled a conflict, once it is durable here.
-    pub async fn recall(&self, request: RequestIdentity) -> Result<Option<Answer>, SubmitError> {
+    pub async fn recall(
+        &self,
+        request: RequestIdentity,
+    ) -> Result<Option<WriteAnswer>, SubmitError> {
         let (reply, answer) = oneshot::channel();
         let recall = Recall { request, reply };
-        self.0.leader.try_send(recall).map_err(|error| self.not_offered(&error))?;
+        self.0.leader.try_send(recall).map_err(|error| self.mailbox_error(&error))?;
         let kept = answer.await.unwrap_or(Err(SubmitError::Unknown))?;
-        let recalled = kept.and_then(Answer::recalled);
+        let recalled = kept.and_then(WriteAnswer::recalled);
         if recalled.is_some() {
-            self.0.meters.repeated.inc();
+            self.0.metrics.repeated.inc();
         }
         Ok(recalled)
     }
 
-    fn not_offered<T>(&self, error: &actix::dev::SendError<T>) -> SubmitError {
+    fn mailbox_error<T>(&self, error: &actix::dev::SendError<T>) -> SubmitError {
         match error {
             actix::dev::SendError::Full(_) => {
-                self.0.meters.refused_mailbox.inc();
+                self.0.metrics.refused_mailbox.inc();
                 SubmitError::Overloaded
             }
             actix::dev::SendError::Closed(_) => SubmitError::Stopping,
@@ -184,8 +188,8 @@ impl Region {
     }
 
     /// Reports traced changes to `observer` until it is dropped. Only the first call has an effect.
-    pub fn observed_by(&self, observer: &Arc<dyn Observer>) {
-        self.0.observed.by(observer);
+    pub fn set_observer(&self, observer: &Arc<dyn Observer>) {
+        self.0.observer_slot.set(observer);
     }
 
     /// Defines, alters or drops a table, and waits for the required confirmations.
@@ -195,9 +199,9 @@ impl Region {
     pub async fn call_table(
         &self,
         command: TableCommand,
-        reach: Reach,
+        scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
-        self.0.homes.call_table(command, reach).await
+        self.0.homes.call_table(command, scope).await
     }
 
     /// The homes of leader-follower tables.
@@ -236,7 +240,7 @@ impl Region {
 
     /// Compares this region's data with every peer's, in order of name, and repairs differences on both
     /// sides.
-    pub async fn verify(&self) -> Result<Vec<Verified>, VerifyError> {
+    pub async fn verify(&self) -> Result<Vec<PeerVerification>, VerifyError> {
         if self.is_catching_up() {
             return Err(VerifyError::CatchingUp);
         }
@@ -262,18 +266,18 @@ impl Region {
         }
         self.0.verifier.begin_with(peer)?;
         if let Some(replication) = link.replication() {
-            replication.connect_anew().await.map_err(|_| VerifyError::Stopping)?;
+            replication.reconnect().await.map_err(|_| VerifyError::Stopping)?;
         }
         Ok(self.status(&link))
     }
 
     /// Backs up the current view to `path`, below the configured directory. Returns once the backup is
     /// durable. It continues if the caller leaves.
-    pub async fn back_up(&self, path: PathBuf) -> Result<BackedUp, BackupError> {
+    pub async fn back_up(&self, path: PathBuf) -> Result<CompletedBackup, RegionBackupError> {
         let view = self.view();
         // Check after loading the view: a transfer sets this flag before it joins any state.
         if self.is_catching_up() {
-            return Err(BackupError::CatchingUp);
+            return Err(RegionBackupError::CatchingUp);
         }
         self.0.backups.write(path, view).await
     }
@@ -308,13 +312,13 @@ impl Region {
 
     /// Stops waiting for disk space. Call it before stopping a server that waits for this region's answers.
     /// Unwritten data is either in the journal or unacknowledged.
-    pub fn give_up_waiting(&self) {
-        self.0.room.give_up();
+    pub fn stop_waiting_for_space(&self) {
+        self.0.disk_space.disable_waiting();
     }
 
     /// Commits and materializes everything, then stops the region's threads.
     pub async fn stop(&self) {
-        self.give_up_waiting();
+        self.stop_waiting_for_space();
         self.0.backups.stop().await;
         let (done, stopped) = oneshot::channel();
         // If the leader has already ended, all acknowledged writes are in the journal.

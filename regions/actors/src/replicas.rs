@@ -4,7 +4,7 @@
 //! quorum reads too.
 
 mod amnesia;
-mod probing;
+mod probes;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -14,12 +14,12 @@ use tokio::time::{Instant, timeout_at};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_storage::View;
 
-pub(crate) use self::probing::{Probed, RETRY};
-use crate::catch_up_state::CatchUpState;
+pub(crate) use self::probes::{ProbeResult, RETRY};
 use crate::clock::monotonic_ms;
 use crate::error::Shortfall;
-use crate::links::{Links, Path};
-use crate::roster::Roster;
+use crate::links::{Links, RequestPath};
+use crate::membership_view::MembershipView;
+use crate::transfer_status::TransferStatus;
 use crate::watch;
 
 /// This region's access to the other replicas.
@@ -27,9 +27,9 @@ use crate::watch;
 pub(crate) struct Replicas {
     pub(crate) own: ReplicaId,
     pub(crate) links: Arc<Links>,
-    pub(crate) roster: Arc<Roster>,
+    pub(crate) membership: Arc<MembershipView>,
     pub(crate) views: Arc<ArcSwap<View>>,
-    pub(crate) state: Arc<CatchUpState>,
+    pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) published: watch::Receiver<u64>,
     /// See [`Self::has_amnesia`].
     pub(crate) amnesia: AtomicBool,
@@ -44,7 +44,7 @@ impl Replicas {
     pub(crate) async fn until<T>(
         &self,
         deadline: Instant,
-        mut look: impl FnMut(&View) -> Option<T>,
+        mut find: impl FnMut(&View) -> Option<T>,
     ) -> Option<T> {
         let mut published = self.published.clone();
         let mut acknowledged = self.links.watch_acknowledged();
@@ -52,13 +52,13 @@ impl Replicas {
             loop {
                 published.mark_seen();
                 acknowledged.mark_seen();
-                if let Some(found) = look(&self.views.load()) {
+                if let Some(found) = find(&self.views.load()) {
                     return Some(found);
                 }
                 tokio::select! {
                     biased;
-                    told = published.changed() => told.ok()?,
-                    told = acknowledged.changed() => told.ok()?,
+                    changed = published.changed() => changed.ok()?,
+                    changed = acknowledged.changed() => changed.ok()?,
                 }
             }
         };
@@ -66,19 +66,23 @@ impl Replicas {
     }
 
     /// Waits until this region has applied `changes`. Returns false on timeout.
-    pub(crate) async fn shows(&self, changes: &VersionVector, deadline: Instant) -> bool {
+    pub(crate) async fn wait_until_applied(
+        &self,
+        changes: &VersionVector,
+        deadline: Instant,
+    ) -> bool {
         self.until(deadline, |view| view.vector().descends(changes).then_some(())).await.is_some()
     }
 
     /// Waits until every member holds all that any member holds now.
     pub(crate) async fn synchronize(&self, deadline: Instant) -> Result<(), Shortfall> {
-        let members = self.roster.members().members().len();
+        let members = self.membership.members().members().len();
         self.read_quorum(None, members, deadline, deadline).await?;
-        let shown = self.views.load().vector().clone();
+        let applied = self.views.load().vector().clone();
         let is_everywhere =
-            |view: &View| (self.followers(view, &shown).len() >= members).then_some(());
+            |view: &View| (self.followers(view, &applied).len() >= members).then_some(());
         let held = self.until(deadline, is_everywhere).await;
-        held.ok_or_else(|| self.shortfall(members, self.followers(&self.views.load(), &shown)))
+        held.ok_or_else(|| self.shortfall(members, self.followers(&self.views.load(), &applied)))
     }
 
     /// Returns the members that hold `changes`, which this region has applied.
@@ -95,7 +99,7 @@ impl Replicas {
             changes.iter().all(|(replica, seq)| known.contains(&Dot::new(replica, seq)))
                 && !known.vector().iter().any(is_later)
         };
-        let members = self.roster.of(view.catalog());
+        let members = self.membership.members_in(view.catalog());
         members.members().iter().map(|member| member.region).filter(holds).collect()
     }
 
@@ -132,7 +136,9 @@ impl Replicas {
         let Some(link) = self.links.get(&peer) else { return "it is no member".to_owned() };
         let status = link.status(self.views.load().vector(), self.silence_ms_max, |_, _| 0);
         let refusing = || {
-            [Path::Quorum, Path::Forwarding].into_iter().find_map(|path| link.breakers.reason(path))
+            [RequestPath::Quorum, RequestPath::Forwarding]
+                .into_iter()
+                .find_map(|path| link.breakers.reason(path))
         };
         status.reason.or_else(refusing).unwrap_or_else(|| "it did not answer in time".to_owned())
     }

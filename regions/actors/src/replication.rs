@@ -9,76 +9,76 @@ use std::sync::Arc;
 use actix::prelude::*;
 use tokio::sync::mpsc;
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::circuit_breaker::{Cause, CircuitBreaker, Fault, State};
+use tombolo_replication::circuit_breaker::{BreakerFault, BreakerState, Cause, CircuitBreaker};
 use tombolo_replication::shipper::{Limits, Shipper};
 use tombolo_storage::journal::JournalReader;
 
 use crate::clock::{monotonic_ms, random};
 use crate::connection::ConnectionError;
-use crate::links::{Ask, ConnectAnew, PauseChanged, PeerCalled, Question};
-use crate::shipping::Shipping;
-use crate::standing::Standing;
+use crate::links::{CatalogCall, PauseChanged, PeerConnected, Reconnect, SendCall};
+use crate::membership_status::MembershipStatus;
+use crate::outbound::OutboundConnection;
 
 /// The actor that connects and reconnects to one peer.
 #[derive(Debug)]
-pub(crate) struct Replication {
-    standing: Arc<Standing>,
-    shipping: Shipping,
+pub(crate) struct ReplicationActor {
+    membership_status: Arc<MembershipStatus>,
+    outbound: OutboundConnection,
     limits: Limits,
     journal: JournalReader,
     breaker: CircuitBreaker,
     /// The current connection and its queue of catalog calls.
-    connection: Option<(SpawnHandle, mpsc::Sender<Question>)>,
+    connection: Option<(SpawnHandle, mpsc::Sender<CatalogCall>)>,
     attempt: Option<SpawnHandle>,
     /// The number of the latest scheduled attempt; events of earlier ones are ignored. A cancelled timer
     /// still fires if it is already due, and two connections would replace each other for ever.
-    turn: u64,
+    round: u64,
     /// Catalog calls for the next connection.
-    waiting: Vec<Question>,
+    queued_calls: Vec<CatalogCall>,
 }
 
 /// The limit of queued catalog calls.
-const QUESTIONS_MAX: usize = 64;
+const QUEUED_CALLS_MAX: usize = 64;
 
-impl Replication {
+impl ReplicationActor {
     pub(crate) fn new(
-        standing: Arc<Standing>,
-        shipping: Shipping,
+        membership_status: Arc<MembershipStatus>,
+        outbound: OutboundConnection,
         limits: Limits,
         journal: JournalReader,
         breaker: CircuitBreaker,
     ) -> Self {
         Self {
-            standing,
-            shipping,
+            membership_status,
+            outbound,
             limits,
             journal,
             breaker,
             connection: None,
             attempt: None,
-            turn: 0,
-            waiting: Vec::new(),
+            round: 0,
+            queued_calls: Vec::new(),
         }
     }
 
     fn schedule(&mut self, ctx: &mut Context<Self>) {
-        self.show_breaker();
+        self.publish_breaker();
         if self.connection.is_some() {
             return;
         }
         if let Some(attempt) = self.attempt.take() {
             ctx.cancel_future(attempt);
         }
-        self.turn += 1;
-        if self.shipping.link.is_closed() {
-            self.shipping.link.breakers.link_down(&Fault::new(Cause::Paused, "paused here"));
+        self.round += 1;
+        if self.outbound.link.is_closed() {
+            self.outbound.link.breakers.link_down(&BreakerFault::new(Cause::Paused, "paused here"));
             return;
         }
         let Some(at_ms) = self.breaker.attempt_at_ms() else { return };
         let wait = core::time::Duration::from_millis(at_ms.saturating_sub(monotonic_ms()));
-        let turn = self.turn;
+        let round = self.round;
         self.attempt = Some(ctx.run_later(wait, move |actor, ctx| {
-            if actor.turn == turn {
+            if actor.round == round {
                 actor.attempt = None;
                 actor.attempt(ctx);
             }
@@ -87,30 +87,30 @@ impl Replication {
 
     fn attempt(&mut self, ctx: &mut Context<Self>) {
         self.breaker.attempt();
-        self.show_breaker();
-        let (questions, asked) = mpsc::channel(QUESTIONS_MAX);
-        let shipping = self.shipping.clone();
-        let tail = (**shipping.views.load().vector()).clone();
-        let shipper = Shipper::new(shipping.own.region, tail, self.limits)
-            .beginning_with(shipping.link.since);
-        let (address, turn) = (ctx.address(), self.turn);
+        self.publish_breaker();
+        let (calls, receiver) = mpsc::channel(QUEUED_CALLS_MAX);
+        let outbound = self.outbound.clone();
+        let tail = (**outbound.views.load().vector()).clone();
+        let shipper = Shipper::new(outbound.own.region, tail, self.limits)
+            .with_peer_added_by(outbound.link.since);
+        let (address, round) = (ctx.address(), self.round);
         let connected = move || {
             // Shipping does not depend on the delivery of this notice.
-            address.try_send(Connected { turn }).ok();
+            address.try_send(Connected { round }).ok();
         };
-        let run = shipping.run(shipper, self.journal.log(), asked, connected);
+        let run = outbound.run(shipper, self.journal.log(), receiver, connected);
         let ended = run.into_actor(self).map(move |ended, actor, ctx| {
-            if actor.turn == turn {
-                actor.ended(&ended, ctx);
+            if actor.round == round {
+                actor.handle_disconnect(&ended, ctx);
             }
         });
-        self.connection = Some((ctx.spawn(ended), questions));
+        self.connection = Some((ctx.spawn(ended), calls));
     }
 
-    fn ended(&mut self, ended: &ConnectionError, ctx: &mut Context<Self>) {
+    fn handle_disconnect(&mut self, ended: &ConnectionError, ctx: &mut Context<Self>) {
         self.connection = None;
-        let link = Arc::clone(&self.shipping.link);
-        link.breakers.link_down(&Fault::from(ended));
+        let link = Arc::clone(&self.outbound.link);
+        link.breakers.link_down(&BreakerFault::from(ended));
         {
             let mut facts = link.facts();
             let changed = facts.reason.as_deref() != Some(&*ended.to_string());
@@ -119,17 +119,17 @@ impl Replication {
             facts.paused_by_peer =
                 matches!(ended, ConnectionError::Refused { code: RefusalCode::Paused, .. });
             if matches!(ended, ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) {
-                facts.known.is_denied();
+                facts.known.record_denial();
             }
             if changed {
                 tracing::info!(peer = %link.peer, reason = %ended, "the link is down");
             }
         }
         if matches!(ended, ConnectionError::Refused { code: RefusalCode::Removed, .. }) {
-            self.standing.tell(link.peer);
+            self.membership_status.record_removal(link.peer);
         }
         if link.facts().paused_by_peer {
-            self.waiting.clear();
+            self.queued_calls.clear();
         }
         if matches!(ended, ConnectionError::Refused { .. }) {
             self.breaker.refused();
@@ -138,18 +138,18 @@ impl Replication {
         self.schedule(ctx);
     }
 
-    fn show_breaker(&self) {
-        self.shipping.link.facts().breaker = self.breaker.state();
+    fn publish_breaker(&self) {
+        self.outbound.link.facts().breaker = self.breaker.state();
     }
 }
 
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 struct Connected {
-    turn: u64,
+    round: u64,
 }
 
-impl Actor for Replication {
+impl Actor for ReplicationActor {
     type Context = Context<Self>;
 
     fn started(&mut self, ctx: &mut Self::Context) {
@@ -157,43 +157,43 @@ impl Actor for Replication {
     }
 }
 
-impl Handler<Connected> for Replication {
+impl Handler<Connected> for ReplicationActor {
     type Result = ();
 
-    fn handle(&mut self, Connected { turn }: Connected, _: &mut Self::Context) {
-        if turn != self.turn {
+    fn handle(&mut self, Connected { round }: Connected, _: &mut Self::Context) {
+        if round != self.round {
             return;
         }
-        self.breaker.heard(monotonic_ms());
-        self.shipping.link.breakers.link_up();
+        self.breaker.record_message(monotonic_ms());
+        self.outbound.link.breakers.link_up();
         {
-            let mut facts = self.shipping.link.facts();
+            let mut facts = self.outbound.link.facts();
             facts.reason = None;
             facts.paused_by_peer = false;
         }
-        self.show_breaker();
-        if let Some((_, questions)) = &self.connection {
+        self.publish_breaker();
+        if let Some((_, calls)) = &self.connection {
             // The connection's queue has capacity for all of them.
-            self.waiting.drain(..).for_each(|question| drop(questions.try_send(question)));
+            self.queued_calls.drain(..).for_each(|call| drop(calls.try_send(call)));
         }
-        tracing::info!(peer = %self.shipping.link.peer, "the link is up");
+        tracing::info!(peer = %self.outbound.link.peer, "the link is up");
     }
 }
 
-impl Handler<PauseChanged> for Replication {
+impl Handler<PauseChanged> for ReplicationActor {
     type Result = ();
 
     fn handle(&mut self, _: PauseChanged, ctx: &mut Self::Context) {
-        if self.shipping.link.is_closed() {
-            self.waiting.clear();
+        if self.outbound.link.is_closed() {
+            self.queued_calls.clear();
             if let Some((handle, _)) = self.connection.take() {
                 ctx.cancel_future(handle);
                 self.breaker.failed(monotonic_ms(), 0);
-                let link = &self.shipping.link;
+                let link = &self.outbound.link;
                 let reason = if link.has_ended() { "no longer a member" } else { "paused" };
                 tracing::info!(peer = %link.peer, reason, "the link is down");
             }
-            if self.shipping.link.has_ended() {
+            if self.outbound.link.has_ended() {
                 return ctx.stop();
             }
         } else {
@@ -203,18 +203,18 @@ impl Handler<PauseChanged> for Replication {
     }
 }
 
-impl Handler<ConnectAnew> for Replication {
+impl Handler<Reconnect> for ReplicationActor {
     type Result = ();
 
-    fn handle(&mut self, _: ConnectAnew, ctx: &mut Self::Context) {
-        let link = &self.shipping.link;
+    fn handle(&mut self, _: Reconnect, ctx: &mut Self::Context) {
+        let link = &self.outbound.link;
         if !link.facts().needs_snapshot || link.is_closed() {
             return;
         }
         if let Some((handle, _)) = self.connection.take() {
             ctx.cancel_future(handle);
             self.breaker.failed(monotonic_ms(), 0);
-            link.breakers.link_down(&Fault::new(Cause::Errors, "it needs a snapshot"));
+            link.breakers.link_down(&BreakerFault::new(Cause::Errors, "it needs a snapshot"));
             tracing::info!(peer = %link.peer, reason = "made anew", "the link is down");
         }
         self.breaker.try_now(monotonic_ms());
@@ -222,11 +222,11 @@ impl Handler<ConnectAnew> for Replication {
     }
 }
 
-impl Handler<PeerCalled> for Replication {
+impl Handler<PeerConnected> for ReplicationActor {
     type Result = ();
 
-    fn handle(&mut self, _: PeerCalled, ctx: &mut Self::Context) {
-        self.shipping.link.facts().paused_by_peer = false;
+    fn handle(&mut self, _: PeerConnected, ctx: &mut Self::Context) {
+        self.outbound.link.facts().paused_by_peer = false;
         if self.connection.is_none() {
             self.breaker.try_now(monotonic_ms());
             self.schedule(ctx);
@@ -234,23 +234,23 @@ impl Handler<PeerCalled> for Replication {
     }
 }
 
-impl Handler<Ask> for Replication {
+impl Handler<SendCall> for ReplicationActor {
     type Result = bool;
 
-    fn handle(&mut self, Ask(question): Ask, _: &mut Self::Context) -> bool {
-        let link = &self.shipping.link;
+    fn handle(&mut self, SendCall(call): SendCall, _: &mut Self::Context) -> bool {
+        let link = &self.outbound.link;
         if link.is_closed() || link.facts().paused_by_peer {
             return false;
         }
         match &self.connection {
-            Some((_, questions)) if self.breaker.state() == State::Closed => {
-                questions.try_send(question).is_ok()
+            Some((_, calls)) if self.breaker.state() == BreakerState::Closed => {
+                calls.try_send(call).is_ok()
             }
             _ => {
-                self.waiting.retain(|waiting| !waiting.is_closed());
-                let has_room = self.waiting.len() < QUESTIONS_MAX;
-                self.waiting.extend(has_room.then_some(question));
-                has_room
+                self.queued_calls.retain(|waiting| !waiting.is_closed());
+                let has_capacity = self.queued_calls.len() < QUEUED_CALLS_MAX;
+                self.queued_calls.extend(has_capacity.then_some(call));
+                has_capacity
             }
         }
     }

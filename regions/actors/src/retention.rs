@@ -8,26 +8,26 @@ use actix::prelude::*;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::decode_position;
 use tombolo_replication::retention::{Segment, release_before};
-use tombolo_storage::journal::{JournalReader, Position};
+use tombolo_storage::journal::{JournalPosition, JournalReader};
 
-use crate::leader::{Leader, Release};
+use crate::leader::{LeaderActor, ReleaseSegments};
 use crate::links::Links;
 use crate::watch;
 
-const EVERY: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_millis(500);
 
 /// The actor that chooses the segments to release.
 #[derive(Debug)]
-pub(crate) struct Retention {
+pub(crate) struct RetentionActor {
     pub(crate) reader: JournalReader,
-    pub(crate) leader: Addr<Leader>,
+    pub(crate) leader: Addr<LeaderActor>,
     pub(crate) links: Arc<Links>,
     /// The position from which a restart would replay.
-    pub(crate) replay_from: watch::Receiver<Option<Position>>,
+    pub(crate) replay_from: watch::Receiver<Option<JournalPosition>>,
     pub(crate) journal_bytes_max: u64,
 }
 
-impl Retention {
+impl RetentionActor {
     fn release(&mut self) {
         let Some(replay_from) = *self.replay_from.borrow() else { return };
         let segments = self.reader.segments();
@@ -55,17 +55,17 @@ impl Retention {
             &acknowledged,
             self.journal_bytes_max,
         );
-        self.show_who_needs_more(&closed, before);
+        self.mark_peers_needing_snapshot(&closed, before);
         let first = closed.first().map_or(open.number, |segment| segment.number);
-        if before > first && self.leader.try_send(Release { before }).is_err() {
+        if before > first && self.leader.try_send(ReleaseSegments { before }).is_err() {
             tracing::debug!("the leader is busy: segments are released later");
         }
     }
 }
 
-impl Retention {
+impl RetentionActor {
     /// Marks the peers that lack local changes from released segments: they need a state transfer.
-    fn show_who_needs_more(&self, closed: &[Segment], before: u64) {
+    fn mark_peers_needing_snapshot(&self, closed: &[Segment], before: u64) {
         let Some(last) = closed.iter().rfind(|segment| segment.number < before) else { return };
         let own = self.links.own();
         let gone = last.end.iter().filter(|(replica, _)| replica.region == own);
@@ -79,10 +79,10 @@ impl Retention {
     }
 }
 
-impl Actor for Retention {
+impl Actor for RetentionActor {
     type Context = Context<Self>;
 
     fn started(&mut self, ctx: &mut Self::Context) {
-        ctx.run_interval(EVERY, |actor, _| actor.release());
+        ctx.run_interval(INTERVAL, |actor, _| actor.release());
     }
 }

@@ -10,15 +10,17 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId};
 use tombolo_protocol::{TableReply, TableRequest, calls};
-use tombolo_replication::idempotency::{KeptRecord, RequestIdentity, Told};
-use tombolo_replication::leader::{CatalogCommand, Refusal, TableCommand, TableOperation};
-use tombolo_replication::{Before, TableDefinition};
+use tombolo_replication::idempotency::{LedgerRecord, RecordedBody, RequestIdentity};
+use tombolo_replication::leader::{CatalogCommand, TableCommand, TableOperation, WriteRefusal};
+use tombolo_replication::{Prerequisite, TableDefinition};
 
+use crate::catalog_order::{
+    Agreed, CallOrigin, CatalogOrder, ConfirmationScope, OrderError, SequencerLocation,
+};
 use crate::error::{SubmitError, TableError};
 use crate::leader::{DecideTable, Recall, TableDecision};
-use crate::links::Question;
-use crate::meters::Meters;
-use crate::ordering::{Agreed, Caller, Orderer, Ordering, Reach, Unready};
+use crate::links::CatalogCall;
+use crate::metrics::RegionMetrics;
 
 /// The result of a table call.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,54 +35,57 @@ pub struct TableAnswer {
 
 /// The handle that executes table calls.
 #[derive(Clone, Debug)]
-pub(crate) struct Tables {
-    pub(crate) ordering: Ordering,
-    pub(crate) meters: Arc<Meters>,
+pub(crate) struct TableCalls {
+    pub(crate) catalog_order: CatalogOrder,
+    pub(crate) metrics: Arc<RegionMetrics>,
 }
 
-impl Tables {
+impl TableCalls {
     /// Executes a call and waits for the required confirmations.
     pub(crate) async fn call(
         &self,
         command: TableCommand,
-        reach: Reach,
+        scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
         let TableCommand { request, name, operation, .. } = &command;
         let (request, name) = (*request, name.clone());
         let creates = matches!(operation, TableOperation::Define(_));
         let drops = matches!(operation, TableOperation::Drop);
         if let Some(kept) = self.recall(request).await? {
-            self.meters.repeated.inc();
-            self.ordering.confirm(kept.dot, reach).await?;
-            return Ok(TableAnswer::of(&kept));
+            self.metrics.repeated.inc();
+            self.catalog_order.confirm(kept.dot, scope).await?;
+            return Ok(TableAnswer::from_record(&kept));
         }
-        let decision = if self.ordering.is_by_majority().await {
+        let decision = if self.catalog_order.is_by_majority().await {
             self.agree(command).await?
         } else {
-            match self.ordering.orderer()? {
-                Orderer::Here => self.decide_here(command).await?,
-                Orderer::There(region) => {
-                    let request = TableRequest::of(command);
-                    self.ask(region, request.ok_or(TableError::OrdererUnreachable { region })?)
-                        .await?
+            match self.catalog_order.sequencer()? {
+                SequencerLocation::Here => self.decide_here(command).await?,
+                SequencerLocation::There(region) => {
+                    let request = TableRequest::from_command(command);
+                    self.forward(
+                        region,
+                        request.ok_or(TableError::SequencerUnreachable { region })?,
+                    )
+                    .await?
                 }
             }
         };
         let (TableDecision::Done(dot) | TableDecision::Existing(dot)) = decision;
-        self.ordering.confirm(dot, reach).await?;
+        self.catalog_order.confirm(dot, scope).await?;
         // The change has arrived with its recorded answer. Ignore a failed lookup: a stopping region must not
         // report that nothing was done.
         if let Some(kept) = self.recall(request).await.unwrap_or_default() {
             if matches!(decision, TableDecision::Existing(_)) {
-                self.meters.repeated.inc();
+                self.metrics.repeated.inc();
             }
-            return Ok(TableAnswer::of(&kept));
+            return Ok(TableAnswer::from_record(&kept));
         }
         let existed = !creates || matches!(decision, TableDecision::Existing(_));
         if drops {
             return Ok(TableAnswer { dot, existed, table: None });
         }
-        let table = self.ordering.views.load().catalog().by_name(name.as_str()).cloned();
+        let table = self.catalog_order.views.load().catalog().by_name(name.as_str()).cloned();
         Ok(TableAnswer { dot, existed, table: Some(table.ok_or(TableError::Gone)?) })
     }
 
@@ -100,71 +105,78 @@ impl Tables {
     async fn recall(
         &self,
         request: Option<RequestIdentity>,
-    ) -> Result<Option<Arc<KeptRecord>>, TableError> {
+    ) -> Result<Option<Arc<LedgerRecord>>, TableError> {
         let Some(request) = request else { return Ok(None) };
         let (reply, answer) = oneshot::channel();
-        let sent = self.ordering.leader.send(Recall { request, reply }).await;
+        let sent = self.catalog_order.leader.send(Recall { request, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
         Ok(answer.await.unwrap_or(Err(SubmitError::Stopping))?)
     }
 
     async fn agree(&self, command: TableCommand) -> Result<TableDecision, TableError> {
-        let agreed = self.ordering.agree(CatalogCommand::Table(Box::new(command))).await;
-        if matches!(agreed, Err(Unready::Refused(SubmitError::Refused(Refusal::VersionMismatch)))) {
-            self.meters.conditions_unmet.inc();
+        let agreed = self.catalog_order.agree(CatalogCommand::Table(Box::new(command))).await;
+        if matches!(
+            agreed,
+            Err(OrderError::Refused(SubmitError::Refused(WriteRefusal::VersionMismatch)))
+        ) {
+            self.metrics.conditions_unmet.inc();
         }
         match agreed? {
             Agreed::Done(dot) => Ok(TableDecision::Done(dot)),
-            Agreed::AsIs(by) => by.map(TableDecision::Existing).ok_or(TableError::Gone),
+            Agreed::Unchanged(by) => by.map(TableDecision::Existing).ok_or(TableError::Gone),
         }
     }
 
     async fn decide_here(&self, command: TableCommand) -> Result<TableDecision, TableError> {
-        let Some(_sequencing) = self.ordering.sequence(None, Caller::Here).await? else {
+        let Some(_guard) = self.catalog_order.lock_sequencer(None, CallOrigin::Here).await? else {
             return self.agree(command).await;
         };
         let (reply, answer) = oneshot::channel();
-        let sent = self.ordering.leader.send(DecideTable { command, reply }).await;
+        let sent = self.catalog_order.leader.send(DecideTable { command, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
         Ok(answer.await.unwrap_or(Err(SubmitError::Stopping))?)
     }
 
-    async fn ask(&self, region: RegionId, what: TableRequest) -> Result<TableDecision, TableError> {
-        let unreachable = TableError::OrdererUnreachable { region };
+    async fn forward(
+        &self,
+        region: RegionId,
+        payload: TableRequest,
+    ) -> Result<TableDecision, TableError> {
+        let unreachable = TableError::SequencerUnreachable { region };
         let (reply, answer) = oneshot::channel();
-        if !self.ordering.ask(region, Question::Table { what, reply }).await {
+        if !self.catalog_order.forward(region, CatalogCall::Table { payload, reply }).await {
             return Err(unreachable);
         }
-        match timeout(self.ordering.wait, answer).await {
+        match timeout(self.catalog_order.wait, answer).await {
             Ok(Ok(TableReply::Done { dot })) => Ok(TableDecision::Done(dot)),
             Ok(Ok(TableReply::Exists { dot })) => Ok(TableDecision::Existing(dot)),
             Ok(Ok(TableReply::Refused { code })) => {
-                Err(SubmitError::told_by(region, &code).map_or(unreachable, Into::into))
+                Err(SubmitError::from_peer_code(region, &code).map_or(unreachable, Into::into))
             }
             Ok(Err(_)) | Err(_) => Err(unreachable),
         }
     }
 }
 
-impl From<Unready> for TableError {
-    fn from(unready: Unready) -> Self {
+impl From<OrderError> for TableError {
+    fn from(unready: OrderError) -> Self {
         match unready {
-            Unready::Before(Before::Settled(regions) | Before::RemovalAgreed(regions)) => {
-                Self::Unsettled { regions }
-            }
-            Unready::Elsewhere(region) => Self::OrdererUnreachable { region },
-            Unready::Undecided(regions) => Self::Undecided { regions },
-            Unready::Refused(error) => error.into(),
+            OrderError::Blocked(
+                Prerequisite::CatalogConfirmed(regions) | Prerequisite::RemovalAgreed(regions),
+            ) => Self::Unsettled { regions },
+            OrderError::Elsewhere(region) => Self::SequencerUnreachable { region },
+            OrderError::Undecided(regions) => Self::Undecided { regions },
+            OrderError::Refused(error) => error.into(),
         }
     }
 }
 
 impl TableAnswer {
     /// Builds the answer from an idempotency record.
-    fn of(kept: &KeptRecord) -> Self {
-        let answer = &kept.record.answer;
-        let table = match &answer.told {
-            Told::Table(table) => Some(Arc::clone(table)),
+    fn from_record(kept: &LedgerRecord) -> Self {
+        let answer = &kept.record.response;
+        let table = match &answer.body {
+            RecordedBody::Table(table) => Some(Arc::clone(table)),
             _ => None,
         };
         Self { dot: kept.dot, existed: answer.existed, table }

@@ -15,19 +15,19 @@ use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_topology::Settings;
 
-use crate::agreement::{Agreement, Transport, Voter, read_record};
+use crate::agreement::{AgreementHandle, Transport, Voter, read_record};
 use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
-use crate::data_directory::{check_owner, mint};
+use crate::data_directory::{check_owner, new_incarnation};
 use crate::error::StartError;
+use crate::failure_guard::FailureGuard;
 use crate::host::{Connection, Socket};
 use crate::links::Links;
-use crate::vital::Vital;
-use crate::{AgreementNow, watch};
+use crate::{AgreementReport, watch};
 
 /// A running witness. Cloning shares it.
 #[derive(Clone, Debug)]
 pub struct Witness {
-    agreement: Arc<Agreement>,
+    agreement: Arc<AgreementHandle>,
     settings: Arc<Settings>,
     address: SocketAddr,
     failed: watch::Receiver<bool>,
@@ -40,13 +40,13 @@ impl Witness {
         let own = identify(&*disk, &settings)?;
         let voter = Voter { own, stored: read_record(&*disk)?, is_confirmed: false };
         let links = Arc::new(Links::new(own.region));
-        let (agreement, driver) = Agreement::new(&settings, voter, &links, &disk)?;
+        let (agreement, driver) = AgreementHandle::new(&settings, voter, &links, &disk)?;
         let address = settings.listen.replication;
         let bound = Socket::bind(address).await;
         let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
         let (fails, failed) = watch::channel(false);
-        let vital = Vital::of(&fails);
-        actix_rt::spawn(driver.run(None, vital));
+        let failure_guard = FailureGuard::new(&fails);
+        actix_rt::spawn(driver.run(None, failure_guard));
         let witness = Self { agreement, settings: Arc::new(settings), address, failed };
         actix_rt::spawn(witness.clone().listen(socket));
         Ok(witness)
@@ -58,8 +58,8 @@ impl Witness {
     }
 
     /// Returns the agreement's status as this witness knows it.
-    pub fn agreement(&self) -> AgreementNow {
-        AgreementNow::of(&self.agreement.status(), &self.settings)
+    pub fn agreement(&self) -> AgreementReport {
+        AgreementReport::new(&self.agreement.status(), &self.settings)
     }
 
     /// Waits until the witness fails.
@@ -70,7 +70,7 @@ impl Witness {
 
     async fn listen(self, mut socket: Socket) {
         let settings = &self.settings.replication;
-        let unknown = Arc::new(Semaphore::new(settings.unauthenticated_connections_max));
+        let handshake_permits = Arc::new(Semaphore::new(settings.unauthenticated_connections_max));
         let wait = settings.hello_timeout;
         loop {
             let (connection, from) = match socket.accept().await {
@@ -81,13 +81,13 @@ impl Witness {
                     continue;
                 }
             };
-            let Ok(permit) = Arc::clone(&unknown).try_acquire_owned() else {
+            let Ok(permit) = Arc::clone(&handshake_permits).try_acquire_owned() else {
                 tracing::warn!(%from, "too many connections that say nothing: closed");
                 continue;
             };
             let transport = Arc::clone(&self.agreement.transport);
             actix_rt::spawn(async move {
-                let reason = greet(&transport, connection, permit, wait).await;
+                let reason = handle_connection(&transport, connection, permit, wait).await;
                 tracing::debug!(%from, %reason, "a peer's connection ended");
             });
         }
@@ -99,12 +99,12 @@ fn identify(disk: &dyn Disk, settings: &Settings) -> Result<ReplicaId, StartErro
         check_owner(&identity, settings)?;
         return Ok(identity.replica);
     }
-    let replica = ReplicaId::new(settings.region.name, mint()?);
+    let replica = ReplicaId::new(settings.region.name, new_incarnation()?);
     Identity { cluster: settings.cluster.id.as_str().to_owned(), replica }.write(disk)?;
     Ok(replica)
 }
 
-async fn greet(
+async fn handle_connection(
     transport: &Transport,
     (read, write): Connection,
     permit: OwnedSemaphorePermit,

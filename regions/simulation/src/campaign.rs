@@ -7,12 +7,12 @@ use std::time::Duration;
 use crate::coverage::{Coverage, FaultKind};
 use crate::invariant::{Invariant, Violation};
 use crate::mutant::Mutant;
-use crate::plan::Plan;
-use crate::world::{Outcome, run};
+use crate::plan::WorldPlan;
+use crate::world::{WorldOutcome, run};
 
 /// A world that violated an invariant.
 #[derive(Clone, Debug)]
-pub struct Failed {
+pub struct FailedWorld {
     /// Its seed.
     pub seed: u64,
     /// The violation.
@@ -21,11 +21,11 @@ pub struct Failed {
 
 /// The summed results of many worlds.
 #[derive(Clone, Debug, Default)]
-pub struct Tally {
+pub struct CampaignSummary {
     /// The number of finished worlds.
     pub worlds: u64,
     /// The failed worlds, ordered by seed.
-    pub failed: Vec<Failed>,
+    pub failed: Vec<FailedWorld>,
     /// The combined coverage.
     pub coverage: Coverage,
     /// The total simulated time, in ms.
@@ -36,8 +36,8 @@ pub struct Tally {
     pub changes: u64,
 }
 
-impl Tally {
-    fn add(&mut self, seed: u64, outcome: Outcome) {
+impl CampaignSummary {
+    fn add(&mut self, seed: u64, outcome: WorldOutcome) {
         self.worlds += 1;
         self.coverage.add(&outcome.coverage);
         self.simulated_ms += outcome.simulated_ms;
@@ -45,7 +45,7 @@ impl Tally {
         self.changes += outcome.changes;
         if let Some(violation) = outcome.violation {
             let at = self.failed.partition_point(|failed| failed.seed < seed);
-            self.failed.insert(at, Failed { seed, violation });
+            self.failed.insert(at, FailedWorld { seed, violation });
         }
     }
 
@@ -70,13 +70,13 @@ impl Tally {
 pub fn campaign(
     seeds: impl Iterator<Item = u64> + Send,
     threads: usize,
-    plan: &(dyn Fn(u64) -> Plan + Sync),
+    plan: &(dyn Fn(u64) -> WorldPlan + Sync),
     stop: &AtomicBool,
-    progress: &(dyn Fn(&Tally) + Sync),
-) -> Tally {
+    progress: &(dyn Fn(&CampaignSummary) + Sync),
+) -> CampaignSummary {
     let seeds = Mutex::new(seeds);
     let next = || seeds.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let tally = Mutex::new(Tally::default());
+    let tally = Mutex::new(CampaignSummary::default());
     std::thread::scope(|scope| {
         for _ in 0..threads.max(1) {
             scope.spawn(|| {
@@ -95,16 +95,16 @@ pub fn campaign(
 
 /// The result of a hunt for a planted bug.
 #[derive(Clone, Debug)]
-pub struct Caught {
+pub struct HuntResult {
     /// The world that found the bug, if any.
-    pub by: Option<Failed>,
+    pub by: Option<FailedWorld>,
     /// The number of worlds run.
     pub worlds: u64,
 }
 
 /// Searches swarm worlds for a bug planted outside the region.
-pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> Caught {
-    let planted = |plan: &Plan| run(&Plan { mutant: Some(mutant), ..plan.clone() });
+pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> HuntResult {
+    let planted = |plan: &WorldPlan| run(&WorldPlan { mutant: Some(mutant), ..plan.clone() });
     hunt(seeds, |seed| world_for(mutant, seed), planted)
 }
 
@@ -112,9 +112,9 @@ pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> Caught {
 /// `planted` runs a world with the bug.
 pub fn hunt(
     seeds: impl Iterator<Item = u64>,
-    world: impl Fn(u64) -> Plan,
-    planted: impl Fn(&Plan) -> Outcome,
-) -> Caught {
+    world: impl Fn(u64) -> WorldPlan,
+    planted: impl Fn(&WorldPlan) -> WorldOutcome,
+) -> HuntResult {
     let mut worlds = 0;
     for seed in seeds {
         worlds += 1;
@@ -123,19 +123,19 @@ pub fn hunt(
         if let Some(violation) = violation.filter(|found| found.invariant != Invariant::Alive)
             && run(&plan).violation.is_none()
         {
-            return Caught { by: Some(Failed { seed, violation }), worlds };
+            return HuntResult { by: Some(FailedWorld { seed, violation }), worlds };
         }
     }
-    Caught { by: None, worlds }
+    HuntResult { by: None, worlds }
 }
 
 /// Returns the swarm plan in which to plant `mutant`.
-fn world_for(mutant: Mutant, seed: u64) -> Plan {
-    let mut plan = Plan::swarm(seed);
+fn world_for(mutant: Mutant, seed: u64) -> WorldPlan {
+    let mut plan = WorldPlan::swarm(seed);
     if mutant == Mutant::UnknownPassedOver {
         // A region requests missed data as soon as more arrives. Damage many frames, so that some are the
         // last on their link.
-        plan.weather.truncate_one_in = 20;
+        plan.network.truncate_one_in = 20;
     }
     plan
 }
@@ -144,10 +144,10 @@ fn world_for(mutant: Mutant, seed: u64) -> Plan {
 const ATTEMPTS_MAX: usize = 60;
 
 /// Returns the smallest plan found that violates the same invariant as `plan`, and its outcome.
-pub fn shrink(plan: &Plan, violation: &Violation) -> (Plan, Outcome) {
+pub fn shrink(plan: &WorldPlan, violation: &Violation) -> (WorldPlan, WorldOutcome) {
     let mut smallest = plan.clone();
     let mut attempts = 0;
-    let mut fails = |candidate: &Plan| {
+    let mut fails = |candidate: &WorldPlan| {
         attempts += 1;
         let found = (attempts <= ATTEMPTS_MAX).then(|| run(candidate).violation).flatten();
         found.is_some_and(|found| found.invariant == violation.invariant)
@@ -161,12 +161,12 @@ pub fn shrink(plan: &Plan, violation: &Violation) -> (Plan, Outcome) {
         }
     }
     while smallest.run_ms > 2_000 {
-        let shorter = Plan { run_ms: smallest.run_ms / 2, ..smallest.clone() };
+        let shorter = WorldPlan { run_ms: smallest.run_ms / 2, ..smallest.clone() };
         if !fails(&shorter) {
             break;
         }
         smallest = shorter;
     }
-    let outcome = run(&Plan { tells: true, ..smallest.clone() });
+    let outcome = run(&WorldPlan { logs_events: true, ..smallest.clone() });
     (smallest, outcome)
 }

@@ -2,18 +2,18 @@
 //! resolver, and retry unanswered requests that are idempotent.
 
 use tombolo_causality::{Session, VersionVector};
-use tombolo_datatypes::{DataType, Element, JsonText, Operation, Verdict};
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
+use tombolo_datatypes::{DataType, Element, JsonText, Operation, SettleAction};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Consistency, Key, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
 use crate::Random;
-use crate::around::Around;
+use crate::env::WorldEnv;
 use crate::network::RegionIndex;
-use crate::plan::Plan;
-use crate::request::{Order, Request, What};
+use crate::plan::WorldPlan;
+use crate::request::{ClientOperation, ClusterCommand, Request};
 
 /// The tables of every world: every type under every resolver.
 pub(crate) const TABLES: [(&str, DataType, ResolverKind); 10] = [
@@ -33,41 +33,41 @@ pub(crate) const TABLES: [(&str, DataType, ResolverKind); 10] = [
 const ELEMENTS: [&str; 4] = ["1", "\"x\"", "\"y\"", "1.0"];
 
 /// Returns the command that defines the `nth` table.
-pub(crate) fn definition(nth: usize) -> Option<Order> {
+pub(crate) fn definition(nth: usize) -> Option<ClusterCommand> {
     let (name, data_type, resolver) = *TABLES.get(nth)?;
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
     let operation =
         TableOperation::Define(TableShape { data_type, resolver, strategy, consistency });
     let name = TableName::new(name).ok()?;
-    Some(Order::Table(TableCommand { name, operation, condition: None, request: None }))
+    Some(ClusterCommand::Table(TableCommand { name, operation, condition: None, request: None }))
 }
 
 /// A request without a final answer.
 #[derive(Clone, Debug)]
-pub(crate) struct Pending {
+pub(crate) struct PendingRequest {
     pub(crate) number: u64,
-    pub(crate) what: What,
+    pub(crate) kind: ClientOperation,
     pub(crate) consistency: Consistency,
     pub(crate) retries: u32,
 }
 
 /// A client of the multi-leader workload.
 #[derive(Debug)]
-pub(crate) struct Client {
+pub(crate) struct SessionClient {
     pub(crate) index: usize,
     pub(crate) region: RegionIndex,
     pub(crate) session: Session,
     /// The client's own record of the writes that its reads must include.
     pub(crate) written: VersionVector,
     pub(crate) read: VersionVector,
-    pub(crate) pending: Option<Pending>,
+    pub(crate) pending: Option<PendingRequest>,
     numbers: u64,
     values: u64,
     /// The item version that it read last.
     seen: Option<(&'static str, Key, VersionVector)>,
 }
 
-impl Client {
+impl SessionClient {
     pub(crate) fn new(index: usize, region: RegionIndex) -> Self {
         Self {
             index,
@@ -94,52 +94,57 @@ impl Client {
         vector
     }
 
-    pub(crate) fn has_seen(&mut self, table: &'static str, key: Key, context: VersionVector) {
+    pub(crate) fn remember_version(
+        &mut self,
+        table: &'static str,
+        key: Key,
+        context: VersionVector,
+    ) {
         self.seen = Some((table, key, context));
     }
 
     /// Moves to a random region with a new session, because the current region no longer serves.
-    pub(crate) fn leaves(&mut self, around: &mut Around) {
-        self.region = around.any_region();
+    pub(crate) fn reset_session(&mut self, env: &mut WorldEnv) {
+        self.region = env.any_region();
         (self.session, self.written, self.read) = Default::default();
     }
 
     /// Generates the next request.
-    pub(crate) fn next(&mut self, around: &mut Around) -> Request {
-        if around.random.one_in(around.plan.moves_one_in) {
-            self.region = around.any_region();
+    pub(crate) fn next(&mut self, env: &mut WorldEnv) -> Request {
+        if env.random.one_in(env.plan.moves_one_in) {
+            self.region = env.any_region();
         }
-        let Around { plan, random, .. } = around;
+        let WorldEnv { plan, random, .. } = env;
         let consistency = match random.below(5) {
             0 => Consistency::Eventual,
             1 => Consistency::ReadYourWrites,
             2 => Consistency::MonotonicReads,
             _ => Consistency::Session,
         };
-        let what = self.what(plan, random);
-        self.request(Pending { number: 0, what, consistency, retries: 0 })
+        let kind = self.random_kind(plan, random);
+        self.request(PendingRequest { number: 0, kind, consistency, retries: 0 })
     }
 
     /// Retries the unanswered request. Returns `None` if that could apply it twice, or after three retries.
-    pub(crate) fn again(&mut self, around: &mut Around) -> Option<Request> {
+    pub(crate) fn retry(&mut self, env: &mut WorldEnv) -> Option<Request> {
         let pending = self.pending.take()?;
-        let may = match &pending.what {
-            What::Read { .. } | What::Order(_) => true,
-            What::Write { named, .. } => named.is_some(),
-            What::Settle { .. } => false,
+        let may_retry = match &pending.kind {
+            ClientOperation::Read { .. } | ClientOperation::ClusterCommand(_) => true,
+            ClientOperation::Write { named, .. } => named.is_some(),
+            ClientOperation::Settle { .. } => false,
         };
-        if !may || pending.retries >= 3 {
+        if !may_retry || pending.retries >= 3 {
             return None;
         }
-        if around.random.one_in(3) {
-            self.region = around.any_region();
+        if env.random.one_in(3) {
+            self.region = env.any_region();
         }
-        Some(self.request(Pending { retries: pending.retries + 1, ..pending }))
+        Some(self.request(PendingRequest { retries: pending.retries + 1, ..pending }))
     }
 
-    pub(crate) fn request(&mut self, pending: Pending) -> Request {
+    pub(crate) fn request(&mut self, pending: PendingRequest) -> Request {
         self.numbers += 1;
-        let pending = Pending { number: self.numbers, ..pending };
+        let pending = PendingRequest { number: self.numbers, ..pending };
         let request = Request {
             client: self.index,
             number: self.numbers,
@@ -147,13 +152,13 @@ impl Client {
             consistency: pending.consistency,
             wait_ms: 1_000,
             hop: Hop::First,
-            what: pending.what.clone(),
+            kind: pending.kind.clone(),
         };
         self.pending = Some(pending);
         request
     }
 
-    fn what(&mut self, plan: &Plan, random: &mut Random) -> What {
+    fn random_kind(&mut self, plan: &WorldPlan, random: &mut Random) -> ClientOperation {
         let nth = usize::try_from(random.below(TABLES.len() as u64)).unwrap_or(0);
         let (table, data_type, resolver) = TABLES[nth];
         // An immutable item takes only one write, so use more keys.
@@ -161,15 +166,15 @@ impl Client {
         let key = format!("k{}", random.below(plan.keys * spread));
         let Ok(key) = Key::new(&key) else { unreachable!("a short key") };
         if random.one_in(3) {
-            return What::Read { table, key };
+            return ClientOperation::Read { table, key };
         }
         if random.one_in(20) {
             let verdict = match random.below(3) {
-                0 => Verdict::Restore,
-                1 => Verdict::Dismiss,
-                _ => Verdict::Undo,
+                0 => SettleAction::Restore,
+                1 => SettleAction::Dismiss,
+                _ => SettleAction::Undo,
             };
-            return What::Settle { table, key, verdict };
+            return ClientOperation::Settle { table, key, verdict };
         }
         self.values += 1;
         let operation = self.operation(data_type, resolver, random);
@@ -181,15 +186,15 @@ impl Client {
             }),
             _ => None,
         };
-        let named = random.one_in(3).then(|| self.name());
-        What::Write { table, key, operation, condition, named, is_global: false }
+        let named = random.one_in(3).then(|| self.idempotency_key());
+        ClientOperation::Write { table, key, operation, condition, named, is_global: false }
     }
 
-    fn name(&self) -> NamedRequest {
+    fn idempotency_key(&self) -> IdempotentRequest {
         let mut name = [0; 16];
         name[..8].copy_from_slice(&(self.index as u64).to_le_bytes());
         name[8..].copy_from_slice(&self.values.to_le_bytes());
-        NamedRequest { name: RequestName(name), hash: RequestHash(name) }
+        IdempotentRequest { key: IdempotencyKeyHash(name), hash: RequestHash(name) }
     }
 
     fn operation(
@@ -225,7 +230,7 @@ impl Client {
                 Operation::Put(json(if random.one_in(2) { "true" } else { "false" }))
             }
             DataType::Flag => Operation::Switch(random.one_in(2)),
-            DataType::Register if resolver.ranks() => {
+            DataType::Register if resolver.ranks_values() => {
                 let number =
                     random.below(1_000) * 1_000_000 + self.values * 100 + self.index as u64;
                 Operation::Put(json(&number.to_string()))

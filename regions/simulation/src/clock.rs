@@ -5,19 +5,19 @@ pub(crate) const EPOCH_MS: u64 = 1_767_225_600_000;
 
 /// A region's wall clock.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct WallClock {
+pub(crate) struct SimulatedClock {
     /// The offset from true time, in ms.
-    pub(crate) off_ms: i64,
+    pub(crate) offset_ms: i64,
     /// The drift, in parts per million.
     pub(crate) drift_ppm: i64,
 }
 
-impl WallClock {
+impl SimulatedClock {
     /// Returns the clock's reading, in ms since 1970.
     pub(crate) fn now_ms(&self, now_us: u64) -> u64 {
         let passed_ms = i64::try_from(now_us / 1_000).unwrap_or(i64::MAX);
         let gained_ms = passed_ms.saturating_mul(self.drift_ppm) / 1_000_000;
-        let passed_ms = passed_ms.saturating_add(gained_ms).saturating_add(self.off_ms);
+        let passed_ms = passed_ms.saturating_add(gained_ms).saturating_add(self.offset_ms);
         EPOCH_MS.saturating_add_signed(passed_ms)
     }
 }
@@ -27,8 +27,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_off_and_drifts() {
-        let clock = WallClock { off_ms: -250, drift_ppm: 100 };
+    fn a_reading_includes_offset_and_drift() {
+        let clock = SimulatedClock { offset_ms: -250, drift_ppm: 100 };
         assert_eq!(clock.now_ms(0), EPOCH_MS - 250);
         assert_eq!(clock.now_ms(100_000_000), EPOCH_MS - 250 + 100_000 + 10);
     }

@@ -149,7 +149,7 @@ counted! {
 
 impl PathKind {
     /// Returns true if only the worlds of [`Plan::strategies`](crate::Plan::strategies) take this path.
-    pub fn is_of_strategies(self) -> bool {
+    pub fn is_strategies_only(self) -> bool {
         (Self::HomeMoved..=Self::ClaimGranted).contains(&self)
     }
 }
@@ -185,7 +185,7 @@ impl Coverage {
     }
 
     /// Returns a copy with the path counts cleared.
-    pub(crate) fn faults_alone(&self) -> Self {
+    pub(crate) fn faults_only(&self) -> Self {
         Self { faults: self.faults.clone(), ..Self::default() }
     }
 

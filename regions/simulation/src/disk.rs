@@ -23,17 +23,17 @@ use std::{
 
 use tombolo_storage::disk::{Disk, DiskFile};
 
-use self::state::{Changed, State};
+use self::state::{DiskState, FileChange};
 pub use self::{
-    calls::{Call, CallCounts},
-    faults::{Fault, Lie},
+    calls::{CallCounts, DiskCall},
+    faults::{DiskFault, Lie},
     gate::Gate,
 };
 
 /// A simulated disk; clones are the same disk.
 #[derive(Clone, Debug)]
 pub struct SimulatedDisk {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<DiskState>>,
     /// The process generation that this handle is bound to, if any.
     generation: Option<u64>,
 }
@@ -41,7 +41,7 @@ pub struct SimulatedDisk {
 impl SimulatedDisk {
     /// Creates an empty disk whose faults follow `seed`.
     pub fn new(seed: u64) -> Self {
-        Self { state: Arc::new(Mutex::new(State::new(seed))), generation: None }
+        Self { state: Arc::new(Mutex::new(DiskState::new(seed))), generation: None }
     }
 
     /// Returns a handle for the current process. Its calls fail once that process has ended.
@@ -51,7 +51,7 @@ impl SimulatedDisk {
     }
 
     /// Enables a fault, replacing an earlier one of its kind.
-    pub fn inject(&self, fault: Fault) {
+    pub fn inject(&self, fault: DiskFault) {
         self.lock().faults.inject(fault);
     }
 
@@ -115,15 +115,19 @@ impl SimulatedDisk {
 
     /// Erases all content. Invalidates open files.
     pub fn erase(&self) {
-        let empty = State::new(0);
+        let empty = DiskState::new(0);
         self.lock().restore(empty);
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, DiskState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn call<T>(&self, call: Call, work: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
+    fn call<T>(
+        &self,
+        call: DiskCall,
+        work: impl FnOnce(&mut DiskState) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut state = self.lock();
         if self.generation.is_some_and(|generation| generation != state.generation) {
             return Err(io::Error::other("the process has ended"));
@@ -132,7 +136,7 @@ impl SimulatedDisk {
     }
 
     fn open_file(&self, name: &str, is_log: bool) -> io::Result<Arc<dyn DiskFile>> {
-        self.call(Call::Open, |state| Ok((state.find(name)?, state.generation)))
+        self.call(DiskCall::Open, |state| Ok((state.find(name)?, state.generation)))
             .map(|(inode, generation)| self.file(inode, generation, is_log))
     }
 
@@ -142,19 +146,19 @@ impl SimulatedDisk {
 }
 
 impl Disk for SimulatedDisk {
-    fn boot(&self) -> Option<String> {
+    fn boot_id(&self) -> Option<String> {
         Some(self.lock().power_cuts.to_string())
     }
 
     fn create_folder(&self, folder: &str) -> io::Result<()> {
-        self.call(Call::CreateFolder, |state| {
+        self.call(DiskCall::CreateFolder, |state| {
             state.create_folder(folder);
             Ok(())
         })
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        self.call(Call::Create, |state| Ok((state.create(name)?, state.generation)))
+        self.call(DiskCall::Create, |state| Ok((state.create(name)?, state.generation)))
             .map(|(inode, generation)| self.file(inode, generation, false))
     }
 
@@ -167,23 +171,23 @@ impl Disk for SimulatedDisk {
     }
 
     fn exists(&self, name: &str) -> io::Result<bool> {
-        self.call(Call::Exists, |state| Ok(state.find(name).is_ok()))
+        self.call(DiskCall::Exists, |state| Ok(state.find(name).is_ok()))
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        self.call(Call::List, |state| Ok(state.folder(folder)?.names()))
+        self.call(DiskCall::List, |state| Ok(state.folder(folder)?.names()))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.call(Call::Remove, |state| state.remove(name))
+        self.call(DiskCall::Remove, |state| state.remove(name))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.call(Call::Rename, |state| state.rename(from, to))
+        self.call(DiskCall::Rename, |state| state.rename(from, to))
     }
 
     fn sync_dir(&self, folder: &str) -> io::Result<()> {
-        self.call(Call::SyncDir, |state| state.sync_dir(folder))
+        self.call(DiskCall::SyncDir, |state| state.sync_dir(folder))
     }
 }
 
@@ -198,7 +202,11 @@ struct SimulatedFile {
 }
 
 impl SimulatedFile {
-    fn call<T>(&self, call: Call, work: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
+    fn call<T>(
+        &self,
+        call: DiskCall,
+        work: impl FnOnce(&mut DiskState) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut state = self.disk.lock();
         if state.generation != self.generation {
             return Err(io::Error::other("the file was opened before the crash"));
@@ -209,25 +217,27 @@ impl SimulatedFile {
 
 impl DiskFile for SimulatedFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        self.call(Call::Read, |state| state.content(self.inode)?.read(bytes, offset))
+        self.call(DiskCall::Read, |state| state.content(self.inode)?.read(bytes, offset))
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.call(Call::Write, |state| {
+        self.call(DiskCall::Write, |state| {
             if !self.is_log {
-                return state.change(self.inode, &Changed::Bytes { bytes, offset });
+                return state.change(self.inode, &FileChange::Bytes { bytes, offset });
             }
             let (blocks, offset) = state.content(self.inode)?.blocks(bytes, offset)?;
-            state.change(self.inode, &Changed::Bytes { bytes: &blocks, offset })
+            state.change(self.inode, &FileChange::Bytes { bytes: &blocks, offset })
         })
     }
 
     fn set_len(&self, len_bytes: u64) -> io::Result<()> {
-        self.call(Call::SetLen, |state| state.change(self.inode, &Changed::Len { len_bytes }))
+        self.call(DiskCall::SetLen, |state| {
+            state.change(self.inode, &FileChange::Len { len_bytes })
+        })
     }
 
     fn len_bytes(&self) -> io::Result<u64> {
-        self.call(Call::Len, |state| Ok(state.content(self.inode)?.len_bytes()))
+        self.call(DiskCall::Len, |state| Ok(state.content(self.inode)?.len_bytes()))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -236,6 +246,6 @@ impl DiskFile for SimulatedFile {
         if let Some(gate) = gate {
             gate.pass();
         }
-        self.call(Call::SyncData, |state| state.sync_data(self.inode))
+        self.call(DiskCall::SyncData, |state| state.sync_data(self.inode))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, oneshot};
-use tombolo_actors::{NotRecovered, Rewritten, StartError, Verified, VerifyError};
+use tombolo_actors::{ForkRecoveryError, PeerVerification, Rewritten, StartError, VerifyError};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::ItemKey;
 
@@ -12,51 +12,51 @@ use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
-use crate::region::Opened;
-use crate::request::{Reply, Request};
-use crate::truth::Decision;
+use crate::oracle::SubmittedWrite;
+use crate::region::OpenedRegion;
+use crate::request::{Request, SimulatedReply};
 
 /// A process of a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Process {
+pub(crate) struct ProcessId {
     pub(crate) region: RegionIndex,
     /// The number of this process among those of its region.
-    pub(crate) life: u64,
+    pub(crate) generation: u64,
 }
 
 /// An event that the world observes.
 #[derive(Debug)]
-pub(crate) enum Happened {
+pub(crate) enum ObservedEvent {
     /// A region opened or failed to start.
-    Started(Process, Result<Opened, StartError>),
+    Started(ProcessId, Result<OpenedRegion, StartError>),
     /// A region failed.
-    Failed(Process),
+    Failed(ProcessId),
     /// A region stopped cleanly.
-    Stopped(Process),
+    Stopped(ProcessId),
     /// A journal group is durable and visible.
     Committed(RegionIndex, Vec<u8>),
     /// A command is on its way to the leader.
-    Submitted(Decision),
+    Submitted(SubmittedWrite),
     /// A region has answered a read of an item from a view with this vector.
     Read { item: ItemKey, shown: Vec<String>, vector: VersionVector },
     /// A session no longer requires changes beyond these stream ends.
-    LetGo { client: usize, ends: BTreeMap<ReplicaId, u64> },
+    SessionTruncated { client: usize, ends: BTreeMap<ReplicaId, u64> },
     /// The strategies workload sends a request to a region.
-    Asked(RegionIndex, Box<Request>, oneshot::Sender<Reply>),
+    WorkloadRequest(RegionIndex, Box<Request>, oneshot::Sender<SimulatedReply>),
     /// The strategies workload ended with this verdict.
-    Judged(Result<(), Violation>),
+    WorkloadEnded(Result<(), Violation>),
     /// A client receives a reply.
-    Replied { client: usize, number: u64, reply: Reply },
+    Replied { client: usize, number: u64, reply: SimulatedReply },
     /// The world's `number`th duplicate process opened its copied directory or failed to start.
-    SecondStarted { number: u64, result: Result<tombolo_actors::Region, StartError> },
+    DuplicateStarted { number: u64, result: Result<tombolo_actors::Region, StartError> },
     /// An operator tried to rewrite a forked history onto an empty disk.
-    Rewritten(Process, Result<Rewritten, NotRecovered>, SimulatedDisk),
+    Rewritten(ProcessId, Result<Rewritten, ForkRecoveryError>, SimulatedDisk),
     /// A region has compared itself with its peers.
-    Compared(Process, Result<Vec<Verified>, VerifyError>),
+    Compared(ProcessId, Result<Vec<PeerVerification>, VerifyError>),
     /// A region took a coverage path.
-    Went(RegionIndex, PathKind),
+    PathTaken(RegionIndex, PathKind),
     /// A region logged an error, or any line if the event log is enabled.
-    Said(RegionIndex, String),
+    Logged(RegionIndex, String),
 }
 
 /// The queue of observed events. Clones share it.
@@ -65,25 +65,25 @@ pub(crate) struct Events(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    events: Mutex<VecDeque<Happened>>,
+    events: Mutex<VecDeque<ObservedEvent>>,
     arrived: Notify,
 }
 
 impl Events {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Happened>> {
+    fn lock(&self) -> MutexGuard<'_, VecDeque<ObservedEvent>> {
         self.0.events.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn push(&self, happened: Happened) {
+    pub(crate) fn push(&self, event: ObservedEvent) {
         // Logging is optional, so a log line must not wake the world.
-        let wakes = !matches!(happened, Happened::Said(..));
-        self.lock().push_back(happened);
+        let wakes = !matches!(event, ObservedEvent::Logged(..));
+        self.lock().push_back(event);
         if wakes {
             self.0.arrived.notify_one();
         }
     }
 
-    pub(crate) fn next(&self) -> Option<Happened> {
+    pub(crate) fn next(&self) -> Option<ObservedEvent> {
         self.lock().pop_front()
     }
 

@@ -15,6 +15,7 @@
 //! must only be one of them, and the same everywhere.
 
 mod conditions;
+mod convergence;
 mod counters;
 mod item;
 mod lines;
@@ -22,7 +23,6 @@ mod operation;
 mod promise;
 mod registers;
 mod requests;
-mod rest;
 mod seen;
 mod sessions;
 mod sides;
@@ -37,8 +37,10 @@ use tombolo_causality::{Dot, RegionId};
 use tombolo_resolvers::ResolverKind;
 
 pub use self::lines::LineError;
-pub use self::operation::{Answer, Asked, Condition, Moment, Operation, Outcome};
-pub use self::promise::{Broken, Promise};
+pub use self::operation::{
+    Answer, Moment, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
+};
+pub use self::promise::{HistoryViolation, Promise};
 
 use self::item::items;
 
@@ -46,7 +48,7 @@ use self::item::items;
 #[expect(clippy::large_enum_variant, reason = "nearly all of them are operations")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Event {
+pub enum HistoryEvent {
     /// Declares a table. Operations on undeclared tables are ignored.
     Table {
         /// Its name.
@@ -74,28 +76,28 @@ pub enum Event {
 
 /// The recorded events of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct History {
+pub struct ClientHistory {
     /// The events. Only the order of each client's own operations matters.
-    pub events: Vec<Event>,
+    pub events: Vec<HistoryEvent>,
 }
 
-impl History {
+impl ClientHistory {
     /// Returns all operations.
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {
         self.events.iter().filter_map(|event| match event {
-            Event::Operation(operation) => Some(operation),
+            HistoryEvent::Operation(operation) => Some(operation),
             _ => None,
         })
     }
 
     /// Marks the outcome of matching writes as unknown, because a lying disk or a restored image erased them.
-    pub fn lose(&mut self, is_lost: impl Fn(&Operation, Dot) -> bool) {
+    pub fn mark_lost(&mut self, is_lost: impl Fn(&Operation, Dot) -> bool) {
         for event in &mut self.events {
-            if let Event::Operation(operation) = event
-                && let Outcome::Done(answer) = &operation.outcome
+            if let HistoryEvent::Operation(operation) = event
+                && let RecordedOutcome::Done(answer) = &operation.outcome
                 && answer.dot.is_some_and(|dot| is_lost(operation, dot))
             {
-                operation.outcome = Outcome::Unknown;
+                operation.outcome = RecordedOutcome::Unknown;
             }
         }
     }
@@ -103,7 +105,7 @@ impl History {
     /// Drops a table's operations.
     pub fn without_table(&mut self, name: &str) {
         self.events.retain(|event| match event {
-            Event::Operation(operation) => operation.table != name,
+            HistoryEvent::Operation(operation) => operation.table != name,
             _ => true,
         });
     }
@@ -111,12 +113,12 @@ impl History {
     /// Drops the reads served by removed regions. Marks their writes as unknown, since those may be stranded.
     pub fn without_regions(&mut self, is_member: impl Fn(RegionId) -> bool) {
         self.events.retain_mut(|event| {
-            let Event::Operation(operation) = event else { return true };
+            let HistoryEvent::Operation(operation) = event else { return true };
             let is_kept = is_member(operation.served_by);
             if !is_kept {
-                operation.outcome = Outcome::Unknown;
+                operation.outcome = RecordedOutcome::Unknown;
             }
-            is_kept || !matches!(operation.asked, Asked::Read | Asked::ReadLost)
+            is_kept || !matches!(operation.asked, RecordedRequest::Read | RecordedRequest::ReadLost)
         });
     }
 
@@ -124,34 +126,34 @@ impl History {
     /// all its writes.
     pub fn without_deleted(&mut self) {
         let is_deletion = |operation: &&Operation| {
-            let is_refused = matches!(operation.outcome, Outcome::Refused(_));
-            operation.asked == Asked::Delete && !is_refused
+            let is_refused = matches!(operation.outcome, RecordedOutcome::Refused(_));
+            operation.asked == RecordedRequest::Delete && !is_refused
         };
         let item = |operation: &Operation| (operation.table.clone(), operation.key.clone());
         let deleted: BTreeSet<_> = self.operations().filter(is_deletion).map(item).collect();
         self.events.retain(|event| match event {
-            Event::Operation(operation) => !deleted.contains(&item(operation)),
+            HistoryEvent::Operation(operation) => !deleted.contains(&item(operation)),
             _ => true,
         });
     }
 
     /// Returns every violation that this history proves.
-    pub fn broken(&self) -> Vec<Broken> {
+    pub fn violations(&self) -> Vec<HistoryViolation> {
         let items = items(self);
-        let mut broken = sessions::broken(self, &items);
+        let mut violations = sessions::violations(self, &items);
         for item in &items {
-            values::check(item, &mut broken);
-            conditions::check(item, &mut broken);
-            requests::check(item, &mut broken);
-            rest::check(self, item, &mut broken);
+            values::check(item, &mut violations);
+            conditions::check(item, &mut violations);
+            requests::check(item, &mut violations);
+            convergence::check(self, item, &mut violations);
         }
-        broken
+        violations
     }
 
     /// Returns the moment of convergence, if it was recorded.
-    fn level_at(&self) -> Option<u64> {
+    fn converged_at(&self) -> Option<u64> {
         self.events.iter().find_map(|event| match event {
-            Event::Level { at } => Some(*at),
+            HistoryEvent::Level { at } => Some(*at),
             _ => None,
         })
     }

@@ -65,7 +65,7 @@ impl Invariant {
         }
     }
 
-    pub(crate) fn broken(self, detail: impl Into<String>) -> Violation {
+    pub(crate) fn violated(self, detail: impl Into<String>) -> Violation {
         Violation { invariant: self, detail: detail.into() }
     }
 }

@@ -14,13 +14,13 @@
 //! The same seed gives the same world, call by call. This crate is unfit for production, and no running
 //! region depends on it.
 
-mod answering;
-mod around;
+mod api;
 mod campaign;
 mod clients;
 mod clock;
 mod coverage;
 pub mod disk;
+mod env;
 mod events;
 pub mod history;
 mod invariant;
@@ -28,6 +28,7 @@ mod log_lines;
 mod machine;
 mod mutant;
 mod network;
+mod oracle;
 mod plan;
 mod queue;
 mod random;
@@ -38,18 +39,17 @@ mod seeds;
 mod strategies;
 pub mod timeline;
 mod trace;
-mod truth;
 mod versions;
 mod wire;
 mod world;
 
-pub use campaign::{Caught, Failed, Tally, campaign, hunt, hunt_mutant, shrink};
+pub use campaign::{CampaignSummary, FailedWorld, HuntResult, campaign, hunt, hunt_mutant, shrink};
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
 pub use mutant::Mutant;
-pub use plan::{Plan, Tuning};
+pub use plan::{Tuning, WorldPlan};
 pub use random::Random;
 pub use seeds::known_seeds;
 pub use strategies::Weakening;
 pub use trace::Trace;
-pub use world::{Outcome, run};
+pub use world::{WorldOutcome, run};

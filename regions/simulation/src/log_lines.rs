@@ -10,11 +10,11 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::coverage::PathKind;
-use crate::events::{Events, Happened};
+use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const WAYS: [(&str, &str, PathKind); 33] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 33] = [
     ("a home takes over", "Unplanned", PathKind::FailoverSeen),
     ("the incarnation lives on", "", PathKind::IncarnationConfirmed),
     ("a new incarnation begins", "", PathKind::IncarnationBegun),
@@ -56,7 +56,7 @@ thread_local! {
 }
 
 /// Runs `work` and attributes its log lines to `region`.
-pub(crate) fn of<T>(region: RegionIndex, work: impl FnOnce() -> T) -> T {
+pub(crate) fn in_region<T>(region: RegionIndex, work: impl FnOnce() -> T) -> T {
     REGION.set(region);
     work()
 }
@@ -65,7 +65,7 @@ pub(crate) fn of<T>(region: RegionIndex, work: impl FnOnce() -> T) -> T {
 #[derive(Debug)]
 pub(crate) struct LogLines {
     pub(crate) events: Events,
-    pub(crate) tells: bool,
+    pub(crate) logs_events: bool,
 }
 
 /// The text of a log line.
@@ -114,14 +114,14 @@ impl Subscriber for LogLines {
         event.record(&mut line);
         let Line { message, fields } = line;
         let region = REGION.get();
-        let is_meant = |(begins, contains, _): &&(&str, &str, PathKind)| {
+        let is_match = |(begins, contains, _): &&(&str, &str, PathKind)| {
             message.starts_with(begins) && fields.contains(contains)
         };
-        if let Some((.., way)) = WAYS.iter().find(is_meant) {
-            self.events.push(Happened::Went(region, *way));
+        if let Some((.., path)) = PATH_PATTERNS.iter().find(is_match) {
+            self.events.push(ObservedEvent::PathTaken(region, *path));
         }
-        if self.tells || *event.metadata().level() == Level::ERROR {
-            self.events.push(Happened::Said(region, format!("{message}{fields}")));
+        if self.logs_events || *event.metadata().level() == Level::ERROR {
+            self.events.push(ObservedEvent::Logged(region, format!("{message}{fields}")));
         }
     }
 

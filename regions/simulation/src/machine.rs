@@ -12,26 +12,26 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::LocalSet;
 use tokio::time::Instant;
 use tombolo_actors::host::{Connection, Host, Task, enter};
-use tombolo_storage::ROOM_SOUGHT_EVERY;
+use tombolo_storage::SPACE_RETRY_INTERVAL;
 
-use self::thread::Thread;
+use self::thread::SimulatedThread;
 use crate::Random;
-use crate::clock::WallClock;
-use crate::events::Process;
-use crate::network::place;
-use crate::plan::Plan;
+use crate::clock::SimulatedClock;
+use crate::events::ProcessId;
+use crate::network::site_of;
+use crate::plan::WorldPlan;
 use crate::wire::Wire;
 
 /// The thread that moves layers into the state: in production it blocks while the disk is full.
 const MATERIALIZER: &str = "materializer";
 
 /// A thread pauses briefly once in this many wake-ups.
-const HICCUP_ONE_IN: u64 = 16;
+const STALL_ONE_IN: u64 = 16;
 
 /// The parts of a machine that outlive its processes.
 #[derive(Debug)]
 pub(crate) struct Hardware {
-    pub(crate) clock: Cell<WallClock>,
+    pub(crate) clock: Cell<SimulatedClock>,
     /// The wall clock's resolution, in ms.
     pub(crate) tick_ms: u64,
     /// The end of the process's current pause, as by SIGSTOP.
@@ -42,7 +42,7 @@ pub(crate) struct Hardware {
 }
 
 impl Hardware {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &WorldPlan) -> Self {
         Self {
             clock: Cell::default(),
             tick_ms: plan.clock_tick_ms,
@@ -67,7 +67,7 @@ impl Hardware {
 
 /// The host of one process.
 pub(crate) struct Machine {
-    pub(crate) process: Process,
+    pub(crate) process: ProcessId,
     hardware: Rc<Hardware>,
     wire: Rc<Wire>,
     random: RefCell<Random>,
@@ -78,15 +78,15 @@ pub(crate) struct Machine {
     is_stopping: Cell<bool>,
     commit_us: u64,
     materialize_us: u64,
-    has_hiccups: bool,
+    has_stalls: bool,
 }
 
 impl Machine {
     pub(crate) fn new(
-        process: Process,
+        process: ProcessId,
         (hardware, wire): (&Rc<Hardware>, &Rc<Wire>),
         tasks: &Rc<LocalSet>,
-        plan: &Plan,
+        plan: &WorldPlan,
         seed: u64,
     ) -> Rc<Self> {
         let machine = Rc::new(Self {
@@ -99,7 +99,7 @@ impl Machine {
             is_stopping: Cell::default(),
             commit_us: plan.tuning.sync_us,
             materialize_us: plan.tuning.materialize_us,
-            has_hiccups: plan.seed.is_multiple_of(2),
+            has_stalls: plan.seed.is_multiple_of(2),
         });
         // The main thread lives as long as the process. The world spawns its tasks.
         Rc::clone(&machine).start_thread("main", Box::pin(core::future::pending()));
@@ -114,7 +114,7 @@ impl Machine {
     }
 
     /// Marks the start of a clean shutdown.
-    pub(crate) fn stops(&self) {
+    pub(crate) fn begin_shutdown(&self) {
         self.is_stopping.set(true);
     }
 
@@ -127,14 +127,14 @@ impl Machine {
     }
 
     /// Returns the time until which the thread is blocked, if it is.
-    fn held_until(&self, thread: &str, is_rested: bool) -> Option<Instant> {
+    fn blocked_until(&self, thread: &str, has_paused: bool) -> Option<Instant> {
         if let Some(until) = self.hardware.stopped_until() {
             return Some(until);
         }
         if thread == MATERIALIZER && self.hardware.disk_is_full.get() && !self.is_stopping.get() {
-            return Some(Instant::now() + ROOM_SOUGHT_EVERY);
+            return Some(Instant::now() + SPACE_RETRY_INTERVAL);
         }
-        if is_rested {
+        if has_paused {
             return None;
         }
         if thread == MATERIALIZER {
@@ -142,7 +142,7 @@ impl Machine {
             return Some(Instant::now() + Duration::from_micros(takes_us));
         }
         let mut random = self.random.borrow_mut();
-        let is_held = self.has_hiccups && random.one_in(HICCUP_ONE_IN);
+        let is_held = self.has_stalls && random.one_in(STALL_ONE_IN);
         is_held.then(|| Instant::now() + Duration::from_millis(1 + random.below(4)))
     }
 }
@@ -162,7 +162,7 @@ impl Host for Machine {
 
     fn start_thread(self: Rc<Self>, name: &'static str, thread: Task) {
         let Some(tasks) = self.tasks.upgrade() else { return };
-        let (thread, own_tasks) = Thread::new(Rc::clone(&self), name, thread);
+        let (thread, own_tasks) = SimulatedThread::new(Rc::clone(&self), name, thread);
         self.threads.borrow_mut().push(own_tasks);
         tasks.spawn_local(thread);
     }
@@ -174,7 +174,7 @@ impl Host for Machine {
     fn listen(&self, _: SocketAddr) -> io::Result<UnboundedReceiver<(Connection, SocketAddr)>> {
         let region = self.process.region;
         // No peer dials a secondary machine.
-        let is_dialled = region == place(region);
+        let is_dialled = region == site_of(region);
         Ok(if is_dialled { self.wire.listen(region) } else { unbounded_channel().1 })
     }
 

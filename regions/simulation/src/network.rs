@@ -18,18 +18,18 @@ pub(crate) type RegionIndex = usize;
 const REGIONS_MAX: RegionIndex = 64;
 
 /// Returns a secondary machine at the site of `region`. It shares the region's delays and cuts.
-pub(crate) fn beside(region: RegionIndex) -> RegionIndex {
+pub(crate) fn secondary_of(region: RegionIndex) -> RegionIndex {
     region + REGIONS_MAX
 }
 
 /// Returns the region at whose site a machine is.
-pub(crate) fn place(machine: RegionIndex) -> RegionIndex {
+pub(crate) fn site_of(machine: RegionIndex) -> RegionIndex {
     machine % REGIONS_MAX
 }
 
 /// An event at the receiving end of a connection.
 #[derive(Clone, Debug)]
-pub(crate) enum Arrival {
+pub(crate) enum NetworkEvent {
     Frame(Vec<u8>),
     /// The end of the connection.
     Closed,
@@ -40,7 +40,7 @@ pub(crate) enum Arrival {
 pub(crate) struct Delivery {
     pub(crate) connection: ConnectionId,
     pub(crate) to: RegionIndex,
-    pub(crate) arrival: Arrival,
+    pub(crate) arrival: NetworkEvent,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ struct Connection {
 
 /// The network's fault rates. Each fault hits once in that many frames; 0 means never.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Weather {
+pub(crate) struct NetworkConditions {
     pub(crate) duplicate_one_in: u64,
     pub(crate) reorder_one_in: u64,
     pub(crate) truncate_one_in: u64,
@@ -65,7 +65,7 @@ pub(crate) struct Weather {
     pub(crate) jitter_us_max: u64,
 }
 
-impl Weather {
+impl NetworkConditions {
     /// Returns the rate of `fault`, if it is a frame fault.
     pub(crate) fn one_in(&mut self, fault: FaultKind) -> Option<&mut u64> {
         match fault {
@@ -85,7 +85,7 @@ impl Weather {
 pub(crate) struct Network {
     /// One-way delays by sender and receiver, in µs.
     delays_us: Vec<Vec<u64>>,
-    pub(crate) weather: Weather,
+    pub(crate) conditions: NetworkConditions,
     connections: BTreeMap<ConnectionId, Connection>,
     next: ConnectionId,
     /// The cut directions, as sender and receiver.
@@ -94,12 +94,12 @@ pub(crate) struct Network {
     slow: BTreeMap<(RegionIndex, RegionIndex), u64>,
     waiting: Vec<(RegionIndex, Delivery)>,
     /// Old frames, to be replayed.
-    overheard: Vec<(RegionIndex, RegionIndex, Vec<u8>)>,
+    captured: Vec<(RegionIndex, RegionIndex, Vec<u8>)>,
     /// The counts of replication and agreement frames, by sender and receiver.
     frames: Vec<Vec<[u64; 2]>>,
 }
 
-const OVERHEARD_MAX: usize = 32;
+const CAPTURED_MAX: usize = 32;
 
 /// Builds a frame of an unknown kind with a valid checksum.
 fn unknown_frame() -> Vec<u8> {
@@ -112,24 +112,24 @@ fn unknown_frame() -> Vec<u8> {
 }
 
 impl Network {
-    pub(crate) fn new(delays_us: Vec<Vec<u64>>, weather: Weather) -> Self {
+    pub(crate) fn new(delays_us: Vec<Vec<u64>>, conditions: NetworkConditions) -> Self {
         let frames = vec![vec![[0; 2]; delays_us.len()]; delays_us.len()];
         Self {
             delays_us,
-            weather,
+            conditions,
             connections: BTreeMap::new(),
             next: 1,
             cut: BTreeSet::new(),
             slow: BTreeMap::new(),
             waiting: Vec::new(),
-            overheard: Vec::new(),
+            captured: Vec::new(),
             frames,
         }
     }
 
     /// Returns the one-way delay without jitter.
     pub(crate) fn delay_us(&self, from: RegionIndex, to: RegionIndex) -> u64 {
-        let (from, to) = (place(from), place(to));
+        let (from, to) = (site_of(from), site_of(to));
         self.delays_us[from][to] * self.slow.get(&(from, to)).copied().unwrap_or(1)
     }
 
@@ -139,7 +139,7 @@ impl Network {
     }
 
     pub(crate) fn is_cut(&self, from: RegionIndex, to: RegionIndex) -> bool {
-        self.cut.contains(&(place(from), place(to)))
+        self.cut.contains(&(site_of(from), site_of(to)))
     }
 
     pub(crate) fn cut(&mut self, from: RegionIndex, to: RegionIndex) {
@@ -151,7 +151,7 @@ impl Network {
     }
 
     /// Ends a cut or slowdown and returns the waiting deliveries.
-    pub(crate) fn mend(
+    pub(crate) fn repair(
         &mut self,
         now_us: u64,
         from: RegionIndex,
@@ -161,7 +161,7 @@ impl Network {
         self.slow.remove(&(from, to));
         let (due, rest) = core::mem::take(&mut self.waiting)
             .into_iter()
-            .partition(|(sender, delivery)| (place(*sender), place(delivery.to)) == (from, to));
+            .partition(|(sender, delivery)| (site_of(*sender), site_of(delivery.to)) == (from, to));
         self.waiting = rest;
         let at_us = now_us + self.delay_us(from, to);
         due.into_iter().map(|(_, delivery)| (at_us, delivery)).collect()
@@ -180,7 +180,7 @@ impl Network {
     }
 
     /// Records the negotiated protocol version.
-    pub(crate) fn speak(&mut self, id: ConnectionId, protocol: u8) {
+    pub(crate) fn set_protocol(&mut self, id: ConnectionId, protocol: u8) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.protocol = protocol;
         }
@@ -213,60 +213,60 @@ impl Network {
         coverage: &mut Coverage,
     ) -> Vec<(u64, Delivery)> {
         let Some(to) = self.other_end(id, from) else { return Vec::new() };
-        self.frames[place(from)][place(to)]
-            [usize::from(crate::versions::is_of_agreement(&frame))] += 1;
-        let weather = self.weather;
+        self.frames[site_of(from)][site_of(to)]
+            [usize::from(crate::versions::is_agreement_frame(&frame))] += 1;
+        let conditions = self.conditions;
         let strikes = |one_in: u64, random: &mut Random| one_in > 0 && random.one_in(one_in);
         let mut frames = Vec::new();
-        if strikes(weather.unknown_one_in, random) {
+        if strikes(conditions.unknown_one_in, random) {
             coverage.fault(FaultKind::FrameUnknown);
             frames.push(unknown_frame());
         }
-        if strikes(weather.replay_one_in, random) {
+        if strikes(conditions.replay_one_in, random) {
             let of_this = |(f, t, _): &&(_, _, _)| (*f, *t) == (from, to);
-            let nth = usize::try_from(random.below(OVERHEARD_MAX as u64)).unwrap_or(0);
-            if let Some((_, _, old)) = self.overheard.iter().filter(of_this).nth(nth) {
+            let nth = usize::try_from(random.below(CAPTURED_MAX as u64)).unwrap_or(0);
+            if let Some((_, _, old)) = self.captured.iter().filter(of_this).nth(nth) {
                 coverage.fault(FaultKind::FrameReplayed);
                 frames.push(old.clone());
             }
         }
-        if weather.replay_one_in > 0 && random.one_in(4) {
-            if self.overheard.len() >= OVERHEARD_MAX {
-                let nth = usize::try_from(random.below(OVERHEARD_MAX as u64)).unwrap_or(0);
-                self.overheard.swap_remove(nth);
+        if conditions.replay_one_in > 0 && random.one_in(4) {
+            if self.captured.len() >= CAPTURED_MAX {
+                let nth = usize::try_from(random.below(CAPTURED_MAX as u64)).unwrap_or(0);
+                self.captured.swap_remove(nth);
             }
-            self.overheard.push((from, to, frame.clone()));
+            self.captured.push((from, to, frame.clone()));
         }
-        if strikes(weather.flip_one_in, random) {
+        if strikes(conditions.flip_one_in, random) {
             coverage.fault(FaultKind::FrameFlipped);
             let at = usize::try_from(random.below(frame.len() as u64)).unwrap_or(0);
             frame[at] ^= 1 << random.below(8);
-        } else if strikes(weather.truncate_one_in, random) {
+        } else if strikes(conditions.truncate_one_in, random) {
             coverage.fault(FaultKind::FrameTruncated);
             frame.truncate(usize::try_from(random.below(frame.len() as u64)).unwrap_or(0));
         }
-        if strikes(weather.duplicate_one_in, random) {
+        if strikes(conditions.duplicate_one_in, random) {
             coverage.fault(FaultKind::FrameDuplicated);
             frames.push(frame.clone());
         }
         frames.push(frame);
-        let reordered = strikes(weather.reorder_one_in, random);
+        let reordered = strikes(conditions.reorder_one_in, random);
         if reordered {
             coverage.fault(FaultKind::FrameReordered);
         }
-        let arrivals = frames.into_iter().map(Arrival::Frame);
+        let arrivals = frames.into_iter().map(NetworkEvent::Frame);
         arrivals
-            .filter_map(|arrival| self.under_way(now_us, id, from, arrival, reordered, random))
+            .filter_map(|arrival| self.schedule(now_us, id, from, arrival, reordered, random))
             .collect()
     }
 
     /// Returns a delivery with its time, or `None` if it waits at a cut.
-    fn under_way(
+    fn schedule(
         &mut self,
         now_us: u64,
         id: ConnectionId,
         from: RegionIndex,
-        arrival: Arrival,
+        arrival: NetworkEvent,
         may_overtake: bool,
         random: &mut Random,
     ) -> Option<(u64, Delivery)> {
@@ -276,7 +276,7 @@ impl Network {
             self.waiting.push((from, delivery));
             return None;
         }
-        let jitter_us = random.below(self.weather.jitter_us_max + 1);
+        let jitter_us = random.below(self.conditions.jitter_us_max + 1);
         let mut at_us = now_us + self.delay_us(from, to) + jitter_us;
         let connection = self.connections.get_mut(&id)?;
         let direction = usize::from(connection.ends[1] == to);
@@ -298,14 +298,14 @@ impl Network {
         by: RegionIndex,
         random: &mut Random,
     ) -> Option<(u64, Delivery)> {
-        let told = self.under_way(now_us, id, by, Arrival::Closed, false, random);
+        let notice = self.schedule(now_us, id, by, NetworkEvent::Closed, false, random);
         // Drop the frames that wait at a cut for the closing end.
         self.waiting.retain(|(_, delivery)| delivery.connection != id || delivery.to != by);
-        told
+        notice
     }
 
     /// Removes a connection and its waiting frames.
-    pub(crate) fn forget(&mut self, id: ConnectionId) {
+    pub(crate) fn remove(&mut self, id: ConnectionId) {
         self.connections.remove(&id);
         self.waiting.retain(|(_, delivery)| delivery.connection != id);
     }

@@ -5,7 +5,7 @@ mod strategies;
 use crate::Random;
 use crate::coverage::FaultKind;
 use crate::mutant::Mutant;
-use crate::network::Weather;
+use crate::network::NetworkConditions;
 use crate::strategies::Weakening;
 
 /// The settings of a world's regions.
@@ -34,7 +34,7 @@ pub struct Tuning {
 
 /// The parameters of one world.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct WorldPlan {
     /// The seed of all randomness.
     pub seed: u64,
     /// The number of regions, 1 to 9.
@@ -48,14 +48,14 @@ pub struct Plan {
     /// The mean time between faults, in simulated ms.
     pub fault_every_ms: u64,
     /// True if the world keeps an event log. This does not affect the run.
-    pub tells: bool,
+    pub logs_events: bool,
     /// The planted bug, if any.
     pub mutant: Option<Mutant>,
     /// A guarantee that the strategies workload does not request.
     pub weakening: Option<Weakening>,
     /// True if the strategies workload replaces the multi-leader clients.
     pub(crate) has_strategies: bool,
-    pub(crate) weather: Weather,
+    pub(crate) network: NetworkConditions,
     /// The resolution of the wall clocks, in ms.
     pub(crate) clock_tick_ms: u64,
     pub(crate) clients_per_region: usize,
@@ -66,7 +66,7 @@ pub struct Plan {
 }
 
 /// The faults that a plan can enable, apart from network conditions.
-const SWITCHES: &[FaultKind] = &[
+const BASE_FAULTS: &[FaultKind] = &[
     FaultKind::ProcessKilled,
     FaultKind::PowerCut,
     FaultKind::CrashAtCall,
@@ -98,7 +98,7 @@ const SWITCHES: &[FaultKind] = &[
 ];
 
 /// Further faults. A separate generator draws them, so that a seed without them keeps its world.
-const LATER_SWITCHES: &[FaultKind] = &[
+const EXTRA_FAULTS: &[FaultKind] = &[
     FaultKind::RegionAdded,
     FaultKind::RegionReturned,
     FaultKind::BackupRestored,
@@ -123,7 +123,7 @@ const RUN_MS_MIN: u64 = 10_000;
 /// The approximate number of faults in a world of size 1.
 const FAULTS_MAX: u64 = 5;
 
-impl Plan {
+impl WorldPlan {
     /// Plans three regions with default tuning and all faults, for `minutes` of simulated time.
     pub fn single(seed: u64, minutes: u64) -> Self {
         Self {
@@ -131,14 +131,14 @@ impl Plan {
             regions: 3,
             run_ms: minutes * 60_000,
             settle_ms_max: 300_000,
-            faults: [SWITCHES, LATER_SWITCHES].concat(),
+            faults: [BASE_FAULTS, EXTRA_FAULTS].concat(),
             fault_every_ms: 20_000,
-            tells: false,
+            logs_events: false,
             mutant: None,
             weakening: None,
             has_strategies: false,
             clock_tick_ms: 1,
-            weather: Weather {
+            network: NetworkConditions {
                 duplicate_one_in: 2_000,
                 reorder_one_in: 2_000,
                 truncate_one_in: 4_000,
@@ -199,19 +199,19 @@ impl Plan {
         plan.think_ms = pick(&mut random, &[20, 100, 500, 2_000]).max(think_ms_min);
         plan.moves_one_in = pick(&mut random, &[3, 10, 100]);
         let mut random_later = Random::new(seed ^ 0x1a7e_0f7a);
-        plan.faults = SWITCHES.iter().copied().filter(|_| random.one_in(3)).collect();
-        plan.faults.extend(LATER_SWITCHES.iter().filter(|_| random_later.one_in(3)));
+        plan.faults = BASE_FAULTS.iter().copied().filter(|_| random.one_in(3)).collect();
+        plan.faults.extend(EXTRA_FAULTS.iter().filter(|_| random_later.one_in(3)));
         plan.clock_tick_ms = pick(&mut random, &[1, 1, 15, 1_000]);
-        let mut strikes = |often: u64| {
+        let mut rate = |often: u64| {
             if random.one_in(2) { 0 } else { often * (1 + random.below(20)) }
         };
-        plan.weather = Weather {
-            duplicate_one_in: strikes(20),
-            reorder_one_in: strikes(20),
-            truncate_one_in: strikes(50),
-            flip_one_in: strikes(50),
-            unknown_one_in: strikes(100),
-            replay_one_in: strikes(20),
+        plan.network = NetworkConditions {
+            duplicate_one_in: rate(20),
+            reorder_one_in: rate(20),
+            truncate_one_in: rate(50),
+            flip_one_in: rate(50),
+            unknown_one_in: rate(100),
+            replay_one_in: rate(20),
             jitter_us_max: 2_000,
         };
         let tuning = &mut plan.tuning;
@@ -237,7 +237,7 @@ impl Plan {
     #[must_use]
     pub fn without(mut self, fault: FaultKind) -> Self {
         self.faults.retain(|other| *other != fault);
-        if let Some(one_in) = self.weather.one_in(fault) {
+        if let Some(one_in) = self.network.one_in(fault) {
             *one_in = 0;
         }
         self
@@ -245,9 +245,9 @@ impl Plan {
 
     /// Returns true if `fault` can occur in this world.
     pub fn has(&self, fault: FaultKind) -> bool {
-        let mut weather = self.weather;
-        let is_weather = weather.one_in(fault).is_some_and(|one_in| *one_in > 0);
-        is_weather || self.allows(fault)
+        let mut network = self.network;
+        let is_frame_fault = network.one_in(fault).is_some_and(|one_in| *one_in > 0);
+        is_frame_fault || self.allows(fault)
     }
 
     pub(crate) fn allows(&self, fault: FaultKind) -> bool {

@@ -1,5 +1,5 @@
 //! A simulated region has a disk, a clock and a current process, which runs the production
-//! `tombolo_actors::Region`.
+//! `tombolo_actors::SimulatedRegion`.
 
 mod settings;
 
@@ -15,10 +15,10 @@ use tombolo_replication::Membership;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, with_causes};
 
-use crate::answering::{Api, PassedOn};
-use crate::around::Around;
-use crate::disk::{Fault, Lie, SimulatedDisk};
-use crate::events::{Events, Happened, Process};
+use crate::api::{ForwardTable, SimulatedApi};
+use crate::disk::{DiskFault, Lie, SimulatedDisk};
+use crate::env::WorldEnv;
+use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
@@ -28,13 +28,13 @@ pub(crate) use self::settings::{CLUSTER, settings, store_options};
 
 /// The reason why a process ended.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct ProcessFailure {
     pub(crate) reason: String,
     /// True if stored data was corrupt.
     pub(crate) is_damage: bool,
 }
 
-impl From<&StorageError> for Failure {
+impl From<&StorageError> for ProcessFailure {
     fn from(error: &StorageError) -> Self {
         let is_damage = !matches!(
             error,
@@ -47,7 +47,7 @@ impl From<&StorageError> for Failure {
     }
 }
 
-impl From<&StartError> for Failure {
+impl From<&StartError> for ProcessFailure {
     fn from(error: &StartError) -> Self {
         match error {
             StartError::Storage(error) => error.into(),
@@ -58,42 +58,42 @@ impl From<&StartError> for Failure {
 
 /// An open region, with its API and the observer of its commits.
 #[derive(Debug)]
-pub(crate) struct Opened {
+pub(crate) struct OpenedRegion {
     pub(crate) region: tombolo_actors::Region,
-    pub(crate) api: Arc<Api>,
+    pub(crate) api: Arc<SimulatedApi>,
     /// Keeps the observer alive. The region reports every group to it.
-    _witness: Arc<Witness>,
+    _observer: Arc<CommitObserver>,
 }
 
 /// The state of a region's process.
-pub(crate) enum Running {
-    Nothing,
+pub(crate) enum ProcessState {
+    Down,
     /// The process is verifying its identity.
     Starting(Rc<Machine>),
-    Open(Rc<Machine>, Opened),
+    Open(Rc<Machine>, OpenedRegion),
     /// The process is shutting down cleanly.
-    Stopping(Rc<Machine>, Opened),
+    Stopping(Rc<Machine>, OpenedRegion),
 }
 
 /// Handles that all processes of a world share.
 #[derive(Clone)]
-pub(crate) struct Surroundings {
+pub(crate) struct WorldHandles {
     pub(crate) wire: Rc<Wire>,
     pub(crate) tasks: Rc<LocalSet>,
     pub(crate) events: Events,
-    pub(crate) passed_on: PassedOn,
+    pub(crate) forwards: ForwardTable,
 }
 
 /// One region of a world.
 #[expect(clippy::struct_excessive_bools, reason = "what befell a disk is several things at once")]
-pub(crate) struct Region {
+pub(crate) struct SimulatedRegion {
     pub(crate) index: RegionIndex,
     pub(crate) name: RegionId,
     pub(crate) disk: SimulatedDisk,
     pub(crate) hardware: Rc<Hardware>,
     /// The number of the current process. Events scheduled for earlier ones are ignored.
-    pub(crate) life: u64,
-    pub(crate) running: Running,
+    pub(crate) generation: u64,
+    pub(crate) running: ProcessState,
     /// True if an injected disk fault may end the process.
     pub(crate) disk_is_bad: bool,
     /// True if syncs have lied, so a power cut may lose synced data.
@@ -107,39 +107,39 @@ pub(crate) struct Region {
     /// Its latest error message.
     pub(crate) last_error: String,
     /// True if a member has reported the region's removal. The directory persists this.
-    pub(crate) is_told_of_its_removal: bool,
+    pub(crate) knows_removal: bool,
 }
 
 #[derive(Debug)]
-struct Witness {
+struct CommitObserver {
     region: RegionIndex,
     events: Events,
 }
 
-impl Observer for Witness {
+impl Observer for CommitObserver {
     fn applied(&self, _: tombolo_actors::Applied) {}
 
     fn committed(&self, payload: &[u8]) {
-        self.events.push(Happened::Committed(self.region, payload.to_vec()));
+        self.events.push(ObservedEvent::Committed(self.region, payload.to_vec()));
     }
 }
 
-impl Region {
+impl SimulatedRegion {
     pub(crate) fn new(index: RegionIndex, name: RegionId, hardware: Hardware, seed: u64) -> Self {
         Self {
             index,
             name,
             disk: SimulatedDisk::new(seed),
             hardware: Rc::new(hardware),
-            life: 0,
-            running: Running::Nothing,
+            generation: 0,
+            running: ProcessState::Down,
             disk_is_bad: false,
             disk_has_lied: false,
             disk_is_excused: false,
             disk_may_be_damaged: false,
-            protocols: Protocols::SPOKEN,
+            protocols: Protocols::SUPPORTED,
             last_error: String::new(),
-            is_told_of_its_removal: false,
+            knows_removal: false,
         }
     }
 
@@ -147,61 +147,69 @@ impl Region {
         Arc::new(self.disk.for_this_process())
     }
 
-    pub(crate) fn process(&self) -> Process {
-        Process { region: self.index, life: self.life }
+    pub(crate) fn process(&self) -> ProcessId {
+        ProcessId { region: self.index, generation: self.generation }
     }
 
     /// Starts a process on the directory.
-    pub(crate) fn start(&mut self, around: &mut Around, with: &Surroundings) {
-        let mutant = around.plan.mutant;
+    pub(crate) fn start(&mut self, env: &mut WorldEnv, handles: &WorldHandles) {
+        let mutant = env.plan.mutant;
         if mutant == Some(Mutant::DroppedSync) {
-            self.disk.inject(Fault::Lie(Lie::SyncData));
+            self.disk.inject(DiskFault::Lie(Lie::SyncData));
         }
-        with.wire.begins(self.index, self.protocols);
-        let (process, seed) = (self.process(), around.random.next_u64());
-        let on = (&self.hardware, &with.wire);
-        let machine = Machine::new(process, on, &with.tasks, &around.plan, seed);
-        let (disk, settings) = (self.disk(), settings(around, self.name));
-        let (events, passed_on) = (with.events.clone(), with.passed_on.clone());
+        handles.wire.on_process_start(self.index, self.protocols);
+        let (process, seed) = (self.process(), env.random.next_u64());
+        let on = (&self.hardware, &handles.wire);
+        let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
+        let (disk, settings) = (self.disk(), settings(env, self.name));
+        let (events, forwards) = (handles.events.clone(), handles.forwards.clone());
         machine.run(async move {
             let region = match tombolo_actors::Region::start_on(disk, settings).await {
                 Ok(region) => region,
-                Err(error) => return events.push(Happened::Started(process, Err(error))),
+                Err(error) => return events.push(ObservedEvent::Started(process, Err(error))),
             };
             // Register before the region's threads run, so that no commit is missed.
-            let witness = Arc::new(Witness { region: process.region, events: events.clone() });
-            let observer: Arc<dyn Observer> = Arc::<Witness>::clone(&witness);
-            region.observed_by(&observer);
-            let api = Api::new((region.clone(), process.region), events.clone(), passed_on, mutant);
-            let opened = Opened { region: region.clone(), api, _witness: witness };
-            events.push(Happened::Started(process, Ok(opened)));
+            let commit_observer =
+                Arc::new(CommitObserver { region: process.region, events: events.clone() });
+            let observer: Arc<dyn Observer> = Arc::<CommitObserver>::clone(&commit_observer);
+            region.set_observer(&observer);
+            let api = SimulatedApi::new(
+                (region.clone(), process.region),
+                events.clone(),
+                forwards,
+                mutant,
+            );
+            let opened = OpenedRegion { region: region.clone(), api, _observer: commit_observer };
+            events.push(ObservedEvent::Started(process, Ok(opened)));
             region.failed().await;
-            events.push(Happened::Failed(process));
+            events.push(ObservedEvent::Failed(process));
         });
-        self.running = Running::Starting(machine);
+        self.running = ProcessState::Starting(machine);
     }
 
     /// Begins a clean shutdown. Returns false if the region is not open.
     pub(crate) fn stop(&mut self, events: &Events) -> bool {
-        let running = core::mem::replace(&mut self.running, Running::Nothing);
-        let Running::Open(machine, opened) = running else {
+        let running = core::mem::replace(&mut self.running, ProcessState::Down);
+        let ProcessState::Open(machine, opened) = running else {
             self.running = running;
             return false;
         };
         let (process, events, region) = (self.process(), events.clone(), opened.region.clone());
-        machine.stops();
+        machine.begin_shutdown();
         machine.run(async move {
             region.stop().await;
-            events.push(Happened::Stopped(process));
+            events.push(ObservedEvent::Stopped(process));
         });
-        self.running = Running::Stopping(machine, opened);
+        self.running = ProcessState::Stopping(machine, opened);
         true
     }
 
     /// Returns the region if it is open or stopping.
     pub(crate) fn handle(&self) -> Option<&tombolo_actors::Region> {
         match &self.running {
-            Running::Open(_, opened) | Running::Stopping(_, opened) => Some(&opened.region),
+            ProcessState::Open(_, opened) | ProcessState::Stopping(_, opened) => {
+                Some(&opened.region)
+            }
             _ => None,
         }
     }
@@ -209,7 +217,7 @@ impl Region {
     /// Returns the region if it is open.
     pub(crate) fn open(&self) -> Option<&tombolo_actors::Region> {
         match &self.running {
-            Running::Open(_, opened) => Some(&opened.region),
+            ProcessState::Open(_, opened) => Some(&opened.region),
             _ => None,
         }
     }
@@ -225,7 +233,7 @@ impl Region {
     }
 
     /// Returns true if the region is open and not in a state transfer.
-    pub(crate) fn answers(&self) -> bool {
+    pub(crate) fn is_serving(&self) -> bool {
         self.open().is_some_and(|region| !region.is_catching_up())
     }
 
@@ -236,7 +244,7 @@ impl Region {
 
     /// Returns the status of the links by this machine's clock. Empty unless the region is open.
     fn links(&self) -> Vec<LinkStatus> {
-        let Running::Open(machine, opened) = &self.running else { return Vec::new() };
+        let ProcessState::Open(machine, opened) = &self.running else { return Vec::new() };
         let _entered = enter(Rc::<Machine>::clone(machine));
         opened.region.links()
     }
@@ -253,7 +261,7 @@ impl Region {
     }
 
     /// Returns true if the link with `peer` is up or lagging.
-    pub(crate) fn hears(&self, peer: RegionId) -> bool {
+    pub(crate) fn is_linked_to(&self, peer: RegionId) -> bool {
         let is_up = |link: &LinkStatus| {
             link.peer == peer && matches!(link.state, LinkState::Up | LinkState::Lagging)
         };
@@ -266,7 +274,7 @@ impl Region {
     }
 
     /// Describes the region's status for a failure report.
-    pub(crate) fn tell(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let Some(open) = self.open() else { return format!("{} does not run", self.name) };
         let links = self.links();
         let links = links.iter().map(|link| {

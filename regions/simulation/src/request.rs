@@ -1,15 +1,15 @@
 //! Simulated clients and regions exchange these requests and replies.
 
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
-use tombolo_datatypes::{Operation, Verdict};
-use tombolo_replication::idempotency::NamedRequest;
-use tombolo_replication::leader::{Condition, Refusal, TableCommand};
+use tombolo_datatypes::{Operation, SettleAction};
+use tombolo_replication::idempotency::IdempotentRequest;
+use tombolo_replication::leader::{Condition, TableCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Consistency, Key, MemberCommand, Takeover};
 
 /// A command that is sequenced for the whole cluster.
 #[derive(Clone, Debug)]
-pub(crate) enum Order {
+pub(crate) enum ClusterCommand {
     /// Defines, changes or drops a table.
     Table(TableCommand),
     /// Moves the home of a table.
@@ -28,12 +28,12 @@ pub(crate) struct Request {
     pub(crate) consistency: Consistency,
     pub(crate) wait_ms: u64,
     pub(crate) hop: Hop,
-    pub(crate) what: What,
+    pub(crate) kind: ClientOperation,
 }
 
 /// The operation that a request carries.
 #[derive(Clone, Debug)]
-pub(crate) enum What {
+pub(crate) enum ClientOperation {
     /// Reads an item.
     Read { table: &'static str, key: Key },
     /// Writes an item.
@@ -42,19 +42,19 @@ pub(crate) enum What {
         key: Key,
         operation: Operation,
         condition: Option<Condition>,
-        named: Option<NamedRequest>,
+        named: Option<IdempotentRequest>,
         /// True if the condition must hold for the whole cluster.
         is_global: bool,
     },
     /// Settles an item's first open conflict, or undoes its first settled one, if any.
-    Settle { table: &'static str, key: Key, verdict: Verdict },
+    Settle { table: &'static str, key: Key, verdict: SettleAction },
     /// Runs a cluster command.
-    Order(Order),
+    ClusterCommand(ClusterCommand),
 }
 
 /// A region's reply.
 #[derive(Clone, Debug)]
-pub(crate) enum Reply {
+pub(crate) enum SimulatedReply {
     /// The item's value, or none.
     Read {
         /// The item's version.
@@ -73,7 +73,7 @@ pub(crate) enum Reply {
     /// The command was sequenced, but not all regions have confirmed it.
     Pending,
     /// The request was refused and never takes effect.
-    Refused(Refusal),
+    Refused(WriteRefusal),
     /// There is nothing to settle.
     NothingToSettle,
     /// This region and all reachable peers are behind the session.

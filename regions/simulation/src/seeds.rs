@@ -11,7 +11,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_line_that_is_no_remark_is_a_seed_and_they_ascend() {
+    fn all_seeds_parse_and_ascend() {
         let lines = include_str!("../seeds.txt").lines().filter(|line| !line.starts_with('#'));
         let seeds = known_seeds();
         assert_eq!(seeds.len(), lines.count());

@@ -22,23 +22,23 @@ use tombolo_causality::{RegionId, Session};
 use tombolo_replication::Consistency;
 use tombolo_replication::read_router::Hop;
 
-use self::client::Client;
+use self::client::TimelineClient;
 use self::operator::Operator;
-use self::table::Table;
+use self::table::WorkloadTable;
 use crate::Random;
 use crate::coverage::PathKind;
-use crate::events::{Events, Happened};
+use crate::events::{Events, ObservedEvent};
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
-use crate::plan::Plan;
-use crate::request::{Reply, Request, What};
-use crate::timeline::Timeline;
+use crate::plan::WorldPlan;
+use crate::request::{ClientOperation, Request, SimulatedReply};
+use crate::timeline::KeyTimeline;
 use crate::wire::Wire;
 
 /// The client id of all requests in this workload.
 pub(crate) const CLIENT: usize = usize::MAX - 1;
 /// A client waits longer than any timeout of a region.
-const ANSWER_WAIT: Duration = Duration::from_secs(12);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(12);
 /// The pause before a request is sent again.
 const RETRY: Duration = Duration::from_millis(500);
 /// The time after healing by which every table must serve. Stopped processes take up to 20 s of it.
@@ -60,35 +60,40 @@ pub enum Weakening {
 }
 
 /// The state that the workload's clients and operator share.
-pub(crate) struct Workload {
-    plan: Plan,
+pub(crate) struct StrategiesWorkload {
+    plan: WorldPlan,
     names: Vec<RegionId>,
     wire: Rc<Wire>,
     events: Events,
     /// The source of request numbers and of values.
     numbers: Cell<u64>,
-    timelines: RefCell<BTreeMap<(Table, u64), Timeline>>,
+    timelines: RefCell<BTreeMap<(WorkloadTable, u64), KeyTimeline>>,
 }
 
-impl Workload {
-    pub(crate) fn new(plan: Plan, names: Vec<RegionId>, wire: Rc<Wire>, events: Events) -> Self {
+impl StrategiesWorkload {
+    pub(crate) fn new(
+        plan: WorldPlan,
+        names: Vec<RegionId>,
+        wire: Rc<Wire>,
+        events: Events,
+    ) -> Self {
         Self { plan, names, wire, events, numbers: Cell::new(0), timelines: RefCell::default() }
     }
 
     /// Runs to the end and reports the verdict to the world.
     pub(crate) async fn run(self) {
-        self.events.push(Happened::Judged(self.judge().await));
+        self.events.push(ObservedEvent::WorkloadEnded(self.run_and_check().await));
     }
 
-    async fn judge(&self) -> Result<(), Violation> {
+    async fn run_and_check(&self) -> Result<(), Violation> {
         let mut random = Random::new(self.plan.seed ^ 0x57a7_e61e);
-        let tables = Table::choose(&self.plan, &mut random);
+        let tables = WorkloadTable::choose(&self.plan, &mut random);
         let mut operator = Operator::new(self, random.next_u64());
         for table in &tables {
             operator.define(*table).await?;
         }
         let count = self.plan.regions * self.plan.clients_per_region;
-        let client = |nth| Client::new(self, nth % self.plan.regions, random.next_u64());
+        let client = |nth| TimelineClient::new(self, nth % self.plan.regions, random.next_u64());
         let mut clients: Vec<_> = (0..count).map(client).collect();
         let work = join_all(clients.iter_mut().map(|client| client.work(&tables)));
         join(work, operator.work(&tables)).await;
@@ -108,30 +113,38 @@ impl Workload {
         self.numbers.replace(self.numbers.get() + 1)
     }
 
-    fn went(&self, path: PathKind) {
-        self.events.push(Happened::Went(0, path));
+    fn record_path(&self, path: PathKind) {
+        self.events.push(ObservedEvent::PathTaken(0, path));
     }
 
-    async fn ask(
+    async fn send(
         &self,
         region: RegionIndex,
         session: Session,
         consistency: Consistency,
-        what: What,
-    ) -> Reply {
+        kind: ClientOperation,
+    ) -> SimulatedReply {
         let (number, hop) = (self.next_number(), Hop::First);
         let request =
-            Request { client: CLIENT, number, session, consistency, wait_ms: 1_000, hop, what };
+            Request { client: CLIENT, number, session, consistency, wait_ms: 1_000, hop, kind };
         let (sender, reply) = oneshot::channel();
-        self.events.push(Happened::Asked(region, Box::new(request), sender));
-        timeout(ANSWER_WAIT, reply).await.ok().and_then(Result::ok).unwrap_or(Reply::Unknown)
+        self.events.push(ObservedEvent::WorkloadRequest(region, Box::new(request), sender));
+        timeout(REPLY_TIMEOUT, reply)
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or(SimulatedReply::Unknown)
     }
 
     /// Pauses before another attempt, unless `table` should have served long ago.
-    async fn be_patient(&self, table: Table, region: RegionIndex) -> Result<(), Violation> {
+    async fn wait_to_retry(
+        &self,
+        table: WorkloadTable,
+        region: RegionIndex,
+    ) -> Result<(), Violation> {
         if self.wire.now_us() > (self.plan.run_ms + RECOVERY_MS_MAX) * 1_000 {
             let detail = format!("{} does not serve in {}", table.name(), self.names[region]);
-            return Err(Invariant::Available.broken(detail));
+            return Err(Invariant::Available.violated(detail));
         }
         sleep(RETRY).await;
         Ok(())

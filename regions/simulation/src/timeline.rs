@@ -10,7 +10,7 @@ pub type Value = Option<u64>;
 
 /// The meaning of a call. Requests that were refused without a look at the key are left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum KeyAction {
     /// A read returned this value.
     Read(Value),
     /// A put or a delete.
@@ -23,7 +23,7 @@ pub enum Action {
     Increment,
 }
 
-impl Action {
+impl KeyAction {
     fn written(self) -> Option<Value> {
         match self {
             Self::Write(value) | Self::Swap(_, value) => Some(value),
@@ -36,7 +36,7 @@ impl Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call {
     /// Its meaning.
-    pub action: Action,
+    pub action: KeyAction,
     /// The time at which it was sent.
     pub began_us: u64,
     /// The time of its answer. A write without one may take effect at any later time, or never.
@@ -62,9 +62,9 @@ pub enum Anomaly {
 
 /// The calls on one key, which is absent at first.
 #[derive(Clone, Debug, Default)]
-pub struct Timeline(pub Vec<Call>);
+pub struct KeyTimeline(pub Vec<Call>);
 
-impl Timeline {
+impl KeyTimeline {
     /// Checks that one order of all calls respects real time and explains every answer.
     pub fn check_linearizable(&self) -> Result<(), Anomaly> {
         linearizability::check(&self.0, linearizability::STATES_MAX)
@@ -74,22 +74,22 @@ impl Timeline {
     pub fn check_regular(&self) -> Result<(), Anomaly> {
         let writes = || self.0.iter().filter(|call| call.action.written().is_some());
         self.check_each(|read| {
-            let Action::Read(value) = read.action else { return true };
+            let KeyAction::Read(value) = read.action else { return true };
             let before = || writes().filter(|write| write.precedes(read));
-            let may_stand = |write: &Call| {
+            let may_win = |write: &Call| {
                 write.action.written() == Some(value)
                     && !read.precedes(write)
                     && !before().any(|later| write.precedes(later))
             };
-            writes().any(may_stand) || value.is_none() && before().next().is_none()
+            writes().any(may_win) || value.is_none() && before().next().is_none()
         })
     }
 
     /// Checks that a read counts all increments acknowledged before it, and none sent after it.
     pub fn check_counted(&self) -> Result<(), Anomaly> {
-        let increments = || self.0.iter().filter(|call| call.action == Action::Increment);
+        let increments = || self.0.iter().filter(|call| call.action == KeyAction::Increment);
         self.check_each(|read| {
-            let Action::Read(value) = read.action else { return true };
+            let KeyAction::Read(value) = read.action else { return true };
             let min = increments().filter(|call| call.precedes(read)).count() as u64;
             let max = increments().filter(|call| !read.precedes(call)).count() as u64;
             (min..=max).contains(&value.unwrap_or(0))
@@ -101,9 +101,9 @@ impl Timeline {
         let claims = || self.0.iter().filter(|call| call.action.written().is_some());
         let granted = || claims().filter(|claim| claim.ended_us.is_some());
         self.check_each(|call| match call.action {
-            Action::Read(value) => granted()
+            KeyAction::Read(value) => granted()
                 .all(|claim| !claim.precedes(call) || claim.action.written() == Some(value)),
-            Action::Mismatch(_) => claims().any(|claim| !call.precedes(claim)),
+            KeyAction::Mismatch(_) => claims().any(|claim| !call.precedes(claim)),
             action => call.ended_us.is_none() || granted().all(|claim| claim.action == action),
         })
     }

@@ -12,15 +12,15 @@ use tombolo_protocol::{
 };
 
 /// The protocols of the older version.
-pub(crate) const OLDER: Protocols = Protocols::SPOKEN;
+pub(crate) const OLDER: Protocols = Protocols::SUPPORTED;
 /// The protocols of the newer version during the upgrade and, below, after it.
 pub(crate) const BOTH: Protocols = Protocols { min: 1, max: NEWER };
 pub(crate) const NEWER_ONLY: Protocols = Protocols { min: NEWER, max: NEWER };
 
-const NEWER: u8 = Protocols::SPOKEN.max + 1;
+const NEWER: u8 = Protocols::SUPPORTED.max + 1;
 
 /// The offset added to frame kinds that only the newer version knows.
-const KIND_RAISED_BY: u8 = 100;
+const NEWER_KIND_OFFSET: u8 = 100;
 
 /// The byte offsets of a frame's version and kind.
 const VERSION: usize = FRAME_HEADER_BYTES;
@@ -30,7 +30,7 @@ const KIND: usize = VERSION + 1;
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 10;
 
 /// Returns true if the frame carries an agreement packet.
-pub(crate) fn is_of_agreement(frame: &[u8]) -> bool {
+pub(crate) fn is_agreement_frame(frame: &[u8]) -> bool {
     frame.get(KIND) == Some(&50)
 }
 
@@ -42,7 +42,7 @@ fn decode(bytes: &[u8]) -> Option<Frame> {
 }
 
 /// Translates an outgoing frame for a process that supports `protocols`, on a connection that uses `agreed`.
-pub(crate) fn sent(
+pub(crate) fn translate_outgoing(
     frame: &[u8],
     (protocols, agreed): (Protocols, u8),
     of_newer_kind: &BTreeSet<Dot>,
@@ -51,7 +51,7 @@ pub(crate) fn sent(
     if protocols == OLDER {
         return unchanged();
     }
-    let greeting = match decode(frame) {
+    let handshake = match decode(frame) {
         Some(Frame::Hello(hello)) => {
             let Protocols { min, max } = protocols;
             Frame::Hello(Hello { protocol_min: min, protocol_max: max, ..hello })
@@ -67,7 +67,7 @@ pub(crate) fn sent(
         }
         _ => return marked(unchanged(), agreed, false),
     };
-    encode_frame(&greeting).unwrap_or_else(|_| unchanged())
+    encode_frame(&handshake).unwrap_or_else(|_| unchanged())
 }
 
 fn marked(mut frame: Vec<u8>, agreed: u8, has_newer: bool) -> Vec<u8> {
@@ -75,7 +75,7 @@ fn marked(mut frame: Vec<u8>, agreed: u8, has_newer: bool) -> Vec<u8> {
         frame[VERSION] = NEWER;
     }
     if has_newer {
-        frame[KIND] += KIND_RAISED_BY;
+        frame[KIND] += NEWER_KIND_OFFSET;
     }
     if agreed == NEWER || has_newer {
         seal(&mut frame);
@@ -85,17 +85,20 @@ fn marked(mut frame: Vec<u8>, agreed: u8, has_newer: bool) -> Vec<u8> {
 
 /// Translates an incoming frame for a process that supports `protocols`. For a hello, also returns the
 /// negotiated version.
-pub(crate) fn received(mut frame: Vec<u8>, protocols: Protocols) -> (Vec<u8>, Option<u8>) {
-    if protocols == OLDER || frame.len() <= KIND || !is_whole(&frame) {
+pub(crate) fn translate_incoming(
+    mut frame: Vec<u8>,
+    protocols: Protocols,
+) -> (Vec<u8>, Option<u8>) {
+    if protocols == OLDER || frame.len() <= KIND || !has_valid_checksum(&frame) {
         return (frame, None);
     }
     let (is_newer, has_newer) = (frame[VERSION] == NEWER, has_newer_content(&frame));
     if is_newer || has_newer {
         frame[VERSION] = 1;
-        frame[KIND] -= if has_newer { KIND_RAISED_BY } else { 0 };
+        frame[KIND] -= if has_newer { NEWER_KIND_OFFSET } else { 0 };
         seal(&mut frame);
     }
-    let (greeting, agreed) = match decode(&frame) {
+    let (handshake, agreed) = match decode(&frame) {
         Some(Frame::Hello(hello)) => {
             let theirs = Protocols { min: hello.protocol_min, max: hello.protocol_max };
             let agreed = protocols.common(theirs);
@@ -113,7 +116,7 @@ pub(crate) fn received(mut frame: Vec<u8>, protocols: Protocols) -> (Vec<u8>, Op
         }
         _ => return (frame, None),
     };
-    (encode_frame(&greeting).unwrap_or(frame), agreed)
+    (encode_frame(&handshake).unwrap_or(frame), agreed)
 }
 
 /// Returns true if a region can decode the frame.
@@ -123,10 +126,10 @@ pub(crate) fn is_known(frame: &[u8]) -> bool {
 
 /// Returns true if only the newer version knows the frame's kind.
 fn has_newer_content(frame: &[u8]) -> bool {
-    (KIND_RAISED_BY..2 * KIND_RAISED_BY).contains(&frame[KIND])
+    (NEWER_KIND_OFFSET..2 * NEWER_KIND_OFFSET).contains(&frame[KIND])
 }
 
-fn is_whole(frame: &[u8]) -> bool {
+fn has_valid_checksum(frame: &[u8]) -> bool {
     frame[4..FRAME_HEADER_BYTES] == crc32c::crc32c(&frame[VERSION..]).to_le_bytes()
 }
 

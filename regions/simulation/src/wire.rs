@@ -22,31 +22,31 @@ use tombolo_actors::host::{Connection, Task};
 use tombolo_causality::{Dot, RegionId};
 use tombolo_protocol::Protocols;
 
-use self::halves::End;
+use self::halves::ReceiveBuffer;
 use crate::Random;
 use crate::coverage::Coverage;
 use crate::mutant::Mutant;
-use crate::network::{Arrival, ConnectionId, Delivery, Network, RegionIndex, place};
-use crate::queue::Queue;
+use crate::network::{ConnectionId, Delivery, Network, NetworkEvent, RegionIndex, site_of};
+use crate::queue::EventQueue;
 use crate::trace::Trace;
 use crate::versions;
 
 /// The interval at which a dial checks whether a cut has ended.
-const CONNECT_AGAIN: Duration = Duration::from_millis(100);
+const CONNECT_RETRY: Duration = Duration::from_millis(100);
 
 /// The transport between all regions of a world.
 #[derive(Debug)]
 pub(crate) struct Wire {
     began: Instant,
-    state: RefCell<State>,
+    state: RefCell<WireState>,
     /// Signals a new earliest delivery.
-    planned: Notify,
+    scheduled: Notify,
     mutant: Option<Mutant>,
 }
 
 /// The state that all connections share.
 #[derive(Debug)]
-pub(crate) struct State {
+pub(crate) struct WireState {
     pub(crate) network: Network,
     pub(crate) names: Vec<RegionId>,
     /// The protocols of each region's present process.
@@ -56,11 +56,11 @@ pub(crate) struct State {
     pub(crate) coverage: Coverage,
     pub(crate) trace: Trace,
     random: Random,
-    under_way: Queue<Delivery>,
-    ends: BTreeMap<(ConnectionId, RegionIndex), Rc<End>>,
+    in_flight: EventQueue<Delivery>,
+    ends: BTreeMap<(ConnectionId, RegionIndex), Rc<ReceiveBuffer>>,
     listening: BTreeMap<RegionIndex, mpsc::UnboundedSender<(Connection, SocketAddr)>>,
     /// Regions whose machine has no power.
-    dark: BTreeSet<RegionIndex>,
+    powered_off: BTreeSet<RegionIndex>,
 }
 
 impl Wire {
@@ -70,21 +70,21 @@ impl Wire {
         seed: u64,
         mutant: Option<Mutant>,
     ) -> Self {
-        let state = State {
+        let state = WireState {
             network,
-            protocols: vec![Protocols::SPOKEN; names.len()],
+            protocols: vec![Protocols::SUPPORTED; names.len()],
             names,
             of_newer_kind: BTreeSet::new(),
             coverage: Coverage::default(),
             trace: Trace::default(),
             random: Random::new(seed),
-            under_way: Queue::new(),
+            in_flight: EventQueue::new(),
             ends: BTreeMap::new(),
             listening: BTreeMap::new(),
-            dark: BTreeSet::new(),
+            powered_off: BTreeSet::new(),
         };
         let (began, state) = (Instant::now(), RefCell::new(state));
-        Self { began, state, planned: Notify::new(), mutant }
+        Self { began, state, scheduled: Notify::new(), mutant }
     }
 
     /// Returns the time since the world began, in µs.
@@ -98,18 +98,18 @@ impl Wire {
     }
 
     /// Runs `work` on the shared state. No region code runs meanwhile.
-    pub(crate) fn with<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
+    pub(crate) fn with<T>(&self, work: impl FnOnce(&mut WireState) -> T) -> T {
         work(&mut self.state.borrow_mut())
     }
 
     /// Delivers frames until the world ends.
-    pub(crate) async fn carry(self: Rc<Self>) {
+    pub(crate) async fn run(self: Rc<Self>) {
         loop {
             let now_us = self.now_us();
-            while let Some((_, delivery)) = self.with(|state| state.under_way.due(now_us)) {
+            while let Some((_, delivery)) = self.with(|state| state.in_flight.pop_due(now_us)) {
                 self.deliver(delivery);
             }
-            let next_us = self.with(|state| state.under_way.next_at());
+            let next_us = self.with(|state| state.in_flight.next_at());
             let next = async {
                 match next_us {
                     Some(next_us) => sleep_until(self.at(next_us)).await,
@@ -118,89 +118,93 @@ impl Wire {
             };
             tokio::select! {
                 biased;
-                () = self.planned.notified() => {}
+                () = self.scheduled.notified() => {}
                 () = next => {}
             }
         }
     }
 
-    pub(crate) fn plan(&self, deliveries: impl IntoIterator<Item = (u64, Delivery)>) {
+    pub(crate) fn schedule(&self, deliveries: impl IntoIterator<Item = (u64, Delivery)>) {
         let is_earlier = self.with(|state| {
-            let before = state.under_way.next_at();
+            let before = state.in_flight.next_at();
             for (at_us, delivery) in deliveries {
-                state.under_way.plan(at_us, delivery);
+                state.in_flight.schedule(at_us, delivery);
             }
-            state.under_way.next_at() != before
+            state.in_flight.next_at() != before
         });
         if is_earlier {
-            self.planned.notify_one();
+            self.scheduled.notify_one();
         }
     }
 
     fn deliver(&self, delivery: Delivery) {
         let Delivery { connection, to, arrival } = delivery;
         let (end, protocols) = self.with(|state| {
-            (state.ends.get(&(connection, to)).cloned(), state.protocols.get(place(to)).copied())
+            (state.ends.get(&(connection, to)).cloned(), state.protocols.get(site_of(to)).copied())
         });
         let Some(end) = end else {
             // The kernel resets the connection of an ended process, unless it has no power.
-            if matches!(arrival, Arrival::Frame(_)) && !self.with(|s| s.dark.contains(&to)) {
+            if matches!(arrival, NetworkEvent::Frame(_))
+                && !self.with(|s| s.powered_off.contains(&to))
+            {
                 self.close(connection, to);
             }
             return;
         };
         match arrival {
-            Arrival::Frame(frame) => {
-                let protocols = protocols.unwrap_or(Protocols::SPOKEN);
-                let (frame, agreed) = versions::received(frame, protocols);
+            NetworkEvent::Frame(frame) => {
+                let protocols = protocols.unwrap_or(Protocols::SUPPORTED);
+                let (frame, agreed) = versions::translate_incoming(frame, protocols);
                 if self.mutant == Some(Mutant::UnknownPassedOver) && !versions::is_known(&frame) {
                     return;
                 }
                 if let Some(agreed) = agreed {
-                    self.with(|state| state.network.speak(connection, agreed));
+                    self.with(|state| state.network.set_protocol(connection, agreed));
                 }
-                end.receives(frame);
+                end.push(frame);
             }
-            Arrival::Closed => end.closes(),
+            NetworkEvent::Closed => end.close(),
         }
     }
 
-    fn say(&self, connection: ConnectionId, from: RegionIndex, frame: &[u8]) {
+    fn send(&self, connection: ConnectionId, from: RegionIndex, frame: &[u8]) {
         let now_us = self.now_us();
         let deliveries = self.with(|state| {
             let agreed = state.network.protocol(connection);
-            let protocols = state.protocols[place(from)];
-            let frame = versions::sent(frame, (protocols, agreed), &state.of_newer_kind);
+            let protocols = state.protocols[site_of(from)];
+            let frame =
+                versions::translate_outgoing(frame, (protocols, agreed), &state.of_newer_kind);
             state.trace.word(now_us);
             state.trace.word(from as u64);
             state.trace.bytes(&frame);
-            let State { network, random, coverage, .. } = state;
+            let WireState { network, random, coverage, .. } = state;
             network.send(now_us, connection, from, frame, random, coverage)
         });
-        self.plan(deliveries);
+        self.schedule(deliveries);
     }
 
     /// Notifies the other end that this one is closed.
     fn close(&self, connection: ConnectionId, by: RegionIndex) {
         let now_us = self.now_us();
-        let told = self
-            .with(|State { network, random, .. }| network.close(now_us, connection, by, random));
-        self.plan(told);
+        let notice = self.with(|WireState { network, random, .. }| {
+            network.close(now_us, connection, by, random)
+        });
+        self.schedule(notice);
     }
 
     /// Removes an endpoint and its received data.
-    fn forget(&self, connection: ConnectionId, of: RegionIndex) {
+    fn remove_endpoint(&self, connection: ConnectionId, of: RegionIndex) {
         self.with(|state| {
             state.ends.remove(&(connection, of));
             let other = state.network.other_end(connection, of);
             if other.is_none_or(|other| !state.ends.contains_key(&(connection, other))) {
-                state.network.forget(connection);
+                state.network.remove(connection);
             }
         });
     }
 
     fn open(self: &Rc<Self>, connection: ConnectionId, region: RegionIndex) -> Connection {
-        let end = Rc::new(End::default());
+        let end = Rc::new(ReceiveBuffer::default());
         self.with(|state| state.ends.insert((connection, region), Rc::clone(&end)));
         halves::split(self, &end, (connection, region))
     }
@@ -215,16 +219,16 @@ impl Wire {
         let to = self.with(|state| state.names.iter().position(|other| other.as_str() == name));
         Box::pin(async move {
             let to = to.ok_or(io::ErrorKind::NotFound)?;
-            let is_cut = |state: &mut State| {
+            let is_cut = |state: &mut WireState| {
                 state.network.is_cut(from, to) || state.network.is_cut(to, from)
             };
             while wire.with(is_cut) {
-                sleep(CONNECT_AGAIN).await;
+                sleep(CONNECT_RETRY).await;
             }
-            let there_and_back = wire
+            let round_trip_us = wire
                 .with(|state| state.network.delay_us(from, to) + state.network.delay_us(to, from));
-            sleep(Duration::from_micros(there_and_back)).await;
-            if wire.with(|state| state.dark.contains(&to)) {
+            sleep(Duration::from_micros(round_trip_us)).await;
+            if wire.with(|state| state.powered_off.contains(&to)) {
                 core::future::pending::<()>().await;
             }
             let listening = wire.with(|state| state.listening.get(&to).cloned());
@@ -249,42 +253,42 @@ impl Wire {
     }
 
     /// Registers a new process that supports `protocols`.
-    pub(crate) fn begins(&self, region: RegionIndex, protocols: Protocols) {
+    pub(crate) fn on_process_start(&self, region: RegionIndex, protocols: Protocols) {
         self.with(|state| {
-            state.dark.remove(&region);
+            state.powered_off.remove(&region);
             state.protocols[region] = protocols;
         });
     }
 
     /// Unregisters a process that is about to end. `power` is true for a power cut.
-    pub(crate) fn ends(&self, region: RegionIndex, power: bool) {
+    pub(crate) fn on_process_end(&self, region: RegionIndex, power: bool) {
         // Drop the listener last, because it may hold unaccepted connections.
         let listening = self.with(|state| state.listening.remove(&region));
         if power {
             let of_it = self.with(|state| {
-                state.dark.insert(region);
+                state.powered_off.insert(region);
                 state.ends.keys().filter(|(_, of)| *of == region).copied().collect::<Vec<_>>()
             });
             for (connection, of) in of_it {
-                self.forget(connection, of);
+                self.remove_endpoint(connection, of);
             }
         }
         drop(listening);
     }
 
     /// Ends a cut or slowdown in one direction and releases the waiting frames.
-    pub(crate) fn mend(&self, from: RegionIndex, to: RegionIndex) {
+    pub(crate) fn repair(&self, from: RegionIndex, to: RegionIndex) {
         let now_us = self.now_us();
-        let due = self.with(|state| state.network.mend(now_us, from, to));
-        self.plan(due);
+        let due = self.with(|state| state.network.repair(now_us, from, to));
+        self.schedule(due);
     }
 
     /// Resets a random connection. Returns false if there is none.
     pub(crate) fn reset_any(&self) -> bool {
-        let any = self.with(|State { network, random, .. }| network.any(random));
+        let any = self.with(|WireState { network, random, .. }| network.any(random));
         let Some((connection, ends)) = any else { return false };
         for to in ends {
-            self.deliver(Delivery { connection, to, arrival: Arrival::Closed });
+            self.deliver(Delivery { connection, to, arrival: NetworkEvent::Closed });
         }
         true
     }

@@ -69,7 +69,7 @@ fn the_page_of_faults_has_each_of_the_23_bugs_that_others_had() {
 }
 
 #[test]
-fn the_page_of_faults_names_everything_that_the_world_can_do_and_nothing_else() {
+fn the_page_of_faults_lists_exactly_the_simulated_faults() {
     let page = page("FAULTS.md");
     let faults: BTreeSet<_> = FaultKind::ALL.iter().map(|fault| fault.name()).collect();
     let planted = planted();

@@ -11,14 +11,14 @@ use std::sync::Arc;
 
 use tombolo_simulation::{
     Random,
-    disk::{Fault, Lie, SimulatedDisk},
+    disk::{DiskFault, Lie, SimulatedDisk},
 };
 use tombolo_storage::journal::{
-    AppendError, Journal, JournalOptions, JournalReader, Position, ReadError,
+    AppendError, Journal, JournalOptions, JournalPosition, JournalReader, ReadError,
 };
 
 const SEEDS: u64 = 2_000;
-const LIVES: usize = 4;
+const RUNS: usize = 4;
 const SEGMENT_BYTES: u64 = 4096;
 
 /// The expected content of the journal.
@@ -27,7 +27,7 @@ struct Model {
     /// Every payload appended and not known to be lost, from the first ever.
     payloads: Vec<Vec<u8>>,
     /// The position of each payload. Only those of retained payloads are used.
-    positions: Vec<Position>,
+    positions: Vec<JournalPosition>,
     /// The number of payloads that must survive: synced, or returned by a recovery.
     durable: usize,
     /// Payloads of segments before this may be gone.
@@ -57,20 +57,22 @@ impl History {
     }
 
     fn run(mut self) -> Verdict {
-        for _ in 0..LIVES {
-            self.be_honest_or_lie();
+        for _ in 0..RUNS {
+            self.inject_lie();
             let calls_max = if self.random.one_in(4) { 20 } else { 400 };
             let crash_at = 1 + self.random.below(calls_max);
-            self.disk.inject(Fault::CrashAtCall(crash_at));
+            self.disk.inject(DiskFault::CrashAtCall(crash_at));
             match self.open() {
-                Ok((journal, reader)) if self.check(&reader)? => self.live(journal, &reader)?,
+                Ok((journal, reader)) if self.check(&reader)? => {
+                    self.run_process(journal, &reader)?;
+                }
                 Err(error) if !self.disk.has_crashed() => return Err(error),
                 _ => {}
             }
             self.crash();
             while self.random.one_in(2) {
                 let crash_at = 1 + self.random.below(40);
-                self.disk.inject(Fault::CrashAtCall(crash_at));
+                self.disk.inject(DiskFault::CrashAtCall(crash_at));
                 if self.open().is_ok() && self.disk.has_crashed() {
                     return Err("opened on a crashed disk".to_owned());
                 }
@@ -81,9 +83,9 @@ impl History {
         self.check(&reader).map(drop)
     }
 
-    fn be_honest_or_lie(&self) {
+    fn inject_lie(&self) {
         if let Some(lie) = self.lie {
-            self.disk.inject(Fault::Lie(lie));
+            self.disk.inject(DiskFault::Lie(lie));
         }
     }
 
@@ -94,7 +96,7 @@ impl History {
         } else {
             self.disk.power_cut();
         }
-        self.be_honest_or_lie();
+        self.inject_lie();
     }
 
     fn open(&self) -> Result<(Journal, JournalReader), String> {
@@ -109,7 +111,7 @@ impl History {
     }
 
     /// Runs random operations until the crash or a step limit.
-    fn live(&mut self, mut journal: Journal, reader: &JournalReader) -> Verdict {
+    fn run_process(&mut self, mut journal: Journal, reader: &JournalReader) -> Verdict {
         for _ in 0..120 {
             let done = match self.random.below(20) {
                 0..11 => self.append(&mut journal),
@@ -119,7 +121,7 @@ impl History {
                     self.release(&mut journal);
                     Ok(())
                 }
-                _ => self.look(reader).map(|()| Ok(()))?,
+                _ => self.check_readers(reader).map(|()| Ok(()))?,
             };
             match done {
                 Err(_) if self.disk.has_crashed() => return Ok(()),
@@ -127,7 +129,7 @@ impl History {
                 Ok(()) => {}
             }
         }
-        self.look(reader)
+        self.check_readers(reader)
     }
 
     /// Appends a payload. A failed append may still have written it.
@@ -173,7 +175,7 @@ impl History {
     }
 
     /// Checks that readers of the open journal see exactly the durable frames.
-    fn look(&mut self, reader: &JournalReader) -> Verdict {
+    fn check_readers(&mut self, reader: &JournalReader) -> Verdict {
         let (first, payloads) = match read(reader) {
             Ok(read) => read,
             Err(_) if self.disk.has_crashed() => return Ok(()),
@@ -263,7 +265,7 @@ fn assert_seed_holds(seed: u64) {
 }
 
 #[test]
-fn what_was_synced_survives_and_nothing_is_invented() {
+fn synced_frames_survive_and_nothing_is_invented() {
     for seed in 0..SEEDS {
         assert_seed_holds(seed);
     }
@@ -286,7 +288,7 @@ fn a_disk_that_lies_about_syncs_is_found_out() {
 
 /// The reader refuses a saved position that the journal no longer has.
 #[test]
-fn a_position_past_the_end_betrays_lost_data() {
+fn a_position_past_the_end_is_refused() {
     let history = History::new(1, None);
     let (mut journal, reader) = history.open().unwrap();
     let start = journal.append(&[b"unsynced"], Vec::new).unwrap();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tombolo_simulation::{Random, disk::SimulatedDisk};
 use tombolo_storage::{
     disk::Disk,
-    journal::{Journal, JournalOptions, JournalReader, OpenError, Position, ReadError},
+    journal::{Journal, JournalOptions, JournalPosition, JournalReader, OpenError, ReadError},
 };
 
 const PAYLOAD_BYTES: usize = 1000;
@@ -25,7 +25,7 @@ fn open(disk: &SimulatedDisk) -> Result<(Journal, JournalReader), OpenError> {
 }
 
 /// Writes `frames` frames and syncs each. Three fit in a segment.
-fn filled(disk: &SimulatedDisk, frames: usize) -> Vec<Position> {
+fn filled(disk: &SimulatedDisk, frames: usize) -> Vec<JournalPosition> {
     let (mut journal, _) = open(disk).unwrap();
     (0..frames)
         .map(|index| {
@@ -57,8 +57,8 @@ fn a_damaged_frame_before_a_later_one_is_refused_and_left_alone() {
     damage(&disk, 1, positions[0].offset + 500);
     for _ in 0..2 {
         match open(&disk).unwrap_err() {
-            OpenError::FrameDamaged { position, number, witness } => {
-                assert_eq!((position, number, witness), (positions[0], 2, 3));
+            OpenError::FrameDamaged { position, number, later_frame } => {
+                assert_eq!((position, number, later_frame), (positions[0], 2, 3));
             }
             other => panic!("{other}"),
         }
@@ -69,7 +69,7 @@ fn a_damaged_frame_before_a_later_one_is_refused_and_left_alone() {
 }
 
 #[test]
-fn damage_in_an_earlier_segment_is_found_by_whoever_reads_there() {
+fn damage_in_an_earlier_segment_is_found_on_read() {
     let disk = disk();
     let positions = filled(&disk, 4);
     assert_eq!(positions[3].segment, 2);
@@ -93,7 +93,7 @@ fn a_damaged_head_is_refused_in_every_segment_that_has_begun() {
         let error = open(&disk).unwrap_err();
         match segment {
             3 => assert!(
-                matches!(error, OpenError::FrameDamaged { number: 9, witness: 11, .. }),
+                matches!(error, OpenError::FrameDamaged { number: 9, later_frame: 11, .. }),
                 "{error}"
             ),
             _ => assert!(
@@ -113,7 +113,7 @@ fn a_missing_segment_is_refused() {
 }
 
 #[test]
-fn spares_without_segments_betray_a_lost_journal() {
+fn spares_without_segments_indicate_a_lost_journal() {
     let disk = disk();
     assert!(Journal::is_absent(&disk).unwrap());
     filled(&disk, 4);
@@ -170,7 +170,7 @@ fn a_torn_payload_that_imitates_later_frames_is_dropped_as_torn() {
 }
 
 #[test]
-fn no_position_whatever_makes_a_reader_do_more_than_refuse() {
+fn an_invalid_position_never_yields_a_frame() {
     let disk = disk();
     let positions = filled(&disk, 7);
     let (_, reader) = open(&disk).unwrap();
@@ -184,7 +184,7 @@ fn no_position_whatever_makes_a_reader_do_more_than_refuse() {
             1 => random.below(8) * FRAME_BYTES / 2,
             _ => random.below(4200),
         };
-        let position = Position { segment: random.below(5), offset };
+        let position = JournalPosition { segment: random.below(5), offset };
         if let Ok(Some(frame)) = reader.read_at(position) {
             assert!(starts_or_ends.contains(&position), "{position}");
             assert!(positions.contains(&frame.position));

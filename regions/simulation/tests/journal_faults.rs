@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, thread};
 
-use tombolo_simulation::disk::{Call, Fault, SimulatedDisk};
+use tombolo_simulation::disk::{DiskCall, DiskFault, SimulatedDisk};
 use tombolo_storage::{
     disk::Disk,
     journal::{AppendError, Journal, JournalOptions, JournalReader, PAYLOAD_BYTES_MAX, ReadError},
@@ -42,7 +42,11 @@ fn an_append_is_one_write_and_a_sync_one_sync_even_into_a_readied_segment() {
         let before = disk.calls();
         append(&mut journal, &HALF).unwrap();
         let cost = disk.calls().since(&before);
-        assert_eq!((cost.of(Call::Write), cost.of(Call::SyncData)), (1, 1), "append {index}");
+        assert_eq!(
+            (cost.of(DiskCall::Write), cost.of(DiskCall::SyncData)),
+            (1, 1),
+            "append {index}"
+        );
         assert_eq!(cost.total(), 2);
     }
     assert_eq!(reader.end().segment, 3);
@@ -52,7 +56,7 @@ fn an_append_is_one_write_and_a_sync_one_sync_even_into_a_readied_segment() {
 }
 
 #[test]
-fn what_was_appended_last_is_read_without_the_disk() {
+fn the_newest_frames_are_read_from_memory() {
     let disk = SimulatedDisk::new(0);
     let options = JournalOptions { segment_bytes: SEGMENT_BYTES, ..JournalOptions::new(7) };
     let (mut journal, reader) = Journal::open(Arc::new(disk.clone()), &options, Vec::new).unwrap();
@@ -134,7 +138,7 @@ fn released_segments_are_refused_to_readers_and_written_over() {
     for _ in 0..6 {
         append(&mut journal, &HALF).unwrap();
     }
-    assert_eq!(disk.calls().since(&before).of(Call::Create), 0);
+    assert_eq!(disk.calls().since(&before).of(DiskCall::Create), 0);
 }
 
 #[test]
@@ -153,12 +157,12 @@ fn the_segment_being_written_is_never_released() {
 }
 
 #[test]
-fn a_full_disk_refuses_appends_harms_nothing_and_ends_with_room() {
+fn a_full_disk_refuses_appends_until_space_returns() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     append(&mut journal, &HALF).unwrap();
     append(&mut journal, &HALF).unwrap();
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + 100));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + 100));
     for _ in 0..3 {
         let refused = append(&mut journal, &HALF);
         assert!(matches!(refused, Err(AppendError::DiskFull { segment: 2 })), "{refused:?}");
@@ -174,13 +178,13 @@ fn a_full_disk_refuses_appends_harms_nothing_and_ends_with_room() {
 
 /// This models btrfs, ZFS and overlay file systems.
 #[test]
-fn where_overwriting_takes_room_a_full_disk_refuses_a_write_and_harms_nothing() {
+fn a_full_copy_on_write_disk_refuses_a_write_without_damage() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     append(&mut journal, b"before").unwrap();
-    disk.inject(Fault::CopyOnWrite);
+    disk.inject(DiskFault::CopyOnWrite);
     // Only a part of the frame fits.
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + 100));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + 100));
     for _ in 0..3 {
         let refused = append(&mut journal, &HALF);
         assert!(matches!(refused, Err(AppendError::DiskFull { segment: 1 })), "{refused:?}");
@@ -201,8 +205,8 @@ fn a_refused_write_is_no_part_of_the_journal_after_a_crash() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, _) = open(&disk);
     append(&mut journal, b"before").unwrap();
-    disk.inject(Fault::CopyOnWrite);
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + 100));
+    disk.inject(DiskFault::CopyOnWrite);
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + 100));
     append(&mut journal, &HALF).unwrap_err();
     drop(journal);
     disk.power_cut();
@@ -213,12 +217,12 @@ fn a_refused_write_is_no_part_of_the_journal_after_a_crash() {
 }
 
 #[test]
-fn what_is_ready_makes_room_for_a_write_that_is_refused() {
+fn the_prepared_segment_is_freed_for_a_refused_write() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     journal.preparer().prepare().unwrap();
-    disk.inject(Fault::CopyOnWrite);
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes()));
+    disk.inject(DiskFault::CopyOnWrite);
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     append(&mut journal, &HALF).unwrap();
     assert_eq!(payloads(&reader), [HALF]);
     assert_eq!(disk.list("journal").unwrap().len(), 1);
@@ -243,8 +247,8 @@ fn without_file_descriptors_the_next_segment_waits_and_no_spare_is_given_up() {
     for _ in 0..3 {
         append(&mut journal, &HALF).unwrap();
     }
-    let before = (disk.list("journal").unwrap(), disk.calls().of(Call::Create));
-    disk.inject(Fault::OutOfDescriptors);
+    let before = (disk.list("journal").unwrap(), disk.calls().of(DiskCall::Create));
+    disk.inject(DiskFault::OutOfDescriptors);
     for _ in 0..3 {
         let refused = append(&mut journal, &HALF);
         assert!(
@@ -252,16 +256,16 @@ fn without_file_descriptors_the_next_segment_waits_and_no_spare_is_given_up() {
             "{refused:?}"
         );
     }
-    assert_eq!((disk.list("journal").unwrap(), disk.calls().of(Call::Create)), before);
+    assert_eq!((disk.list("journal").unwrap(), disk.calls().of(DiskCall::Create)), before);
     disk.heal();
     append(&mut journal, &HALF).unwrap();
-    assert_eq!(disk.calls().of(Call::Create), before.1);
+    assert_eq!(disk.calls().of(DiskCall::Create), before.1);
     assert_eq!((reader.end().segment, payloads(&reader).len()), (7, 7));
 }
 
 /// The released segments have the wrong size for reuse.
 #[test]
-fn on_a_full_disk_released_segments_make_room_for_the_next() {
+fn released_segments_free_space_on_a_full_disk() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, _) = open(&disk);
     let large = vec![3; 10_000];
@@ -272,19 +276,19 @@ fn on_a_full_disk_released_segments_make_room_for_the_next() {
     journal.release_before(2);
     journal.preparer().prepare().unwrap();
     append(&mut journal, &large).unwrap();
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes()));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     journal.release_before(5);
     append(&mut journal, &HALF).unwrap();
     assert_eq!(journal.end().segment, 6);
 }
 
 #[test]
-fn a_payload_too_large_for_what_is_left_of_the_disk_gives_the_room_back() {
+fn a_payload_that_does_not_fit_leaks_no_space() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     journal.preparer().prepare().unwrap();
     let used = disk.used_bytes();
-    disk.inject(Fault::SpaceBytesMax(used + 3000));
+    disk.inject(DiskFault::SpaceBytesMax(used + 3000));
     let refused = append(&mut journal, &vec![1; 50_000]);
     assert!(matches!(refused, Err(AppendError::DiskFull { segment: 2 })), "{refused:?}");
     assert_eq!(disk.used_bytes(), used);
@@ -299,7 +303,7 @@ fn after_a_failed_sync_every_call_fails_and_readers_see_only_what_was_durable() 
     let disk = SimulatedDisk::new(0);
     let (mut journal, reader) = open(&disk);
     append(&mut journal, b"durable").unwrap();
-    disk.inject(Fault::FailSyncData(1));
+    disk.inject(DiskFault::FailSyncData(1));
     assert!(matches!(append(&mut journal, b"unknown"), Err(AppendError::Failed { .. })));
     let before = disk.calls();
     assert!(matches!(journal.sync(), Err(AppendError::Poisoned)));
@@ -313,7 +317,7 @@ fn after_a_failed_sync_every_call_fails_and_readers_see_only_what_was_durable() 
 fn a_failed_sync_while_the_next_segment_is_readied_poisons_the_journal_too() {
     let disk = SimulatedDisk::new(0);
     let (mut journal, _) = open(&disk);
-    disk.inject(Fault::FailSyncData(1));
+    disk.inject(DiskFault::FailSyncData(1));
     assert!(matches!(journal.preparer().prepare(), Err(AppendError::Failed { .. })));
     assert!(matches!(append(&mut journal, b"late"), Err(AppendError::Poisoned)));
 }

@@ -4,14 +4,14 @@
 #![expect(clippy::print_stdout, reason = "`--no-capture` shows which world found a bug")]
 
 use tombolo_actors::planted::{Bug, plant};
-use tombolo_simulation::{Plan, hunt, run};
+use tombolo_simulation::{WorldPlan, hunt, run};
 
 /// The most worlds allowed for finding a bug.
 const WORLDS: usize = 500;
 
 /// Returns true if the world takes seconds rather than minutes in a debug build.
 fn is_small(seed: u64) -> bool {
-    let plan = Plan::swarm(seed);
+    let plan = WorldPlan::swarm(seed);
     plan.regions <= 4 && plan.run_ms <= 120_000
 }
 
@@ -19,7 +19,7 @@ fn is_small(seed: u64) -> bool {
 /// change, the search continues.
 fn assert_found(bug: Bug, first: u64) {
     let seeds = (first..).filter(|seed| is_small(*seed)).take(WORLDS);
-    let caught = hunt(seeds, Plan::swarm, |plan| {
+    let caught = hunt(seeds, WorldPlan::swarm, |plan| {
         let _planted = plant(bug);
         run(plan)
     });

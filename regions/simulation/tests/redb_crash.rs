@@ -9,9 +9,9 @@ use redb::{
 };
 use tombolo_simulation::{
     Random,
-    disk::{Fault, Lie, SimulatedDisk},
+    disk::{DiskFault, Lie, SimulatedDisk},
 };
-use tombolo_storage::{Gathering, RedbBackend, disk::Disk};
+use tombolo_storage::{RedbBackend, WriteBufferOptions, disk::Disk};
 
 const TABLE: TableDefinition<u64, &[u8]> = TableDefinition::new("items");
 const FILE: &str = "state.redb";
@@ -23,7 +23,8 @@ type Verdict = Result<(), String>;
 fn open(disk: &SimulatedDisk) -> Result<Database, DatabaseError> {
     let file = disk.open(FILE).map_err(|error| DatabaseError::Storage(error.into()))?;
     // The buffer is smaller than a transaction, so some data reaches the file before the commit.
-    let backend = RedbBackend::new(file, Gathering { room_bytes: 1 << 14, has_thread: false });
+    let backend =
+        RedbBackend::new(file, WriteBufferOptions { capacity_bytes: 1 << 14, has_thread: false });
     Database::builder().set_cache_size(1 << 20).create_with_backend(backend.unwrap())
 }
 
@@ -76,9 +77,9 @@ fn run(seed: u64, lie: Option<Lie>) -> Verdict {
     let mut committed = Rows::new();
     for _ in 0..2 {
         if let Some(lie) = lie {
-            disk.inject(Fault::Lie(lie));
+            disk.inject(DiskFault::Lie(lie));
         }
-        disk.inject(Fault::CrashAtCall(1 + random.below(150)));
+        disk.inject(DiskFault::CrashAtCall(1 + random.below(150)));
         let mut attempted = committed.clone();
         if let Ok(database) = open(&disk) {
             for _ in 0..8 {
@@ -92,7 +93,7 @@ fn run(seed: u64, lie: Option<Lie>) -> Verdict {
         }
         disk.power_cut();
         if random.one_in(2) {
-            disk.inject(Fault::CrashAtCall(1 + random.below(40)));
+            disk.inject(DiskFault::CrashAtCall(1 + random.below(40)));
             drop(open(&disk));
             disk.power_cut();
         }
@@ -127,14 +128,14 @@ fn a_disk_that_lies_about_syncs_is_found_out() {
 /// redb writes its magic number last, so it may refuse a file whose creation was interrupted. That file held
 /// no data, so the creator starts again with a new one.
 #[test]
-fn a_beginning_cut_short_may_be_refused_and_a_new_file_never_is() {
+fn a_new_file_recovers_from_an_interrupted_creation() {
     let mut refused = 0;
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);
         let disk = SimulatedDisk::new(random.next_u64());
         disk.create(FILE).unwrap();
         disk.sync_dir("").unwrap();
-        disk.inject(Fault::CrashAtCall(1 + random.below(20)));
+        disk.inject(DiskFault::CrashAtCall(1 + random.below(20)));
         drop(open(&disk));
         disk.power_cut();
         refused += u64::from(open(&disk).is_err());

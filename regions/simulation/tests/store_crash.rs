@@ -15,10 +15,10 @@ use std::{env, panic, sync::Arc};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_simulation::{
     Random,
-    disk::{Fault, Lie, SimulatedDisk},
+    disk::{DiskFault, Lie, SimulatedDisk},
 };
 use tombolo_storage::{
-    Begun, Identity, OverlayOptions, Store, StoreOptions, disk::Disk, journal::JournalOptions,
+    Identity, OpenMode, OverlayOptions, Store, StoreOptions, disk::Disk, journal::JournalOptions,
 };
 
 #[path = "store_crash/check.rs"]
@@ -41,12 +41,12 @@ mod reference;
 mod workload;
 
 use failure::Failure;
-use life::Life;
+use life::StoreProcess;
 use model::Model;
 use peer::Peer;
 
 const SEEDS: u64 = 1_000;
-const LIVES: usize = 4;
+const RUNS: usize = 4;
 
 /// The runs of one seed.
 struct History {
@@ -74,27 +74,27 @@ impl History {
     }
 
     fn run(mut self) -> Result<(), Failure> {
-        for _ in 0..LIVES {
+        for _ in 0..RUNS {
             let calls_max = [60, 200, 600][usize::try_from(self.random.below(3)).unwrap()];
-            self.disk.inject(Fault::CrashAtCall(1 + self.random.below(calls_max)));
-            self.excuse(Self::live)?;
+            self.disk.inject(DiskFault::CrashAtCall(1 + self.random.below(calls_max)));
+            self.tolerate_crash(Self::run_process)?;
             self.crash()?;
             while self.random.one_in(2) {
-                self.disk.inject(Fault::CrashAtCall(1 + self.random.below(80)));
-                self.excuse(|history| history.open().map(drop))?;
+                self.disk.inject(DiskFault::CrashAtCall(1 + self.random.below(80)));
+                self.tolerate_crash(|history| history.open().map(drop))?;
                 self.crash()?;
             }
         }
         let (store, identity) = self.open()?;
         let world = (&mut self.model, &mut self.peer, &mut self.random);
-        let mut life = Life::new(store, identity.replica, world);
-        life.recover()?;
-        let view = life.view();
+        let mut process = StoreProcess::new(store, identity.replica, world);
+        process.recover()?;
+        let view = process.view();
         rebuilt::digests_agree(&view, &self.model)
     }
 
     /// Runs `step` and ignores a refusal if the disk has crashed.
-    fn excuse(
+    fn tolerate_crash(
         &mut self,
         step: impl FnOnce(&mut Self) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
@@ -118,7 +118,7 @@ impl History {
     /// Boots like a region, but does not yet write the identity.
     fn open(&mut self) -> Result<(Store, Identity), Failure> {
         let found = self.identity.read(&self.disk)?;
-        let begun = if found.is_some() { Begun::Before } else { Begun::Now };
+        let begun = if found.is_some() { OpenMode::Existing } else { OpenMode::Create };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let store = Store::open(&disk, begun, &self.options)?;
         if core::mem::take(&mut self.was_stopped) {
@@ -137,27 +137,27 @@ impl History {
     }
 
     /// Runs until the crash or a step limit, and then sometimes stops cleanly.
-    fn live(&mut self) -> Result<(), Failure> {
+    fn run_process(&mut self) -> Result<(), Failure> {
         let (store, identity) = self.open()?;
         let steps = self.random.below(300);
         let gracefully = self.random.one_in(3);
         // Writing the identity takes few calls, so aim some crashes at them.
         let crash_at = self.random.one_in(8).then(|| 1 + self.random.below(8));
         let world = (&mut self.model, &mut self.peer, &mut self.random);
-        let mut life = Life::new(store, identity.replica, world);
-        life.recover()?;
+        let mut process = StoreProcess::new(store, identity.replica, world);
+        process.recover()?;
         if let Some(call) = crash_at {
-            self.disk.inject(Fault::CrashAtCall(call));
+            self.disk.inject(DiskFault::CrashAtCall(call));
         }
         self.identity.write(&identity, &self.disk)?;
         if let Some(lie) = self.lie {
-            self.disk.inject(Fault::Lie(lie));
+            self.disk.inject(DiskFault::Lie(lie));
         }
         for _ in 0..steps {
-            life.step()?;
+            process.step()?;
         }
         if gracefully {
-            life.stop()?;
+            process.stop()?;
             // A lying disk may have lost the clean stop.
             self.was_stopped = self.lie.is_none();
         }
@@ -195,7 +195,7 @@ fn assert_seed_holds(seed: u64) {
 }
 
 #[test]
-fn what_was_acknowledged_survives_whole_and_nothing_is_invented() {
+fn acknowledged_groups_survive_whole_and_nothing_is_invented() {
     for seed in 0..SEEDS {
         assert_seed_holds(seed);
     }
@@ -216,7 +216,7 @@ fn the_identity_is_the_last_one_written_or_the_one_being_written() {
         let disk = SimulatedDisk::new(random.next_u64());
         let mut expected = identity::Expected::default();
         for write in 0..6 {
-            disk.inject(Fault::CrashAtCall(1 + random.below(9)));
+            disk.inject(DiskFault::CrashAtCall(1 + random.below(9)));
             let identity = expected.mint();
             let written = expected.write(&identity, &disk);
             assert!(written.is_ok() || disk.has_crashed(), "seed {seed}, write {write}");

@@ -1,13 +1,13 @@
 //! Worlds with homes, quorums and claims keep their promises, and their checks notice a weaker store.
 
-use tombolo_simulation::{FaultKind, Invariant, Plan, Weakening, run};
+use tombolo_simulation::{FaultKind, Invariant, Weakening, WorldPlan, run};
 
 /// Asserts that the first world which breaks under `weakening` breaks `invariant`.
 fn assert_noticed(weakening: Weakening, faults: &[FaultKind], invariant: Invariant) {
     // Start near a seed that is known to fail.
     let first = if weakening == Weakening::AsyncFailover { 9 } else { 2 };
     let violation = (first..60).find_map(|seed| {
-        let mut plan = Plan::strategies(seed);
+        let mut plan = WorldPlan::strategies(seed);
         (plan.regions, plan.run_ms) = (3, 20_000);
         (plan.weakening, plan.faults) = (Some(weakening), faults.to_vec());
         run(&plan).violation
@@ -17,7 +17,7 @@ fn assert_noticed(weakening: Weakening, faults: &[FaultKind], invariant: Invaria
 
 #[test]
 fn one_seed_gives_one_world_of_strategies() {
-    let mut plan = Plan::strategies(1);
+    let mut plan = WorldPlan::strategies(1);
     (plan.regions, plan.run_ms) = (3, 20_000);
     let (first, second) = (run(&plan), run(&plan));
     assert_eq!(first.violation, None);

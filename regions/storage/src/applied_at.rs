@@ -26,7 +26,7 @@ pub fn write(disk: &dyn Disk, timeline: &Timeline) -> Result<(), StorageError> {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, RegionId, ReplicaId};
-    use tombolo_replication::Mark;
+    use tombolo_replication::TimelineMark;
     use tombolo_replication::clock_skew::Clocks;
 
     use super::*;
@@ -38,7 +38,7 @@ mod tests {
         let disk = RealDisk::open(folder.path()).unwrap();
         assert_eq!(read(&disk).unwrap(), Timeline::default());
         let region = RegionId::new("a").unwrap();
-        let mark = |at_ms, seq| Mark {
+        let mark = |at_ms, seq| TimelineMark {
             clocks: Clocks::new([(region, at_ms)], true),
             applied: [(ReplicaId::new(region, Incarnation(1)), seq)].into_iter().collect(),
         };

@@ -11,43 +11,43 @@
 //! A backup deliberately has no identity. [`restore`] starts a new incarnation, because peers may have seen
 //! later writes of the old one.
 
-mod existing;
 mod manifest;
-mod place;
+mod permissions;
 mod restoring;
+mod target;
 
 use std::io;
 
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_replication::catch_up::RequestPlace;
+use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::{Digester, ItemKey};
 
-pub use self::existing::close_backups_to_others;
-pub use self::manifest::{Manifest, ManifestError};
-pub use self::place::{Place, PlaceError};
+pub use self::manifest::{BackupManifest, ManifestError};
+pub use self::permissions::make_backups_private;
 pub(crate) use self::restoring::is_half_restored;
-pub use self::restoring::{RestoreError, Restoring, restore, restore_disk};
+pub use self::restoring::{RestoreError, RestoreOptions, restore, restore_disk};
+pub use self::target::{BackupTarget, BackupTargetError};
 use crate::disk::Disk;
 use crate::item_bytes::item_bytes;
 use crate::layer::weight;
-use crate::state::{Begun, FILE, Materialized, Row, State};
+use crate::state::{BulkRow, Checkpoint, FILE, OpenMode, StateDatabase};
 use crate::view::ListingLimits;
 use crate::{KeyRange, StorageError, View};
 
 /// The approximate size of one write transaction. Items are never split.
-const PIECE_BYTES: usize = 4 << 20;
+const CHUNK_BYTES: usize = 4 << 20;
 
 /// The page cache size for a state file that is written only once.
 const CACHE_BYTES: usize = 8 << 20;
 
 /// The limits for one batch of idempotency records.
-const ANSWERS: ListingLimits =
-    ListingLimits { items_max: 1_024, bytes_max: PIECE_BYTES, row_bytes_max: usize::MAX };
+const REQUEST_LIMITS: ListingLimits =
+    ListingLimits { items_max: 1_024, bytes_max: CHUNK_BYTES, row_bytes_max: usize::MAX };
 
 /// A failure to write a backup. The partial copy has no manifest.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum BackupError {
+pub enum BackupWriteError {
     /// The destination disk is full.
     #[error("there is no room for the backup")]
     Full,
@@ -56,7 +56,7 @@ pub enum BackupError {
     Storage(#[from] StorageError),
     /// The caller cancelled the backup.
     #[error("the backup was broken off")]
-    BrokenOff,
+    Cancelled,
 }
 
 /// Writes a backup of `view` into the empty directory `disk`; durable at return. The manifest records
@@ -68,11 +68,11 @@ pub fn back_up(
     view: &View,
     disk: &dyn Disk,
     (cluster, author, taken_at_ms): (&str, ReplicaId, u64),
-    goes_on: &dyn Fn() -> bool,
-) -> Result<Manifest, BackupError> {
-    let result = write(view, disk, (cluster, author, taken_at_ms), goes_on);
+    should_continue: &dyn Fn() -> bool,
+) -> Result<BackupManifest, BackupWriteError> {
+    let result = write(view, disk, (cluster, author, taken_at_ms), should_continue);
     result.map_err(|error| match error {
-        BackupError::Storage(error) if error.is_full_disk() => BackupError::Full,
+        BackupWriteError::Storage(error) if error.is_full_disk() => BackupWriteError::Full,
         error => error,
     })
 }
@@ -81,14 +81,15 @@ fn write(
     view: &View,
     disk: &dyn Disk,
     (cluster, author, taken_at_ms): (&str, ReplicaId, u64),
-    goes_on: &dyn Fn() -> bool,
-) -> Result<Manifest, BackupError> {
-    let go_on = || if goes_on() { Ok(()) } else { Err(BackupError::BrokenOff) };
-    let state = State::open(disk, Begun::Now, (CACHE_BYTES, false))?;
+    should_continue: &dyn Fn() -> bool,
+) -> Result<BackupManifest, BackupWriteError> {
+    let check_cancelled =
+        || if should_continue() { Ok(()) } else { Err(BackupWriteError::Cancelled) };
+    let state = StateDatabase::open(disk, OpenMode::Create, (CACHE_BYTES, false))?;
     let mut digester = Digester::default();
-    copy_items(view, &state, &mut digester, &go_on)?;
-    copy_requests(view, &state, &go_on)?;
-    state.conclude(&Materialized {
+    copy_items(view, &state, &mut digester, &check_cancelled)?;
+    copy_requests(view, &state, &check_cancelled)?;
+    state.finish_load(&Checkpoint {
         position: (**view.position()).clone(),
         catalog: (**view.catalog()).clone(),
         exceptions: view.exceptions().clone(),
@@ -99,8 +100,8 @@ fn write(
     state.close()?;
     let file = disk.open(FILE).map_err(StorageError::Disk)?;
     file.sync_data().map_err(StorageError::Disk)?;
-    let (state_bytes, state_hash) = manifest::hash(&*file, &go_on)?;
-    let manifest = Manifest {
+    let (state_bytes, state_hash) = manifest::hash(&*file, &check_cancelled)?;
+    let manifest = BackupManifest {
         cluster: cluster.to_owned(),
         author,
         taken_at_ms,
@@ -110,7 +111,7 @@ fn write(
         state_bytes,
         state_hash,
     };
-    go_on()?;
+    check_cancelled()?;
     manifest.write(disk).map_err(StorageError::Disk)?;
     Ok(manifest)
 }
@@ -118,24 +119,24 @@ fn write(
 /// Copies all items, visiting tables in digest order.
 fn copy_items(
     view: &View,
-    state: &State,
+    state: &StateDatabase,
     digester: &mut Digester,
-    go_on: &dyn Fn() -> Result<(), BackupError>,
-) -> Result<(), BackupError> {
+    check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
+) -> Result<(), BackupWriteError> {
     let mut tables: Vec<_> = view.catalog().iter().collect();
     tables.sort_unstable_by_key(|definition| definition.id);
-    let (mut rows, mut bytes) = (Vec::<Row>::new(), 0);
+    let (mut rows, mut bytes) = (Vec::<BulkRow>::new(), 0);
     for definition in tables {
-        let (table, forgets) = (definition.id, definition.forgets_removals());
+        let (table, forgets) = (definition.id, definition.collects_tombstones());
         for entry in view.scan(&table, &KeyRange::all())? {
             let (key, item) = entry?;
             let key = item_bytes(&ItemKey { table, key });
             digester.add(&key, &item);
             bytes += key.len() + weight(&item);
-            let remembers_removals = forgets && item.remembers_removals();
+            let remembers_removals = forgets && item.may_have_tombstones();
             rows.push((key, item, remembers_removals));
-            if bytes >= PIECE_BYTES {
-                go_on()?;
+            if bytes >= CHUNK_BYTES {
+                check_cancelled()?;
                 state.add_rows(&rows)?;
                 rows.clear();
                 bytes = 0;
@@ -147,22 +148,22 @@ fn copy_items(
 
 fn copy_requests(
     view: &View,
-    state: &State,
-    go_on: &dyn Fn() -> Result<(), BackupError>,
-) -> Result<(), BackupError> {
+    state: &StateDatabase,
+    check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
+) -> Result<(), BackupWriteError> {
     let mut after = None;
     loop {
-        go_on()?;
-        let (records, is_last) = view.requests(after, ANSWERS)?;
+        check_cancelled()?;
+        let (records, is_last) = view.requests(after, REQUEST_LIMITS)?;
         state.add_requests(&records)?;
         match records.last() {
-            Some(last) if !is_last => after = Some(RequestPlace::of(last)),
+            Some(last) if !is_last => after = Some(RecordPosition::of(last)),
             _ => return Ok(()),
         }
     }
 }
 
-impl From<io::Error> for BackupError {
+impl From<io::Error> for BackupWriteError {
     fn from(error: io::Error) -> Self {
         Self::Storage(StorageError::Disk(error))
     }

@@ -15,12 +15,12 @@ mod real;
 
 use std::{fmt::Debug, io, sync::Arc};
 
-pub(crate) use private::{close_to_others, create_directory};
+pub(crate) use private::{create_directory, make_private};
 pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};
 
 /// The most data that background work writes per sync. Clients wait for journal syncs, which queue behind it.
-pub(crate) const SYNC_PART_BYTES: u64 = 256 << 10;
+pub(crate) const SYNC_CHUNK_BYTES: u64 = 256 << 10;
 
 /// A directory that belongs to one process.
 pub trait Disk: Send + Sync + Debug {
@@ -55,7 +55,7 @@ pub trait Disk: Send + Sync + Debug {
     fn sync_dir(&self, folder: &str) -> io::Result<()>;
 
     /// Returns an id that changes whenever the machine boots, or `None` if it is unknown.
-    fn boot(&self) -> Option<String>;
+    fn boot_id(&self) -> Option<String>;
 }
 
 /// An open file. It has no cursor, so threads can share it.

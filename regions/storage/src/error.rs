@@ -91,9 +91,11 @@ impl StorageError {
             Self::Disk(error)
             | Self::Identity(error)
             | Self::JournalOpen(OpenError::Io { source: error, .. })
-            | Self::JournalRead(ReadError::Io { source: error, .. }) => Exhausted::by(error),
+            | Self::JournalRead(ReadError::Io { source: error, .. }) => {
+                Exhausted::from_error(error)
+            }
             Self::State(error) => match &**error {
-                redb::Error::Io(error) => Exhausted::by(error),
+                redb::Error::Io(error) => Exhausted::from_error(error),
                 _ => None,
             },
             Self::JournalAppend(error) => error.exhausted(),
@@ -138,7 +140,7 @@ impl StorageError {
     }
 
     /// Returns true for an I/O error in the state database, after which it refuses all writes.
-    pub(crate) fn is_refused_by_disk(&self) -> bool {
+    pub(crate) fn is_state_io_error(&self) -> bool {
         let Self::State(error) = self else { return false };
         matches!(**error, redb::Error::Io(_) | redb::Error::PreviousIo)
     }
@@ -146,7 +148,7 @@ impl StorageError {
     /// Returns true if the state database appears damaged. I/O errors do not count.
     pub(crate) fn is_damaged_state(&self) -> bool {
         match self {
-            Self::State(_) => !self.is_refused_by_disk(),
+            Self::State(_) => !self.is_state_io_error(),
             Self::StateDamaged | Self::Decode { .. } => true,
             _ => false,
         }
@@ -177,9 +179,9 @@ pub fn with_causes(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {
-        let words = cause.to_string();
-        if !text.ends_with(&words) {
-            text.extend([": ", &words]);
+        let message = cause.to_string();
+        if !text.ends_with(&message) {
+            text.extend([": ", &message]);
         }
         source = cause.source();
     }
@@ -192,7 +194,7 @@ mod tests {
     use crate::backup::RestoreError;
 
     #[test]
-    fn what_a_newer_release_has_written_is_not_damaged() {
+    fn a_newer_format_is_not_damage() {
         let found = |source| {
             let error = StorageError::Decode { what: "catalog", source };
             (error.is_newer_release(), error.is_damage())
@@ -208,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cause_is_told_and_none_twice() {
+    fn every_cause_is_printed_once() {
         let full = StorageError::Disk(io::Error::other("no space left on device"));
         assert_eq!(
             with_causes(&RestoreError::from(full)),

@@ -18,7 +18,7 @@ pub enum Exhausted {
 
 impl Exhausted {
     /// Returns the resource that `error` reports as exhausted, if any.
-    pub fn by(error: &io::Error) -> Option<Self> {
+    pub fn from_error(error: &io::Error) -> Option<Self> {
         if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             return Some(Self::Space);
         }
@@ -39,7 +39,7 @@ impl core::fmt::Display for Exhausted {
 
 /// Returns true if `error` reports a full disk.
 pub(crate) fn is_full(error: &io::Error) -> bool {
-    Exhausted::by(error) == Some(Exhausted::Space)
+    Exhausted::from_error(error) == Some(Exhausted::Space)
 }
 
 #[cfg(test)]
@@ -47,11 +47,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_of_a_full_disk_is_known_and_no_failure_of_one() {
-        let by = |errno: Errno| Exhausted::by(&errno.into());
+    fn exhaustion_is_distinguished_from_other_errors() {
+        let by = |errno: Errno| Exhausted::from_error(&errno.into());
         assert_eq!([Errno::NOSPC, Errno::DQUOT].map(by), [Some(Exhausted::Space); 2]);
         assert_eq!([Errno::MFILE, Errno::NFILE].map(by), [Some(Exhausted::Descriptors); 2]);
         assert_eq!([Errno::IO, Errno::ROFS, Errno::ACCESS, Errno::NOENT].map(by), [None; 4]);
-        assert_eq!(Exhausted::by(&io::Error::other("no space left")), None);
+        assert_eq!(Exhausted::from_error(&io::Error::other("no space left")), None);
     }
 }

@@ -11,27 +11,27 @@ use crate::disk::{Disk, DiskFile};
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     disk: Arc<dyn Disk>,
-    room: Arc<Room>,
+    budget: Arc<CallBudget>,
 }
 
 #[derive(Debug)]
 struct FailingFile {
     file: Arc<dyn DiskFile>,
-    room: Arc<Room>,
+    budget: Arc<CallBudget>,
 }
 
 #[derive(Debug)]
-struct Room {
+struct CallBudget {
     /// The remaining calls.
     calls: AtomicUsize,
     /// The new budget after a refused call.
     calls_later: usize,
 }
 
-impl Room {
-    fn pay(&self) -> io::Result<()> {
-        let pay = |calls: usize| calls.checked_sub(1);
-        if self.calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, pay).is_ok() {
+impl CallBudget {
+    fn spend(&self) -> io::Result<()> {
+        let spend = |calls: usize| calls.checked_sub(1);
+        if self.calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, spend).is_ok() {
             return Ok(());
         }
         self.calls.store(self.calls_later, Ordering::Relaxed);
@@ -49,31 +49,31 @@ impl FailingDisk {
     }
 
     fn new(disk: Arc<dyn Disk>, calls: usize, calls_later: usize) -> Self {
-        Self { disk, room: Arc::new(Room { calls: AtomicUsize::new(calls), calls_later }) }
+        Self { disk, budget: Arc::new(CallBudget { calls: AtomicUsize::new(calls), calls_later }) }
     }
 
     /// Resets the budget to `calls`.
     pub(crate) fn allow(&self, calls: usize) {
-        self.room.calls.store(calls, Ordering::Relaxed);
+        self.budget.calls.store(calls, Ordering::Relaxed);
     }
 
     fn file(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        Arc::new(FailingFile { file, room: Arc::clone(&self.room) })
+        Arc::new(FailingFile { file, budget: Arc::clone(&self.budget) })
     }
 }
 
 impl Disk for FailingDisk {
-    fn boot(&self) -> Option<String> {
-        self.disk.boot()
+    fn boot_id(&self) -> Option<String> {
+        self.disk.boot_id()
     }
 
     fn create_folder(&self, folder: &str) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.disk.create_folder(folder)
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.disk.create(name).map(|file| self.file(file))
     }
 
@@ -90,17 +90,17 @@ impl Disk for FailingDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.disk.remove(name)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.disk.rename(from, to)
     }
 
     fn sync_dir(&self, folder: &str) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.disk.sync_dir(folder)
     }
 }
@@ -111,12 +111,12 @@ impl DiskFile for FailingFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.file.write_all_at(bytes, offset)
     }
 
     fn set_len(&self, len_bytes: u64) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.file.set_len(len_bytes)
     }
 
@@ -125,7 +125,7 @@ impl DiskFile for FailingFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.room.pay()?;
+        self.budget.spend()?;
         self.file.sync_data()
     }
 }

@@ -26,7 +26,7 @@ pub struct Identity {
 
 /// The field that all formats share.
 #[derive(Deserialize)]
-struct Head {
+struct IdentityFormat {
     format: u32,
 }
 
@@ -47,7 +47,8 @@ impl Identity {
         let bytes = small_file::read(disk, FILE).map_err(StorageError::Identity)?;
         let Some(bytes) = bytes else { return Ok(None) };
         let text = core::str::from_utf8(&bytes).map_err(|_| malformed("it is not text"))?;
-        let Head { format } = toml::from_str(text).map_err(|error| malformed(error.message()))?;
+        let IdentityFormat { format } =
+            toml::from_str(text).map_err(|error| malformed(error.message()))?;
         if format > FORMAT {
             return Err(StorageError::IdentityNewer { format });
         }
@@ -87,7 +88,7 @@ mod tests {
     use crate::disk::RealDisk;
 
     #[test]
-    fn what_was_written_is_read_and_replaced_whole() {
+    fn an_identity_round_trips_and_can_be_replaced() {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         assert_eq!(Identity::read(&disk).unwrap(), None);
@@ -101,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_an_earlier_version_that_says_more_is_read() {
+    fn extra_fields_of_earlier_releases_are_ignored() {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         let text = "format = 1\ncluster = \"demo\"\nregion = \"b\"\nincarnation = \"feed\"\n\
@@ -113,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_refused_by_what_is_wrong_with_it() {
+    fn a_damaged_file_is_reported_as_malformed() {
         for text in ["", "format = 1", "\u{0}", "format = 1\ncluster = \"c\"\nregion = \"A\""] {
             let directory = tempfile::tempdir().unwrap();
             let disk = RealDisk::open(directory.path()).unwrap();
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_a_newer_release_is_told_from_a_damaged_one() {
+    fn a_newer_format_is_not_damage() {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         disk.create(FILE).unwrap().write_all_at(b"format = 2\nname = \"b\"\n", 0).unwrap();

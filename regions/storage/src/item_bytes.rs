@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_is_the_same_for_ever() {
+    fn the_prefix_hash_is_stable() {
         let replica = ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(7));
         let prefix = table_bytes(&TableId(Dot::new(replica, 1)));
         assert_eq!(u64::from_be_bytes(prefix), PREFIX);

@@ -25,14 +25,14 @@
 //!
 //! Deliberately absent: payload formats, compression, timers, threads and expiry by age.
 
-mod ahead;
+mod cache;
 mod error;
 mod frame;
-mod newest;
 mod options;
 mod position;
 mod preparer;
 mod probe;
+mod read_ahead;
 mod reader;
 mod recovery;
 pub(crate) mod segment;
@@ -46,9 +46,9 @@ pub use options::{
     JournalOptions, NEWEST_BYTES_DEFAULT, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN,
     SPARES_MAX_DEFAULT,
 };
-pub use position::Position;
+pub use position::JournalPosition;
 pub use preparer::Preparer;
-pub use reader::{Frame, Frames, JournalReader};
+pub use reader::{JournalReader, StoredFrame, StoredFrames};
 pub use segment::SegmentInfo;
 pub use writer::Journal;
 
@@ -89,7 +89,7 @@ mod tests {
 
     /// The preparer and the readers run on their own threads, so segments are recycled during reads.
     #[test]
-    fn readers_get_every_frame_or_are_told_that_it_is_released() {
+    fn every_frame_is_read_or_reported_as_released() {
         let directory = tempfile::tempdir().unwrap();
         let disk = Arc::new(RealDisk::open(directory.path()).unwrap());
         let options = JournalOptions {
@@ -107,10 +107,10 @@ mod tests {
             let mut followers = Vec::new();
             let mut synced = Vec::new();
             for _ in 0..2 {
-                let (tell, told) = mpsc::channel();
+                let (sender, receiver) = mpsc::channel();
                 let reader = reader.clone();
-                synced.push(tell);
-                followers.push(scope.spawn(move || follow(&reader, &told)));
+                synced.push(sender);
+                followers.push(scope.spawn(move || follow(&reader, &receiver)));
             }
             for number in 0..FRAMES {
                 journal.append(&[&payload(number)], Vec::new).unwrap();
@@ -118,8 +118,8 @@ mod tests {
                 journal.release_before(journal.end().segment.saturating_sub(2));
                 wake.send(()).unwrap();
                 // A follower exits after the last frame, so the send may fail.
-                for tell in &synced {
-                    tell.send(()).ok();
+                for sender in &synced {
+                    sender.send(()).ok();
                 }
             }
             drop(wake);

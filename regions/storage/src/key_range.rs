@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn it_begins_at_the_last_of_its_lower_bounds() {
+    fn the_highest_lower_bound_applies() {
         let start = |range: &KeyRange| range.start().map(str::to_owned);
         let included = |text: &str| Bound::Included(text.to_owned());
         assert_eq!(start(&KeyRange::all()), included(""));
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn it_reaches_to_the_first_of_its_upper_bounds() {
+    fn the_lowest_upper_bound_applies() {
         let range = KeyRange::all().with_prefix("b").before("bc");
         for (key, reached) in [("b", true), ("bbz", true), ("bc", false), ("c", false)] {
             assert_eq!(range.reaches(key.as_bytes()), reached, "{key}");

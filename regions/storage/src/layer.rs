@@ -12,8 +12,8 @@ use crossbeam_skiplist::map::Entry;
 use crossbeam_skiplist::{SkipMap, SkipSet};
 use tombolo_datatypes::{ItemState, TypeState};
 
-use tombolo_replication::catch_up::RequestPlace;
-use tombolo_replication::idempotency::KeptRecord;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::state_transfer::RecordPosition;
 
 use crate::item_bytes::ItemBytes;
 use crate::versions::Versions;
@@ -25,9 +25,9 @@ pub(crate) struct Layer {
     /// The keys of items that were contested in any version, even if they no longer are.
     contested: SkipSet<Box<[u8]>>,
     /// The idempotency records and their commits, in change order.
-    requests: Mutex<Vec<(u64, KeptRecord)>>,
+    requests: Mutex<Vec<(u64, LedgerRecord)>>,
     /// The expired idempotency records, in this layer or below it.
-    requests_gone: Mutex<Vec<RequestPlace>>,
+    expired_requests: Mutex<Vec<RecordPosition>>,
     bytes: AtomicUsize,
 }
 
@@ -54,7 +54,7 @@ impl Layer {
         });
         let versions = Arc::clone(entry.value());
         if is_new {
-            self.weigh(KEY_BYTES + key.len() + weight(&state));
+            self.add_weight(KEY_BYTES + key.len() + weight(&state));
         } else {
             self.replace(&versions, commit, state, oldest_read);
         }
@@ -75,10 +75,10 @@ impl Layer {
     }
 
     /// Drops the versions that are invisible at `oldest_read` and later. `items` must belong to this layer.
-    pub(crate) fn forget(&self, items: &[Arc<Versions>], oldest_read: u64) {
+    pub(crate) fn prune(&self, items: &[Arc<Versions>], oldest_read: u64) {
         let mut dropped = 0;
         for item in items {
-            item.forget(oldest_read, |state| dropped += weight(state));
+            item.prune(oldest_read, |state| dropped += weight(state));
         }
         self.bytes.fetch_sub(dropped, Ordering::Relaxed);
     }
@@ -87,41 +87,41 @@ impl Layer {
         let added = weight(&state);
         let mut dropped = 0;
         versions.push(commit, state, oldest_read, |state| dropped += weight(state));
-        self.weigh(added);
+        self.add_weight(added);
         self.bytes.fetch_sub(dropped, Ordering::Relaxed);
     }
 
     fn note_contested(&self, key: &[u8], state: &ItemState) {
         if state.is_contested() && !self.contested.contains(key) {
-            self.weigh(KEY_BYTES + key.len());
+            self.add_weight(KEY_BYTES + key.len());
             self.contested.insert(key.into());
         }
     }
 
     /// Adds an idempotency record at `commit`.
-    pub(crate) fn add_request(&self, commit: u64, kept: KeptRecord) {
-        self.weigh(VERSION_BYTES);
+    pub(crate) fn add_request(&self, commit: u64, kept: LedgerRecord) {
+        self.add_weight(VERSION_BYTES);
         self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, kept));
     }
 
     /// Marks idempotency records as expired. Materializing this layer deletes them from the state.
-    pub(crate) fn forget_requests(&self, gone: Vec<RequestPlace>) {
-        self.requests_gone.lock().unwrap_or_else(PoisonError::into_inner).extend(gone);
+    pub(crate) fn expire_requests(&self, expired: Vec<RecordPosition>) {
+        self.expired_requests.lock().unwrap_or_else(PoisonError::into_inner).extend(expired);
     }
 
-    pub(crate) fn requests_gone(&self) -> Vec<RequestPlace> {
-        self.requests_gone.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn expired_requests(&self) -> Vec<RecordPosition> {
+        self.expired_requests.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns the idempotency records after `after` that are visible at `commit`.
-    pub(crate) fn requests_behind(
+    pub(crate) fn requests_after(
         &self,
-        after: Option<RequestPlace>,
+        after: Option<RecordPosition>,
         commit: u64,
-    ) -> Vec<KeptRecord> {
+    ) -> Vec<LedgerRecord> {
         let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
         let given = requests.iter().filter(|(given, _)| *given <= commit).map(|(_, kept)| kept);
-        given.filter(|kept| Some(RequestPlace::of(kept)) > after).cloned().collect()
+        given.filter(|kept| Some(RecordPosition::of(kept)) > after).cloned().collect()
     }
 
     /// Iterates in order over the keys of items that were ever contested, starting at `from`.
@@ -155,7 +155,7 @@ impl Layer {
     }
 
     /// Adds `bytes` to the size estimate.
-    pub(crate) fn weigh(&self, bytes: usize) {
+    pub(crate) fn add_weight(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn items_that_were_contested_are_told_of_once_and_in_key_order() {
+    fn contested_items_are_listed_once_in_key_order() {
         let layer = Arc::new(Layer::default());
         layer.insert(b"c", 1, contested(), 0);
         layer.insert(b"a", 2, contested(), 0);
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_layer_weighs_what_can_still_be_read_of_it() {
+    fn layer_size_counts_only_readable_versions() {
         let layer = Layer::default();
         layer.insert(b"k", 1, state(), 0);
         let once = layer.bytes();

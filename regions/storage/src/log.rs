@@ -9,16 +9,16 @@ mod retained;
 use std::collections::BTreeMap;
 
 use tombolo_causality::ReplicaId;
-use tombolo_protocol::{JournalFrame, Record, change_dot, decode_position};
+use tombolo_protocol::{JournalFrame, JournalRecord, change_dot, decode_position};
 use tombolo_replication::{RunningHash, StreamPosition};
 
-pub use self::retained::Retained;
+pub use self::retained::RetainedChange;
 use crate::StorageError;
-use crate::journal::{Frame, JournalReader, Position, ReadError};
+use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
 
 /// Consecutive changes of one stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct ChangeRun {
     /// The running hash before the first change.
     pub hash_before: RunningHash,
     /// The encoded changes.
@@ -31,9 +31,9 @@ pub struct Run {
 
 /// The result of a log read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum LogRead {
     /// The requested changes, or a prefix of them.
-    Run(Run),
+    ChangeRun(ChangeRun),
     /// The journal no longer holds the first requested change.
     Released,
     /// The journal does not reach that far.
@@ -44,7 +44,7 @@ pub enum Found {
 #[derive(Clone, Copy, Debug)]
 struct Cursor {
     /// The next change lies in this frame or a later one.
-    position: Position,
+    position: JournalPosition,
     /// The stream position before that change.
     at: StreamPosition,
 }
@@ -55,7 +55,7 @@ pub struct LogReader {
     journal: JournalReader,
     cursors: BTreeMap<ReplicaId, Cursor>,
     /// The last frame read, cached because batches often end inside a frame.
-    last: Option<Frame>,
+    last: Option<StoredFrame>,
 }
 
 impl LogReader {
@@ -71,7 +71,7 @@ impl LogReader {
         after: u64,
         up_to: u64,
         bytes_max: usize,
-    ) -> Result<Found, StorageError> {
+    ) -> Result<LogRead, StorageError> {
         loop {
             match self.try_read(origin, after, up_to, bytes_max) {
                 // An idle stream may have had no changes in the released segments, so seek again. The loop
@@ -91,10 +91,10 @@ impl LogReader {
         seq: u64,
     ) -> Result<Option<RunningHash>, StorageError> {
         match self.read(origin, seq, u64::MAX, 0)? {
-            Found::Run(run) => Ok(Some(run.hash_before)),
-            Found::Released => Ok(None),
+            LogRead::ChangeRun(run) => Ok(Some(run.hash_before)),
+            LogRead::Released => Ok(None),
             // The search reached the end of the stream and left the cursor there.
-            Found::Nothing => {
+            LogRead::Nothing => {
                 let end = self.cursors.get(&origin).map(|cursor| cursor.at);
                 Ok(end.filter(|end| end.seq == seq).map(|end| end.hash))
             }
@@ -107,33 +107,33 @@ impl LogReader {
         after: u64,
         up_to: u64,
         bytes_max: usize,
-    ) -> Result<Found, StorageError> {
-        let Some(mut cursor) = self.locate(origin, after)? else { return Ok(Found::Released) };
+    ) -> Result<LogRead, StorageError> {
+        let Some(mut cursor) = self.locate(origin, after)? else { return Ok(LogRead::Released) };
         let mut search = Search { origin, after, up_to, bytes_max, run: None };
         while let Some(frame) = self.frame(cursor.position)? {
-            let step = search.frame(&frame, &mut cursor.at)?;
-            if step == Step::GoOn {
+            let step = search.scan_frame(&frame, &mut cursor.at)?;
+            if step == ScanStep::Continue {
                 cursor.position = frame.next;
             }
             self.last = Some(frame);
             match step {
-                Step::GoOn => {}
-                Step::Stop => break,
-                Step::Missing => {
+                ScanStep::Continue => {}
+                ScanStep::Stop => break,
+                ScanStep::Missing => {
                     self.cursors.remove(&origin);
-                    return Ok(Found::Released);
+                    return Ok(LogRead::Released);
                 }
             }
         }
         self.cursors.insert(origin, cursor);
-        Ok(search.run.map_or(Found::Nothing, Found::Run))
+        Ok(search.run.map_or(LogRead::Nothing, LogRead::ChangeRun))
     }
 
     /// Finds a cursor for reading `origin` after `after`, or returns `None` if that part was released.
     fn locate(&self, origin: ReplicaId, after: u64) -> Result<Option<Cursor>, StorageError> {
-        let left = self.cursors.get(&origin).filter(|cursor| cursor.at.seq <= after).copied();
-        if left.is_some_and(|cursor| cursor.at.seq == after) {
-            return Ok(left);
+        let cached = self.cursors.get(&origin).filter(|cursor| cursor.at.seq <= after).copied();
+        if cached.is_some_and(|cursor| cursor.at.seq == after) {
+            return Ok(cached);
         }
         // Sequences only grow, so binary-search for the last segment that starts early enough.
         let segments = self.journal.segments();
@@ -150,13 +150,13 @@ impl LogReader {
                 late = middle;
             }
         }
-        Ok(match (left, found) {
-            (Some(left), Some(found)) if found.position > left.position => Some(found),
-            (left, found) => left.or(found),
+        Ok(match (cached, found) {
+            (Some(cached), Some(found)) if found.position > cached.position => Some(found),
+            (cached, found) => cached.or(found),
         })
     }
 
-    fn frame(&mut self, position: Position) -> Result<Option<Frame>, StorageError> {
+    fn frame(&mut self, position: JournalPosition) -> Result<Option<StoredFrame>, StorageError> {
         match self.last.take() {
             Some(frame) if frame.position == position => Ok(Some(frame)),
             _ => Ok(self.journal.read_at(position)?),
@@ -170,14 +170,14 @@ struct Search {
     after: u64,
     up_to: u64,
     bytes_max: usize,
-    run: Option<Run>,
+    run: Option<ChangeRun>,
 }
 
 /// The action after scanning a frame.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
+enum ScanStep {
     /// Scan the next frame.
-    GoOn,
+    Continue,
     /// Stop, and resume in this frame next time.
     Stop,
     /// Stop: this journal never held the requested changes.
@@ -186,15 +186,19 @@ enum Step {
 
 impl Search {
     /// Collects the requested changes from `frame` and advances the stream position `at`.
-    fn frame(&mut self, frame: &Frame, at: &mut StreamPosition) -> Result<Step, StorageError> {
+    fn scan_frame(
+        &mut self,
+        frame: &StoredFrame,
+        at: &mut StreamPosition,
+    ) -> Result<ScanStep, StorageError> {
         let decoded = decode(frame)?;
         if !decoded.starts.iter().any(|start| start.replica == self.origin) {
-            return Ok(Step::GoOn);
+            return Ok(ScanStep::Continue);
         }
         for record in decoded.records() {
             let bytes = match record.map_err(malformed)? {
-                Record::Change(bytes) => bytes,
-                Record::Position(bytes) => {
+                JournalRecord::Change(bytes) => bytes,
+                JournalRecord::Position(bytes) => {
                     let adopted = decode_position(bytes).map_err(malformed)?;
                     let adopted = adopted.streams.get(&self.origin);
                     if adopted.seq <= at.seq {
@@ -203,7 +207,7 @@ impl Search {
                     if self.after < adopted.seq {
                         // A state transfer covered this range, so its changes were never journaled.
                         let has_some = self.run.is_some();
-                        return Ok(if has_some { Step::Stop } else { Step::Missing });
+                        return Ok(if has_some { ScanStep::Stop } else { ScanStep::Missing });
                     }
                     *at = adopted;
                     continue;
@@ -218,21 +222,21 @@ impl Search {
                 let detail = format!("the journal lacks what comes before {dot}");
                 return Err(StorageError::Mismatched { detail });
             }
-            if at.seq >= self.after && !self.take(dot.seq, *at, bytes) {
-                return Ok(Step::Stop);
+            if at.seq >= self.after && !self.try_push(dot.seq, *at, bytes) {
+                return Ok(ScanStep::Stop);
             }
             *at = at.after(bytes);
         }
-        Ok(Step::GoOn)
+        Ok(ScanStep::Continue)
     }
 
     /// Adds a change to the run. Returns false if it exceeds the size or sequence limit.
-    fn take(&mut self, seq: u64, at: StreamPosition, bytes: &[u8]) -> bool {
+    fn try_push(&mut self, seq: u64, at: StreamPosition, bytes: &[u8]) -> bool {
         let full = self.run.as_ref().is_some_and(|run| run.bytes + bytes.len() > self.bytes_max);
         if full || seq > self.up_to {
             return false;
         }
-        let run = self.run.get_or_insert_with(|| Run {
+        let run = self.run.get_or_insert_with(|| ChangeRun {
             hash_before: at.hash,
             changes: Vec::new(),
             bytes: 0,
@@ -245,7 +249,7 @@ impl Search {
     }
 }
 
-fn decode(frame: &Frame) -> Result<JournalFrame<'_>, StorageError> {
+fn decode(frame: &StoredFrame) -> Result<JournalFrame<'_>, StorageError> {
     JournalFrame::decode(&frame.payload).map_err(malformed)
 }
 

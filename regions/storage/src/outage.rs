@@ -14,36 +14,36 @@ use crate::disk::Disk;
 use crate::exhausted::is_full;
 use crate::{StorageError, small_file};
 
-const MARK: &str = "running";
+const MARKER: &str = "running";
 
 /// Returns true if the machine may have rebooted without a clean shutdown of the region. Stays true until a
 /// region runs again.
-pub(crate) fn has_been(disk: &dyn Disk) -> io::Result<bool> {
-    let before = small_file::read(disk, MARK)?;
-    let now = disk.boot();
+pub(crate) fn has_occurred(disk: &dyn Disk) -> io::Result<bool> {
+    let before = small_file::read(disk, MARKER)?;
+    let now = disk.boot_id();
     Ok(before.is_some_and(|before| now.as_deref() != str::from_utf8(&before).ok()))
 }
 
 /// Writes the run marker; durable at return.
 pub fn mark_running(disk: &dyn Disk) -> Result<(), StorageError> {
-    small_file::replace(disk, MARK, &mark(disk)).map_err(StorageError::Disk)
+    small_file::replace(disk, MARKER, &marker_content(disk)).map_err(StorageError::Disk)
 }
 
-fn mark(disk: &dyn Disk) -> Vec<u8> {
-    disk.boot().unwrap_or_default().into_bytes()
+fn marker_content(disk: &dyn Disk) -> Vec<u8> {
+    disk.boot_id().unwrap_or_default().into_bytes()
 }
 
 /// The marker of a running region. Dropping this value leaves the file in place.
 #[derive(Debug)]
-pub(crate) struct Running {
+pub(crate) struct RunMarker {
     disk: Arc<dyn Disk>,
     is_marked: bool,
 }
 
-impl Running {
+impl RunMarker {
     /// Marks the directory. Call it after the integrity check, so that an interrupted check is repeated.
-    pub(crate) fn begin(disk: &Arc<dyn Disk>) -> io::Result<Self> {
-        let is_marked = match small_file::ensure(&**disk, MARK, &mark(&**disk)) {
+    pub(crate) fn create(disk: &Arc<dyn Disk>) -> io::Result<Self> {
+        let is_marked = match small_file::ensure(&**disk, MARKER, &marker_content(&**disk)) {
             Ok(()) => true,
             Err(error) if is_full(&error) => false,
             Err(error) => return Err(error),
@@ -57,8 +57,8 @@ impl Running {
     }
 
     /// Removes the marker after the state has closed cleanly.
-    pub(crate) fn stopped(self) {
-        if let Err(error) = small_file::remove(&*self.disk, MARK) {
+    pub(crate) fn clear(self) {
+        if let Err(error) = small_file::remove(&*self.disk, MARKER) {
             tracing::debug!(%error, "the next start looks through the state");
         }
     }
@@ -70,17 +70,17 @@ mod tests {
     use crate::disk::RealDisk;
 
     #[test]
-    fn who_was_killed_goes_on_at_once_and_who_lost_power_does_not() {
+    fn a_power_cut_is_an_outage_and_a_kill_is_not() {
         let folder = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder.path()).unwrap());
-        let has_been = || has_been(&*disk).unwrap();
+        let has_been = || has_occurred(&*disk).unwrap();
         assert!(!has_been(), "nobody ran there before");
-        drop(Running::begin(&disk).unwrap());
+        drop(RunMarker::create(&disk).unwrap());
         assert!(!has_been(), "it was killed");
-        small_file::replace(&*disk, MARK, b"another start of the machine").unwrap();
+        small_file::replace(&*disk, MARKER, b"another start of the machine").unwrap();
         assert!(has_been());
         assert!(has_been(), "who was killed while it looked looks again");
-        Running::begin(&disk).unwrap().stopped();
+        RunMarker::create(&disk).unwrap().clear();
         assert!(!has_been(), "it has stopped in good order");
     }
 }

@@ -6,7 +6,7 @@
 //!                                                                  installed ◀─────────┘
 //! ```
 
-mod taken;
+mod transfer;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,24 +15,24 @@ use arc_swap::ArcSwap;
 use tombolo_causality::{HybridTimestamp, VersionVector};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
-use tombolo_replication::catch_up::RequestPlace;
-use tombolo_replication::idempotency::KeptRecord;
+use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::AppliedChange;
+use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::{Catalog, Exceptions, ItemKey, SealedChange};
 
 use crate::item_bytes::item_bytes;
-use crate::journal::Position;
+use crate::journal::JournalPosition;
 use crate::layer::{Layer, weight};
-use crate::materializer::{Installed, SealedLayer};
+use crate::materializer::{MaterializedLayer, SealedLayer};
 use crate::readers::Readers;
-use crate::recent::{Recent, RecentItem};
-use crate::state::{Materialized, Snapshot};
+use crate::state::{Checkpoint, StateSnapshot};
 use crate::versions::Versions;
+use crate::write_cache::{CachedItem, WriteCache};
 use crate::{OverlayOptions, StorageError, View};
 
 /// A closed group: a journal payload and the state to publish once it is durable.
 #[derive(Debug)]
-pub struct Group {
+pub struct CommitGroup {
     commit: u64,
     /// The payload of the group's journal frame.
     pub payload: Vec<u8>,
@@ -47,7 +47,7 @@ pub struct Group {
     replaced: Vec<Arc<Versions>>,
 }
 
-impl Group {
+impl CommitGroup {
     /// Returns the region's position before this group, for the head of a segment that starts with it.
     pub fn before(&self) -> &Arc<RegionPosition> {
         &self.before
@@ -56,20 +56,20 @@ impl Group {
 
 /// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
 #[derive(Debug)]
-pub struct Retired {
+pub struct RetiredLayer {
     _layer: Option<Arc<Layer>>,
     _view: Arc<View>,
 }
 
 #[derive(Debug)]
-struct Sealing {
+struct PendingLayer {
     layer: Arc<Layer>,
     /// The commit of the layer's last group.
     commit: u64,
     /// The combined context of the states joined by then.
     joined: VersionVector,
     /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
-    after: Option<Materialized>,
+    after: Option<Checkpoint>,
 }
 
 /// The single writer of the in-memory layers above the state database.
@@ -80,17 +80,17 @@ pub struct Overlay {
     readers: Readers,
     /// The oldest commit that any view still reads.
     oldest_read: u64,
-    recent: Recent,
+    cache: WriteCache,
     active: Arc<Layer>,
     /// The active layer's serial number, which the write cache refers to.
     active_number: u64,
     /// The journal size of the active layer's records.
     active_journaled_bytes: usize,
     /// The sealed layers, oldest first.
-    sealing: VecDeque<Sealing>,
+    pending: VecDeque<PendingLayer>,
     /// True while the oldest sealed layer is being materialized.
     is_materializing: bool,
-    snapshot: Arc<Snapshot>,
+    snapshot: Arc<StateSnapshot>,
     /// The commit of the open group.
     commit: u64,
     /// The region's position, including staged changes.
@@ -103,16 +103,16 @@ pub struct Overlay {
     frame: JournalFrameBuilder,
     /// The items in the active layer whose versions the open group supersedes.
     replaced: Vec<Arc<Versions>>,
-    durable_end: Position,
+    durable_end: JournalPosition,
 }
 
 impl Overlay {
     pub(crate) fn new(
         options: OverlayOptions,
         active: Arc<Layer>,
-        snapshot: Arc<Snapshot>,
-        recovered: Materialized,
-        durable_end: Position,
+        snapshot: Arc<StateSnapshot>,
+        recovered: Checkpoint,
+        durable_end: JournalPosition,
     ) -> Self {
         let position = recovered.position;
         let view = View {
@@ -132,11 +132,11 @@ impl Overlay {
             view: Arc::new(ArcSwap::from_pointee(view)),
             readers: Readers::default(),
             oldest_read: 1,
-            recent: Recent::new(options.recent_bytes_max),
+            cache: WriteCache::new(options.recent_bytes_max),
             active,
             active_number: 1,
             active_journaled_bytes: 0,
-            sealing: VecDeque::new(),
+            pending: VecDeque::new(),
             is_materializing: false,
             snapshot,
             commit: 2,
@@ -160,13 +160,13 @@ impl Overlay {
     /// Returns an item's newest state, including staged writes. The leader decides against this state.
     pub fn latest(&self, item: &ItemKey) -> Result<Option<Arc<ItemState>>, StorageError> {
         let key = item_bytes(item);
-        if let Some(state) = self.recent.state(&key) {
+        if let Some(state) = self.cache.state(&key) {
             return Ok(Some(Arc::clone(state)));
         }
         if let Some(state) = self.active.get(&key, u64::MAX) {
             return Ok(Some(state));
         }
-        let sealed = self.sealing.iter().rev();
+        let sealed = self.pending.iter().rev();
         match sealed.map(|s| &s.layer).find_map(|layer| layer.get(&key, u64::MAX)) {
             Some(state) => Ok(Some(state)),
             None => self.snapshot.get(&key),
@@ -181,7 +181,7 @@ impl Overlay {
 
     /// Returns true if the materializer is so far behind that writes should wait.
     pub fn is_full(&self) -> bool {
-        self.sealing.len() >= self.options.sealed_layers_max
+        self.pending.len() >= self.options.sealed_layers_max
             && (self.active.bytes() >= 2 * self.options.seal_bytes
                 || self.active_journaled_bytes >= 2 * self.options.replay_bytes)
     }
@@ -193,7 +193,7 @@ impl Overlay {
 
     /// Returns the approximate memory use of all layers.
     pub fn bytes(&self) -> usize {
-        self.active.bytes() + self.sealing.iter().map(|s| s.layer.bytes()).sum::<usize>()
+        self.active.bytes() + self.pending.iter().map(|s| s.layer.bytes()).sum::<usize>()
     }
 
     /// Stages a change with the result of applying it: new item states or a quarantine reason.
@@ -204,7 +204,7 @@ impl Overlay {
     ) -> Result<(), StorageError> {
         let states = applied.states.into_iter();
         self.stage(sealed, states.map(|(item, state)| (item, Arc::new(state))))?;
-        if let Some(reason) = applied.set_aside {
+        if let Some(reason) = applied.quarantined {
             Arc::make_mut(&mut self.exceptions).add(sealed.change.dot, reason);
         }
         Ok(())
@@ -224,7 +224,8 @@ impl Overlay {
         self.active_journaled_bytes += sealed.bytes.len();
         if let Some(record) = &sealed.change.idempotency {
             let (dot, stamp) = (sealed.change.dot, sealed.change.stamp.time());
-            self.active.add_request(self.commit, KeptRecord { record: record.clone(), dot, stamp });
+            self.active
+                .add_request(self.commit, LedgerRecord { record: record.clone(), dot, stamp });
         }
         let mut changes_items = false;
         for (item, state) in states {
@@ -233,36 +234,36 @@ impl Overlay {
         }
         if !changes_items {
             // Count the change anyway: the state's position must still advance past it.
-            self.active.weigh(sealed.bytes.len());
+            self.active.add_weight(sealed.bytes.len());
         }
         Ok(())
     }
 
     /// Marks idempotency records as expired. This is not journaled, so they reappear after a crash.
-    pub fn forget_requests(&mut self, gone: Vec<RequestPlace>) {
-        self.active.forget_requests(gone);
+    pub fn expire_requests(&mut self, expired: Vec<RecordPosition>) {
+        self.active.expire_requests(expired);
     }
 
     fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
         let key = item_bytes(item);
         let (active, number) = (&self.active, self.active_number);
         let (commit, oldest_read) = (self.commit, self.oldest_read);
-        let Some(recent) = self.recent.get_mut(&key) else {
+        let Some(cached) = self.cache.get_mut(&key) else {
             let versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
-            let item = RecentItem { state, versions, layer: number, is_used: false };
-            return self.recent.insert(&key, item);
+            let item = CachedItem { state, versions, layer: number, is_used: false };
+            return self.cache.insert(&key, item);
         };
-        if recent.layer == number {
-            active.update(&key, &recent.versions, commit, Arc::clone(&state), oldest_read);
-            self.replaced.push(Arc::clone(&recent.versions));
+        if cached.layer == number {
+            active.update(&key, &cached.versions, commit, Arc::clone(&state), oldest_read);
+            self.replaced.push(Arc::clone(&cached.versions));
         } else {
-            recent.versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
-            recent.layer = number;
+            cached.versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
+            cached.layer = number;
         }
         let after = weight(&state);
-        let before = core::mem::replace(&mut recent.state, state);
+        let before = core::mem::replace(&mut cached.state, state);
         let before = weight(&before);
-        self.recent.replaced(before, after);
+        self.cache.adjust_size(before, after);
     }
 
     /// Returns the number of records in the open group.
@@ -276,7 +277,10 @@ impl Overlay {
     }
 
     /// Closes the open group, or returns `None` if it is empty.
-    pub fn close_group(&mut self, catalog: &Arc<Catalog>) -> Result<Option<Group>, StorageError> {
+    pub fn close_group(
+        &mut self,
+        catalog: &Arc<Catalog>,
+    ) -> Result<Option<CommitGroup>, StorageError> {
         if self.frame.records() == 0 {
             return Ok(None);
         }
@@ -290,7 +294,7 @@ impl Overlay {
         let (layer, replaced) = (Arc::clone(&self.active), core::mem::take(&mut self.replaced));
         self.seal_if_large(commit);
         let (catalog, exceptions) = (Arc::clone(catalog), Arc::clone(&self.exceptions));
-        Ok(Some(Group {
+        Ok(Some(CommitGroup {
             commit,
             payload,
             changes,
@@ -305,7 +309,7 @@ impl Overlay {
 
     /// Makes a durable group visible; `end` is the journal position after it. Groups must be published in
     /// closing order. Returns the result of [`Self::next_layer`].
-    pub fn publish(&mut self, group: &Group, end: Position) -> Option<SealedLayer> {
+    pub fn publish(&mut self, group: &CommitGroup, end: JournalPosition) -> Option<SealedLayer> {
         let next = View {
             commit: group.commit,
             layers: self.layers(),
@@ -316,11 +320,11 @@ impl Overlay {
             exceptions: Arc::clone(&group.exceptions),
         };
         let replaced = self.view.swap(Arc::new(next));
-        self.oldest_read = self.readers.replaced(&replaced, group.commit);
-        group.layer.forget(&group.replaced, self.oldest_read);
+        self.oldest_read = self.readers.supersede(&replaced, group.commit);
+        group.layer.prune(&group.replaced, self.oldest_read);
         self.durable_end = end;
-        if let Some(sealed) = self.sealing.iter_mut().find(|s| s.commit == group.commit) {
-            sealed.after = Some(Materialized {
+        if let Some(sealed) = self.pending.iter_mut().find(|s| s.commit == group.commit) {
+            sealed.after = Some(Checkpoint {
                 position: (*group.position).clone(),
                 catalog: (*group.catalog).clone(),
                 exceptions: Arc::clone(&group.exceptions),
@@ -339,17 +343,17 @@ impl Overlay {
         if self.is_materializing {
             return None;
         }
-        let oldest = self.sealing.front_mut()?;
+        let oldest = self.pending.front_mut()?;
         let after = oldest.after.take()?;
         self.is_materializing = true;
         Some(SealedLayer { layer: Arc::clone(&oldest.layer), after })
     }
 
     /// Replaces the oldest sealed layer with the new snapshot. Drop the result off the critical path.
-    pub fn installed(&mut self, installed: Installed) -> Retired {
+    pub fn install(&mut self, installed: MaterializedLayer) -> RetiredLayer {
         self.snapshot = installed.snapshot;
         self.is_materializing = false;
-        let layer = self.sealing.pop_front().map(|sealing| sealing.layer);
+        let layer = self.pending.pop_front().map(|pending| pending.layer);
         let view = self.view.load();
         let next = View {
             commit: view.commit,
@@ -363,27 +367,32 @@ impl Overlay {
         drop(view);
         let commit = next.commit;
         let view = self.view.swap(Arc::new(next));
-        self.oldest_read = self.readers.replaced(&view, commit);
-        Retired { _layer: layer, _view: view }
+        self.oldest_read = self.readers.supersede(&view, commit);
+        RetiredLayer { _layer: layer, _view: view }
     }
 
     /// Seals the active layer for a graceful stop. Returns `None` if it is empty, a group is unpublished, or
     /// an earlier layer is not installed.
-    pub fn seal_rest(&mut self) -> Option<SealedLayer> {
+    pub fn seal_active(&mut self) -> Option<SealedLayer> {
         let view = self.view.load_full();
-        let under_way = self.frame.records() > 0 || view.commit + 1 < self.commit;
-        if under_way || !self.sealing.is_empty() || self.active.bytes() == 0 {
+        let in_flight = self.frame.records() > 0 || view.commit + 1 < self.commit;
+        if in_flight || !self.pending.is_empty() || self.active.bytes() == 0 {
             return None;
         }
-        let after = Materialized {
+        let after = Checkpoint {
             position: (*view.position).clone(),
             catalog: (*view.catalog).clone(),
             exceptions: Arc::clone(&view.exceptions),
             joined: self.joined_ahead(),
             replay_from: Some(self.durable_end),
         };
-        let (layer, joined) = (self.begin_layer(), VersionVector::new());
-        self.sealing.push_back(Sealing { layer, commit: view.commit, joined, after: Some(after) });
+        let (layer, joined) = (self.rotate_layer(), VersionVector::new());
+        self.pending.push_back(PendingLayer {
+            layer,
+            commit: view.commit,
+            joined,
+            after: Some(after),
+        });
         self.next_layer()
     }
 
@@ -391,9 +400,9 @@ impl Overlay {
     fn seal_if_large(&mut self, commit: u64) {
         let large = self.active.bytes() >= self.options.seal_bytes
             || self.active_journaled_bytes >= self.options.replay_bytes;
-        if large && self.sealing.len() < self.options.sealed_layers_max {
-            let (layer, joined) = (self.begin_layer(), self.joined_ahead());
-            self.sealing.push_back(Sealing { layer, commit, joined, after: None });
+        if large && self.pending.len() < self.options.sealed_layers_max {
+            let (layer, joined) = (self.rotate_layer(), self.joined_ahead());
+            self.pending.push_back(PendingLayer { layer, commit, joined, after: None });
         }
     }
 
@@ -406,14 +415,14 @@ impl Overlay {
     }
 
     /// Starts a new active layer and returns the previous one.
-    fn begin_layer(&mut self) -> Arc<Layer> {
+    fn rotate_layer(&mut self) -> Arc<Layer> {
         self.active_number += 1;
         self.active_journaled_bytes = 0;
         core::mem::take(&mut self.active)
     }
 
     fn layers(&self) -> Vec<Arc<Layer>> {
-        let sealed = self.sealing.iter().rev().map(|s| Arc::clone(&s.layer));
+        let sealed = self.pending.iter().rev().map(|s| Arc::clone(&s.layer));
         core::iter::once(Arc::clone(&self.active)).chain(sealed).collect()
     }
 }

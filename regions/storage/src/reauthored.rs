@@ -37,7 +37,7 @@ pub struct ReauthoredWriter {
 
 /// The reader of the file of reauthored changes.
 #[derive(Debug)]
-pub struct Reauthored {
+pub struct ReauthoredReader {
     file: Arc<dyn DiskFile>,
     at: u64,
     length: u64,
@@ -45,7 +45,7 @@ pub struct Reauthored {
 
 impl ReauthoredWriter {
     /// Creates the file, which must not exist.
-    pub fn begin(disk: &dyn Disk) -> Result<Self, StorageError> {
+    pub fn create(disk: &dyn Disk) -> Result<Self, StorageError> {
         let file = disk.create(FILE).map_err(StorageError::Disk)?;
         Ok(Self { file, end: 0, origin: None, changes: Vec::new(), bytes: 0 })
     }
@@ -87,7 +87,7 @@ impl ReauthoredWriter {
     }
 }
 
-impl Reauthored {
+impl ReauthoredReader {
     /// Opens the file if it exists.
     pub fn open(disk: &dyn Disk) -> Result<Option<Self>, StorageError> {
         if !disk.exists(FILE).map_err(StorageError::Disk)? {
@@ -131,11 +131,11 @@ mod tests {
 
     use super::*;
     use crate::disk::RealDisk;
-    use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
+    use crate::test_store::{NEVER_SEALS, TestStore, item};
 
     #[test]
-    fn changes_are_read_as_they_were_written_in_batches_of_one_stream() {
-        let mut region = HandDriven::begin(NEVER_SEALS);
+    fn changes_round_trip_in_single_stream_batches() {
+        let mut region = TestStore::new(NEVER_SEALS);
         let notes = region.define("notes", DataType::Register);
         let hits = region.define("hits", DataType::Counter);
         let mut other = region.other_region("there");
@@ -150,8 +150,8 @@ mod tests {
         }
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
-        assert!(Reauthored::open(&disk).unwrap().is_none());
-        let (mut writer, mut all) = (ReauthoredWriter::begin(&disk).unwrap(), Vec::new());
+        assert!(ReauthoredReader::open(&disk).unwrap().is_none());
+        let (mut writer, mut all) = (ReauthoredWriter::create(&disk).unwrap(), Vec::new());
         let first = region.reader.each_change(|retained| {
             let origin = retained.sealed.change.dot.replica;
             writer.add(origin, retained.before, Arc::clone(&retained.sealed.bytes))?;
@@ -160,7 +160,7 @@ mod tests {
         });
         assert_eq!((first.unwrap().iter().count(), all.len()), (0, 8));
         writer.end(&disk).unwrap();
-        let (mut file, mut read) = (Reauthored::open(&disk).unwrap().unwrap(), Vec::new());
+        let (mut file, mut read) = (ReauthoredReader::open(&disk).unwrap().unwrap(), Vec::new());
         let mut batches = 0;
         while let Some(batch) = file.read_batch().unwrap() {
             batches += 1;
@@ -168,8 +168,8 @@ mod tests {
             read.extend(batch.changes);
         }
         assert_eq!((read, batches), (all, 6));
-        Reauthored::remove(&disk).unwrap();
-        assert!(Reauthored::open(&disk).unwrap().is_none());
+        ReauthoredReader::remove(&disk).unwrap();
+        assert!(ReauthoredReader::open(&disk).unwrap().is_none());
     }
 
     #[test]
@@ -177,6 +177,6 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         disk.create(FILE).unwrap().write_all_at(&[0; 20], 0).unwrap();
-        assert!(Reauthored::open(&disk).unwrap().unwrap().read_batch().is_err());
+        assert!(ReauthoredReader::open(&disk).unwrap().unwrap().read_batch().is_err());
     }
 }

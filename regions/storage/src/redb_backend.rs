@@ -10,8 +10,8 @@
 //! The backend adds no other guarantees and takes no file lock: one process owns the directory (see
 //! [`RealDisk`](crate::disk::RealDisk)) and opens the database once.
 
-mod gathered;
-mod pages;
+mod buffered_file;
+mod write_buffer;
 
 use std::io;
 use std::sync::Arc;
@@ -19,60 +19,60 @@ use std::thread::{self, JoinHandle};
 
 use redb::StorageBackend;
 
-use self::pages::Pages;
+use self::buffered_file::BufferedFile;
 use crate::disk::DiskFile;
-use crate::yielding::yield_to_others;
+use crate::priority::lower_thread_priority;
 
 /// The configuration of the page write buffer.
 #[derive(Clone, Copy, Debug)]
-pub struct Gathering {
+pub struct WriteBufferOptions {
     /// The approximate amount of written data held in memory between syncs.
-    pub room_bytes: usize,
+    pub capacity_bytes: usize,
     /// True if a background thread writes the pages. Without it, the order of I/O is deterministic.
     pub has_thread: bool,
 }
 
 /// A handle that lets the database's owner control the write buffer.
 #[derive(Clone, Debug)]
-pub(crate) struct PagesHandle(Arc<Pages>);
+pub(crate) struct PagesHandle(Arc<BufferedFile>);
 
 impl PagesHandle {
     /// Runs `work`, which opens or checks a database, even on a full copy-on-write disk.
     ///
     /// Opening only writes a flag to the file. If a crash loses that write, the file stays as its last commit
     /// left it.
-    pub(crate) fn without_room<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.0.without_room(work)
+    pub(crate) fn tolerate_full_disk<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.0.tolerate_full_disk(work)
     }
 
     /// Waits until the buffer is within its capacity. Call it before each transaction: waiting inside one
     /// would block readers too.
-    pub(crate) fn make_room(&self) -> io::Result<()> {
-        self.0.make_room()
+    pub(crate) fn flush_excess(&self) -> io::Result<()> {
+        self.0.flush_excess()
     }
 }
 
 /// A redb storage backend over one file.
 #[derive(Debug)]
 pub struct RedbBackend {
-    pages: Arc<Pages>,
+    pages: Arc<BufferedFile>,
     writer: Option<JoinHandle<()>>,
 }
 
 impl RedbBackend {
     /// Creates a backend that needs exclusive use of `file`.
-    pub fn new(file: Arc<dyn DiskFile>, gathering: Gathering) -> io::Result<Self> {
-        let pages = Arc::new(Pages::new(file, gathering));
+    pub fn new(file: Arc<dyn DiskFile>, options: WriteBufferOptions) -> io::Result<Self> {
+        let pages = Arc::new(BufferedFile::new(file, options));
         let begin = || {
             let pages = Arc::clone(&pages);
             thread::Builder::new().name("state".to_owned()).spawn(move || {
-                yield_to_others("what writes the state");
-                if let Err(error) = pages.write_aside() {
+                lower_thread_priority("what writes the state");
+                if let Err(error) = pages.run_writer() {
                     tracing::error!(%error, "the state cannot be written");
                 }
             })
         };
-        let writer = gathering.has_thread.then(begin).transpose()?;
+        let writer = options.has_thread.then(begin).transpose()?;
         Ok(Self { pages, writer })
     }
 
@@ -85,7 +85,7 @@ impl RedbBackend {
 impl Drop for RedbBackend {
     /// Joins the writer thread, so that it no longer holds the file.
     fn drop(&mut self) {
-        self.pages.end();
+        self.pages.stop();
         if let Some(writer) = self.writer.take() {
             writer.join().ok();
         }
@@ -131,9 +131,9 @@ mod tests {
 
     /// A file whose first sync fails.
     #[derive(Debug, Default)]
-    struct Failing(AtomicBool);
+    struct FailsFirstSync(AtomicBool);
 
-    impl DiskFile for Failing {
+    impl DiskFile for FailsFirstSync {
         fn read_exact_at(&self, _: &mut [u8], _: u64) -> io::Result<()> {
             Ok(())
         }
@@ -161,9 +161,9 @@ mod tests {
 
     /// redb ignores an error during cache eviction and would otherwise commit.
     #[test]
-    fn after_a_failed_sync_nothing_is_written_or_synced_any_more_for_the_same_reason() {
-        let gathering = Gathering { room_bytes: 0, has_thread: false };
-        let backend = RedbBackend::new(Arc::new(Failing::default()), gathering).unwrap();
+    fn a_failed_sync_fails_all_later_writes_and_syncs() {
+        let options = WriteBufferOptions { capacity_bytes: 0, has_thread: false };
+        let backend = RedbBackend::new(Arc::new(FailsFirstSync::default()), options).unwrap();
         assert_eq!(backend.write(0, &[1]).unwrap_err().to_string(), "lost");
         for later in [backend.write(0, &[1]), backend.sync_data()] {
             assert!(is_full(&later.unwrap_err()));
@@ -172,9 +172,9 @@ mod tests {
 
     /// A file whose writes block until the sender is dropped.
     #[derive(Debug)]
-    struct Stuck(Mutex<Receiver<()>>);
+    struct StalledFile(Mutex<Receiver<()>>);
 
-    impl DiskFile for Stuck {
+    impl DiskFile for StalledFile {
         fn read_exact_at(&self, bytes: &mut [u8], _: u64) -> io::Result<()> {
             bytes.fill(2);
             Ok(())
@@ -200,12 +200,12 @@ mod tests {
 
     /// A blocked write inside a transaction would block redb's readers.
     #[test]
-    fn a_disk_that_takes_nothing_is_waited_for_between_transactions_and_not_within() {
+    fn a_stalled_disk_blocks_only_between_transactions() {
         const PAGE: usize = 4 << 10;
         let (sender, receiver) = channel();
-        let file = Arc::new(Stuck(Mutex::new(receiver)));
-        let gathering = Gathering { room_bytes: 2 * PAGE, has_thread: true };
-        let backend = RedbBackend::new(file, gathering).unwrap();
+        let file = Arc::new(StalledFile(Mutex::new(receiver)));
+        let options = WriteBufferOptions { capacity_bytes: 2 * PAGE, has_thread: true };
+        let backend = RedbBackend::new(file, options).unwrap();
         for page in 0..6 {
             backend.write(page * PAGE as u64, &[1; PAGE]).unwrap();
         }
@@ -217,7 +217,7 @@ mod tests {
         assert_eq!([0, 5, 6].map(read), [1, 1, 2]);
 
         let pages = backend.pages();
-        let waits = thread::spawn(move || pages.make_room());
+        let waits = thread::spawn(move || pages.flush_excess());
         assert!(!waits.is_finished());
         drop(sender);
         waits.join().unwrap().unwrap();
@@ -226,12 +226,12 @@ mod tests {
 
     /// Overflows the buffer, with and without a thread. Closing must also release the directory lock.
     #[test]
-    fn a_committed_transaction_is_there_when_the_file_is_opened_again() {
+    fn committed_transactions_survive_reopening() {
         for has_thread in [false, true] {
-            let gathering = Gathering { room_bytes: 64 << 10, has_thread };
+            let options = WriteBufferOptions { capacity_bytes: 64 << 10, has_thread };
             let directory = tempfile::tempdir().unwrap();
             let disk = RealDisk::open(directory.path()).unwrap();
-            let backend = RedbBackend::new(disk.create("state").unwrap(), gathering).unwrap();
+            let backend = RedbBackend::new(disk.create("state").unwrap(), options).unwrap();
             let mut builder = Database::builder();
             builder.set_cache_size(64 << 10);
             let database = builder.create_with_backend(backend).unwrap();
@@ -247,7 +247,7 @@ mod tests {
             drop((database, disk));
 
             let disk = RealDisk::open(directory.path()).unwrap();
-            let backend = RedbBackend::new(disk.open("state").unwrap(), gathering).unwrap();
+            let backend = RedbBackend::new(disk.open("state").unwrap(), options).unwrap();
             let database = builder.create_with_backend(backend).unwrap();
             let table = database.begin_read().unwrap().open_table(TABLE).unwrap();
             for key in 0..20_000 {

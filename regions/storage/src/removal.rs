@@ -34,7 +34,7 @@ mod tests {
     use crate::disk::RealDisk;
 
     #[test]
-    fn that_it_was_removed_is_remembered() {
+    fn a_removal_round_trips() {
         let folder = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(folder.path()).unwrap();
         assert_eq!(Removal::read(&disk).unwrap(), None);

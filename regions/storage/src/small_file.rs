@@ -38,7 +38,7 @@ pub(crate) fn read_up_to(
 /// Replaces a file through a rename; durable at return. After an error the new content may be visible but not
 /// durable; a retry rewrites it.
 pub(crate) fn replace(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let next = vacant(disk, name)?;
+    let next = clear_temporary(disk, name)?;
     rename_over(disk, &next, name, bytes)?;
     disk.sync_dir("")
 }
@@ -46,7 +46,7 @@ pub(crate) fn replace(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<(
 /// Replaces a file, but tolerates a full disk if the content already matches. Valid only as a process's first
 /// attempt, because it cannot detect an earlier failed directory sync.
 pub(crate) fn ensure(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let next = vacant(disk, name)?;
+    let next = clear_temporary(disk, name)?;
     match rename_over(disk, &next, name, bytes) {
         Err(error) if is_full(&error) && read(disk, name)?.as_deref() == Some(bytes) => {
             remove(disk, &next)?;
@@ -59,7 +59,7 @@ pub(crate) fn ensure(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()
 
 /// Returns the temporary name for a file, after durably removing any leftover. Otherwise a second crash could
 /// give the final name to the half-written leftover.
-fn vacant(disk: &dyn Disk, name: &str) -> io::Result<String> {
+fn clear_temporary(disk: &dyn Disk, name: &str) -> io::Result<String> {
     let next = format!("{name}.next");
     remove(disk, &next)?;
     Ok(next)
@@ -116,7 +116,10 @@ mod tests {
 
     /// Runs `write` on a disk that is full for one call after `calls` mutating calls. Returns true on
     /// success.
-    fn with_room_but_after(calls: usize, write: impl FnOnce(&dyn Disk) -> io::Result<()>) -> bool {
+    fn succeeds_if_full_after(
+        calls: usize,
+        write: impl FnOnce(&dyn Disk) -> io::Result<()>,
+    ) -> bool {
         let directory = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
         replace(&*disk, NAME, b"same").unwrap();
@@ -126,12 +129,12 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_says_the_same_needs_no_room_and_its_name_a_sync_that_has_not_failed() {
+    fn an_unchanged_file_needs_only_a_directory_sync() {
         let ensure_same = |disk: &dyn Disk| ensure(disk, NAME, b"same");
         // The calls are: create, write, sync, rename and directory sync.
-        let found = [0, 1, 2, 3, 4].map(|calls| with_room_but_after(calls, ensure_same));
+        let found = [0, 1, 2, 3, 4].map(|calls| succeeds_if_full_after(calls, ensure_same));
         assert_eq!(found, [true, true, true, true, false]);
-        assert!(!with_room_but_after(0, |disk| ensure(disk, NAME, b"other")));
-        assert!(!with_room_but_after(0, |disk| replace(disk, NAME, b"same")));
+        assert!(!succeeds_if_full_after(0, |disk| ensure(disk, NAME, b"other")));
+        assert!(!succeeds_if_full_after(0, |disk| replace(disk, NAME, b"same")));
     }
 }

@@ -3,12 +3,12 @@
 //! Each layer is written in key order and made durable by one two-phase commit. The commit also records the
 //! replay position and the free pages, so crash recovery need not walk the file. Readers use snapshots.
 
-mod copying;
-mod moving;
+mod bulk_load;
+mod layer_writer;
 mod open_database;
-mod removals;
 mod requests;
 mod rows;
+mod tombstones;
 
 use core::ops::Bound;
 use std::io;
@@ -23,19 +23,19 @@ use tombolo_protocol::{
     RegionPosition, RowReplicas, decode_catalog, decode_exceptions, decode_position,
     decode_version, encode_catalog, encode_exceptions, encode_position, encode_version,
 };
-use tombolo_replication::catch_up::RequestPlace;
-use tombolo_replication::idempotency::KeptRecord;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::{Catalog, Exceptions};
 
-pub(crate) use self::copying::Row;
+pub(crate) use self::bulk_load::BulkRow;
 use self::open_database::OpenDatabase;
-pub(crate) use self::removals::Sweep;
 use self::rows::{decode, read_replicas};
+pub(crate) use self::tombstones::Sweep;
 use crate::disk::{Disk, DiskFile};
-use crate::journal::Position;
-use crate::outage::Running;
+use crate::journal::JournalPosition;
+use crate::outage::RunMarker;
 use crate::redb_backend::PagesHandle;
-use crate::{Gathering, RedbBackend, StorageError};
+use crate::{RedbBackend, StorageError, WriteBufferOptions};
 
 const ITEMS: redb::TableDefinition<'static, &[u8], &[u8]> = redb::TableDefinition::new("items");
 /// The keys of items whose rows are contested.
@@ -51,16 +51,16 @@ pub(crate) const FILE: &str = "state.redb";
 
 /// The choice between opening an existing store and creating one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Begun {
+pub enum OpenMode {
     /// The directory has an identity, so its store must exist.
-    Before,
+    Existing,
     /// The directory has no identity, so a store is created.
-    Now,
+    Create,
 }
 
 /// The redb database of materialized items.
 #[derive(Debug)]
-pub(crate) struct State {
+pub(crate) struct StateDatabase {
     database: OpenDatabase,
     pages: PagesHandle,
     /// The size of redb's page cache.
@@ -69,7 +69,7 @@ pub(crate) struct State {
 
 /// The position and the metadata of the materialized state.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub(crate) struct Materialized {
+pub(crate) struct Checkpoint {
     pub(crate) position: RegionPosition,
     pub(crate) catalog: Catalog,
     /// The quarantined changes.
@@ -77,7 +77,7 @@ pub(crate) struct Materialized {
     /// The combined context of joined states, if a state transfer has put it ahead of `position`.
     pub(crate) joined: VersionVector,
     /// The start of replay, or `None` if no layer was ever materialized.
-    pub(crate) replay_from: Option<Position>,
+    pub(crate) replay_from: Option<JournalPosition>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -88,43 +88,43 @@ struct ReplayFrom {
 
 /// Runs `work` and reports a panic as damage, because redb may panic on a corrupt file. The caller must not
 /// reuse anything that `work` left half done.
-pub(crate) fn guarded<T>(
+pub(crate) fn catch_damage<T>(
     work: impl FnOnce() -> Result<T, StorageError>,
 ) -> Result<T, StorageError> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|_| StorageError::StateDamaged)?
 }
 
-impl State {
+impl StateDatabase {
     /// Opens the database, or creates it; repairs it after an unclean stop.
     pub(crate) fn open(
         disk: &dyn Disk,
-        begun: Begun,
+        mode: OpenMode,
         (cache_bytes, has_thread): (usize, bool),
     ) -> Result<Self, StorageError> {
-        let file = match begun {
-            Begun::Before => Self::existing(disk)?,
-            Begun::Now => Self::created(disk).map_err(StorageError::Disk)?,
+        let file = match mode {
+            OpenMode::Existing => Self::open_file(disk)?,
+            OpenMode::Create => Self::create_file(disk).map_err(StorageError::Disk)?,
         };
         let mut builder = Database::builder();
         builder.set_cache_size(cache_bytes);
         // Match the size of redb's own write buffer.
-        let gathering = Gathering { room_bytes: cache_bytes / 2, has_thread };
-        let backend = RedbBackend::new(file, gathering).map_err(StorageError::Disk)?;
+        let options = WriteBufferOptions { capacity_bytes: cache_bytes / 2, has_thread };
+        let backend = RedbBackend::new(file, options).map_err(StorageError::Disk)?;
         let pages = backend.pages();
-        let open = || guarded(|| Ok(builder.create_with_backend(backend)?));
-        let database = match begun {
-            Begun::Before => pages.without_room(open),
-            Begun::Now => open(),
+        let open = || catch_damage(|| Ok(builder.create_with_backend(backend)?));
+        let database = match mode {
+            OpenMode::Existing => pages.tolerate_full_disk(open),
+            OpenMode::Create => open(),
         };
         let database = OpenDatabase::new(database?, pages.clone());
         Ok(Self { database, pages, cache_bytes })
     }
 
     /// Reads the whole file to detect writes that the disk lost in an outage.
-    pub(crate) fn look_through(&mut self) -> Result<(), StorageError> {
+    pub(crate) fn check_integrity(&mut self) -> Result<(), StorageError> {
         let Self { database, pages, .. } = self;
-        let looked = pages.without_room(|| guarded(|| Ok(database.check_integrity()?)));
-        looked.inspect_err(|error| self.leave_damaged(error)).map(drop)
+        let checked = pages.tolerate_full_disk(|| catch_damage(|| Ok(database.check_integrity()?)));
+        checked.inspect_err(|error| self.abandon_if_damaged(error)).map(drop)
     }
 
     /// Closes the database, which writes to its file once more.
@@ -133,19 +133,19 @@ impl State {
     }
 
     /// Abandons the file unchanged if `error` reports damage in it.
-    pub(crate) fn leave_damaged(&self, error: &StorageError) {
+    pub(crate) fn abandon_if_damaged(&self, error: &StorageError) {
         if error.is_damaged_state() {
-            self.database.leave();
+            self.database.abandon();
         }
     }
 
     /// Attaches the run marker, which a clean close removes.
-    pub(crate) fn runs(mut self, running: Running) -> Self {
-        self.database.runs(running);
+    pub(crate) fn with_run_marker(mut self, marker: RunMarker) -> Self {
+        self.database.set_run_marker(marker);
         self
     }
 
-    fn existing(disk: &dyn Disk) -> Result<Arc<dyn DiskFile>, StorageError> {
+    fn open_file(disk: &dyn Disk) -> Result<Arc<dyn DiskFile>, StorageError> {
         let lost = StorageError::Lost { what: "state" };
         if !disk.exists(FILE).map_err(StorageError::Disk)? {
             return Err(lost);
@@ -157,7 +157,7 @@ impl State {
 
     /// Creates the file, replacing any leftover from a crash. Without an identity, the leftover holds no
     /// data.
-    fn created(disk: &dyn Disk) -> io::Result<Arc<dyn DiskFile>> {
+    fn create_file(disk: &dyn Disk) -> io::Result<Arc<dyn DiskFile>> {
         if disk.exists(FILE)? {
             disk.remove(FILE)?;
             disk.sync_dir("")?;
@@ -168,54 +168,55 @@ impl State {
     }
 
     /// Reads the stored checkpoint.
-    pub(crate) fn materialized(&self) -> Result<Materialized, StorageError> {
+    pub(crate) fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
         let transaction = self.database.begin_read()?;
         let meta = match transaction.open_table(META) {
-            Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Materialized::default()),
+            Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Checkpoint::default()),
             meta => meta?,
         };
         let decode = |what| move |source| StorageError::Decode { what, source };
-        let mut materialized = Materialized::default();
+        let mut checkpoint = Checkpoint::default();
         if let Some(bytes) = meta.get(POSITION)? {
-            materialized.position = decode_position(bytes.value()).map_err(decode("position"))?;
+            checkpoint.position = decode_position(bytes.value()).map_err(decode("position"))?;
         }
         if let Some(bytes) = meta.get(CATALOG)? {
-            materialized.catalog = decode_catalog(bytes.value()).map_err(decode("catalog"))?;
+            checkpoint.catalog = decode_catalog(bytes.value()).map_err(decode("catalog"))?;
         }
         if let Some(bytes) = meta.get(EXCEPTIONS)? {
             let exceptions = decode_exceptions(bytes.value()).map_err(decode("exceptions"))?;
-            materialized.exceptions = Arc::new(exceptions);
+            checkpoint.exceptions = Arc::new(exceptions);
         }
         if let Some(bytes) = meta.get(JOINED)? {
             let text = str::from_utf8(bytes.value()).unwrap_or_default();
-            materialized.joined = decode_version(text).map_err(decode("joined"))?;
+            checkpoint.joined = decode_version(text).map_err(decode("joined"))?;
         }
         if let Some(bytes) = meta.get(REPLAY_FROM)? {
             let at: ReplayFrom = postcard::from_bytes(bytes.value()).map_err(|_| {
                 let detail = "the journal position in the state is malformed".to_owned();
                 StorageError::Mismatched { detail }
             })?;
-            materialized.replay_from = Some(Position { segment: at.segment, offset: at.offset });
+            checkpoint.replay_from =
+                Some(JournalPosition { segment: at.segment, offset: at.offset });
         }
-        Ok(materialized)
+        Ok(checkpoint)
     }
 
     /// Returns the idempotency records, oldest first.
-    pub(crate) fn requests(&self) -> Result<Vec<KeptRecord>, StorageError> {
+    pub(crate) fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError> {
         requests::read(&self.database.begin_read()?)
     }
 
     /// Takes a snapshot of the database.
-    pub(crate) fn snapshot(&self) -> Result<Snapshot, StorageError> {
+    pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
         let transaction = self.database.begin_read()?;
         match transaction.open_table(ITEMS) {
             Ok(items) => {
                 let contested = transaction.open_table(CONTESTED)?;
                 let requests = requests::open(&transaction)?;
                 let replicas = Arc::new(read_replicas(&transaction.open_table(META)?)?);
-                Ok(Snapshot(Some(Tables { items, replicas, contested, requests })))
+                Ok(StateSnapshot(Some(Tables { items, replicas, contested, requests })))
             }
-            Err(redb::TableError::TableDoesNotExist(_)) => Ok(Snapshot(None)),
+            Err(redb::TableError::TableDoesNotExist(_)) => Ok(StateSnapshot(None)),
             Err(error) => Err(error.into()),
         }
     }
@@ -225,7 +226,7 @@ impl State {
 fn write_meta(
     transaction: &WriteTransaction,
     before: &Catalog,
-    after: &Materialized,
+    after: &Checkpoint,
 ) -> Result<(), StorageError> {
     let mut meta = transaction.open_table(META)?;
     let position = encode_position(&after.position)?;
@@ -243,7 +244,7 @@ fn write_meta(
     } else {
         meta.insert(JOINED, encode_version(&after.joined)?.as_bytes())?;
     }
-    if let Some(Position { segment, offset }) = after.replay_from {
+    if let Some(JournalPosition { segment, offset }) = after.replay_from {
         let bytes = postcard::to_stdvec(&ReplayFrom { segment, offset });
         let bytes = bytes.map_err(|_| StorageError::Mismatched {
             detail: "the journal position cannot be written".to_owned(),
@@ -254,29 +255,29 @@ fn write_meta(
 }
 
 /// A stored key and its item state.
-pub(crate) type Entry = Result<(Box<[u8]>, Arc<ItemState>), StorageError>;
+pub(crate) type ScanEntry = Result<(Box<[u8]>, Arc<ItemState>), StorageError>;
 
 /// An immutable snapshot of the database.
-pub(crate) struct Snapshot(Option<Tables>);
+pub(crate) struct StateSnapshot(Option<Tables>);
 
 struct Tables {
     items: ReadOnlyTable<&'static [u8], &'static [u8]>,
     replicas: Arc<RowReplicas>,
     contested: ReadOnlyTable<&'static [u8], ()>,
-    requests: Option<requests::Records>,
+    requests: Option<requests::RequestTable>,
 }
 
-impl core::fmt::Debug for Snapshot {
+impl core::fmt::Debug for StateSnapshot {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_tuple("Snapshot").field(&self.0.is_some()).finish()
     }
 }
 
-impl Snapshot {
+impl StateSnapshot {
     /// Returns the state of an item.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.0 else { return Ok(None) };
-        guarded(|| {
+        catch_damage(|| {
             let Some(row) = items.get(key)? else { return Ok(None) };
             decode(replicas, row.value()).map(Some)
         })
@@ -286,7 +287,7 @@ impl Snapshot {
     pub(crate) fn scan(
         &self,
         from: Bound<&[u8]>,
-    ) -> Result<impl Iterator<Item = Entry> + use<>, StorageError> {
+    ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.0 else {
             return Ok(None.into_iter().flatten());
         };
@@ -301,10 +302,11 @@ impl Snapshot {
     /// Iterates over the idempotency records after `after`, oldest first.
     pub(crate) fn requests(
         &self,
-        after: Option<RequestPlace>,
-    ) -> Result<impl Iterator<Item = Result<KeptRecord, StorageError>> + use<>, StorageError> {
+        after: Option<RecordPosition>,
+    ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError>
+    {
         let records = self.0.as_ref().and_then(|tables| tables.requests.as_ref());
-        let found = records.map(|records| requests::behind(records, after)).transpose()?;
+        let found = records.map(|records| requests::scan(records, after)).transpose()?;
         Ok(found.into_iter().flatten())
     }
 

@@ -3,26 +3,27 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    DecodeError, JoinedItem, JournalFrame, Record, RegionPosition, decode_catalog, decode_change,
-    decode_exceptions, decode_joined_item, decode_kept_record, decode_position, encode_position,
+    DecodeError, JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog,
+    decode_change, decode_exceptions, decode_joined_item, decode_ledger_record, decode_position,
+    encode_position,
 };
 use tombolo_replication::idempotency::{Ledger, LedgerLimits};
-use tombolo_replication::leader::{Applier, NotApplied};
+use tombolo_replication::leader::{Applier, ApplyError};
 use tombolo_replication::{Catalog, Exceptions, SealedChange};
 
 use crate::backup::is_half_restored;
 use crate::disk::Disk;
+use crate::disk_space::{DiskSpace, WaitingDisk};
 use crate::journal::segment::FOLDER;
-use crate::journal::{Journal, JournalOptions, JournalReader, Position};
+use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader};
 use crate::layer::Layer;
 use crate::log::LogReader;
 use crate::materializer::{Materializer, SealedLayer};
-use crate::outage::{self, Running};
+use crate::outage::{self, RunMarker};
 use crate::overlay::Overlay;
-use crate::room::{Room, WaitingDisk};
-use crate::state::{Begun, Materialized, State, guarded};
-use crate::suspect::{MarkedDisk, renew};
-use crate::{Alarm, CatchingUp, StorageError};
+use crate::state::{Checkpoint, OpenMode, StateDatabase, catch_damage};
+use crate::suspect::{SyncWatchDisk, rewrite_if_suspect};
+use crate::{PendingTransfer, ReadAlarm, StorageError};
 
 /// The size limits of the overlay.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +48,7 @@ pub struct StoreOptions {
     pub overlay: OverlayOptions,
     /// The size of redb's page cache.
     pub cache_bytes: usize,
-    /// True if a background thread writes the state; see [`Gathering`](crate::Gathering).
+    /// True if a background thread writes the state; see [`WriteBufferOptions`](crate::WriteBufferOptions).
     pub has_state_thread: bool,
     /// The limits of the idempotency ledger.
     pub requests: LedgerLimits,
@@ -69,15 +70,15 @@ pub struct Store {
     /// The state from which the leader resumes.
     pub recovered: Applier,
     /// The start of replay. Earlier segments are fully materialized.
-    pub materialized: Option<Position>,
+    pub materialized: Option<JournalPosition>,
     /// The disk's shortage state. Waiting is initially disabled.
-    pub room: Arc<Room>,
+    pub disk_space: Arc<DiskSpace>,
     /// Raised when the state becomes unreadable.
-    pub alarm: Alarm,
+    pub alarm: ReadAlarm,
     /// True if all files were rewritten because a sync had failed.
     pub was_suspect: bool,
     /// True if the whole state was checked because of a machine outage.
-    pub was_looked_through: bool,
+    pub was_integrity_checked: bool,
     /// False if the disk was too full for the run marker. New writes must then wait until
     /// [`mark_running`](crate::mark_running) succeeds.
     pub is_marked: bool,
@@ -85,7 +86,7 @@ pub struct Store {
 
 /// The action that replay takes when the overlay is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Excess {
+enum OverflowPolicy {
     /// Materialize layers at once.
     Materialize,
     /// Keep layers in memory because the disk is full. The region held as much before it stopped.
@@ -100,13 +101,13 @@ impl Store {
     /// imply an identity. A directory that has lost a part is refused and left unchanged.
     pub fn open(
         disk: &Arc<dyn Disk>,
-        begun: Begun,
+        mode: OpenMode,
         options: &StoreOptions,
     ) -> Result<Self, StorageError> {
         if is_half_restored(&**disk).map_err(StorageError::Disk)? {
             return Err(StorageError::HalfRestored);
         }
-        Self::open_store(disk, begun, options)
+        Self::open_store(disk, mode, options)
     }
 
     /// Returns true if the directory was restored from a backup and has no later writes.
@@ -119,60 +120,65 @@ impl Store {
         disk: &Arc<dyn Disk>,
         options: &StoreOptions,
     ) -> Result<Self, StorageError> {
-        Self::open_store(disk, Begun::Before, options)
+        Self::open_store(disk, OpenMode::Existing, options)
     }
 
     fn open_store(
         disk: &Arc<dyn Disk>,
-        begun: Begun,
+        mode: OpenMode,
         options: &StoreOptions,
     ) -> Result<Self, StorageError> {
-        let open = |excess| guarded(|| Self::open_files(disk, begun, options, excess));
-        match open(Excess::Materialize) {
-            Err(error) if error.is_full_disk() && begun == Begun::Before => open(Excess::Keep),
+        let open = |overflow| catch_damage(|| Self::open_files(disk, mode, options, overflow));
+        match open(OverflowPolicy::Materialize) {
+            Err(error) if error.is_full_disk() && mode == OpenMode::Existing => {
+                open(OverflowPolicy::Keep)
+            }
             opened => opened,
         }
     }
 
     fn open_files(
         disk: &Arc<dyn Disk>,
-        begun: Begun,
+        mode: OpenMode,
         options: &StoreOptions,
-        excess: Excess,
+        overflow: OverflowPolicy,
     ) -> Result<Self, StorageError> {
-        let disk: Arc<dyn Disk> = Arc::new(MarkedDisk(Arc::clone(disk)));
-        if begun == Begun::Before && Journal::is_absent(&*disk).map_err(StorageError::Disk)? {
+        let disk: Arc<dyn Disk> = Arc::new(SyncWatchDisk(Arc::clone(disk)));
+        if mode == OpenMode::Existing && Journal::is_absent(&*disk).map_err(StorageError::Disk)? {
             return Err(StorageError::Lost { what: "journal" });
         }
-        if begun == Begun::Now && has_state(&*disk, options) {
+        if mode == OpenMode::Create && has_state(&*disk, options) {
             return Err(StorageError::Lost { what: "identity" });
         }
-        let was_suspect =
-            begun == Begun::Before && renew(&*disk, &["", FOLDER]).map_err(StorageError::Disk)?;
+        let was_suspect = mode == OpenMode::Existing
+            && rewrite_if_suspect(&*disk, &["", FOLDER]).map_err(StorageError::Disk)?;
         // An existing journal ignores this head.
         let head = encode_position(&RegionPosition::default())?;
         let (journal, reader) = Journal::open(Arc::clone(&disk), &options.journal, || head)?;
-        if begun == Begun::Now && has_changes(&reader) {
+        if mode == OpenMode::Create && has_changes(&reader) {
             return Err(StorageError::Lost { what: "identity" });
         }
-        let room = Arc::new(Room::default());
-        let alarm = Alarm::default();
-        let waiting =
-            WaitingDisk { disk: Arc::clone(&disk), room: Arc::clone(&room), alarm: alarm.clone() };
+        let disk_space = Arc::new(DiskSpace::default());
+        let alarm = ReadAlarm::default();
+        let waiting = WaitingDisk {
+            disk: Arc::clone(&disk),
+            disk_space: Arc::clone(&disk_space),
+            alarm: alarm.clone(),
+        };
         let cache = (options.cache_bytes, options.has_state_thread);
-        let mut state = State::open(&waiting, begun, cache)?;
-        let was_looked_through = outage::has_been(&*disk).map_err(StorageError::Disk)?;
-        if was_looked_through {
-            state.look_through()?;
+        let mut state = StateDatabase::open(&waiting, mode, cache)?;
+        let was_integrity_checked = outage::has_occurred(&*disk).map_err(StorageError::Disk)?;
+        if was_integrity_checked {
+            state.check_integrity()?;
         }
-        let running = Running::begin(&disk).map_err(StorageError::Disk)?;
-        let is_marked = running.is_marked();
-        let state = Arc::new(state.runs(running));
-        let replayed = guarded(|| Replay::of(&state, &reader, options, excess));
+        let marker = RunMarker::create(&disk).map_err(StorageError::Disk)?;
+        let is_marked = marker.is_marked();
+        let state = Arc::new(state.with_run_marker(marker));
+        let replayed = catch_damage(|| Replay::from_checkpoint(&state, &reader, options, overflow));
         let Replay { applier: recovered, overlay, materializer, sealed, materialized, .. } =
-            replayed.inspect_err(|error| state.leave_damaged(error))?;
+            replayed.inspect_err(|error| state.abandon_if_damaged(error))?;
         // The disk lost synced data: items would be visible without their causes.
-        if overlay.is_ahead() && CatchingUp::read(&*disk)?.is_none() {
+        if overlay.is_ahead() && PendingTransfer::read(&*disk)?.is_none() {
             return Err(StorageError::Lost { what: "newest changes" });
         }
         Ok(Self {
@@ -183,10 +189,10 @@ impl Store {
             reader,
             recovered,
             materialized,
-            room,
+            disk_space,
             alarm,
             was_suspect,
-            was_looked_through,
+            was_integrity_checked,
             is_marked,
         })
     }
@@ -207,14 +213,16 @@ fn has_changes(reader: &JournalReader) -> bool {
 
 /// Returns true if the state file holds changes. A first start that crashed leaves it empty or unreadable.
 fn has_state(disk: &dyn Disk, options: &StoreOptions) -> bool {
-    let read = || State::open(disk, Begun::Before, (options.cache_bytes, false))?.materialized();
-    guarded(read).is_ok_and(|found| !found.position.streams.vector().is_empty())
+    let read = || {
+        StateDatabase::open(disk, OpenMode::Existing, (options.cache_bytes, false))?.checkpoint()
+    };
+    catch_damage(read).is_ok_and(|found| !found.position.streams.vector().is_empty())
 }
 
 fn replay_from(
-    materialized: &Materialized,
+    materialized: &Checkpoint,
     reader: &JournalReader,
-) -> Result<Position, StorageError> {
+) -> Result<JournalPosition, StorageError> {
     let (first, end) = (reader.first(), reader.end());
     match materialized.replay_from {
         // Without a checkpoint, the journal must still have its first segment.
@@ -240,30 +248,30 @@ struct Replay {
     overlay: Overlay,
     materializer: Materializer,
     sealed: Option<SealedLayer>,
-    materialized: Option<Position>,
-    from: Position,
-    excess: Excess,
+    materialized: Option<JournalPosition>,
+    from: JournalPosition,
+    overflow: OverflowPolicy,
 }
 
 impl Replay {
     /// Replays the journal from the state's checkpoint.
-    fn of(
-        state: &Arc<State>,
+    fn from_checkpoint(
+        state: &Arc<StateDatabase>,
         reader: &JournalReader,
         options: &StoreOptions,
-        excess: Excess,
+        overflow: OverflowPolicy,
     ) -> Result<Self, StorageError> {
-        let materialized = state.materialized()?;
+        let materialized = state.checkpoint()?;
         let from = replay_from(&materialized, reader)?;
-        let mut replay = Self::new(Arc::clone(state), materialized, (from, excess), options)?;
+        let mut replay = Self::new(Arc::clone(state), materialized, (from, overflow), options)?;
         replay.run(reader)?;
         Ok(replay)
     }
 
     fn new(
-        state: Arc<State>,
-        materialized: Materialized,
-        (from, excess): (Position, Excess),
+        state: Arc<StateDatabase>,
+        materialized: Checkpoint,
+        (from, overflow): (JournalPosition, OverflowPolicy),
         options: &StoreOptions,
     ) -> Result<Self, StorageError> {
         let applier = Applier::resume(
@@ -273,7 +281,7 @@ impl Replay {
         )
         .with_exceptions(Exceptions::clone(&materialized.exceptions));
         let mut requests = Ledger::new(options.requests);
-        state.requests()?.into_iter().for_each(|kept| requests.keep(kept));
+        state.requests()?.into_iter().for_each(|kept| requests.insert(kept));
         let applier = applier.with_ledger(requests);
         let snapshot = Arc::new(state.snapshot()?);
         let catalog: Catalog = materialized.catalog.clone();
@@ -287,61 +295,62 @@ impl Replay {
             sealed: None,
             materialized: at,
             from,
-            excess,
+            overflow,
         })
     }
 
     fn run(&mut self, reader: &JournalReader) -> Result<(), StorageError> {
         for frame in reader.frames(self.from) {
             let frame = frame?;
-            self.frame(&frame.payload, frame.next)?;
+            self.apply_frame(&frame.payload, frame.next)?;
         }
         Ok(())
     }
 
-    fn frame(&mut self, payload: &[u8], end: Position) -> Result<(), StorageError> {
+    fn apply_frame(&mut self, payload: &[u8], end: JournalPosition) -> Result<(), StorageError> {
         for record in JournalFrame::decode(payload).map_err(malformed)?.records() {
             match record.map_err(malformed)? {
-                Record::Change(bytes) => self.change(bytes)?,
-                Record::Joined(bytes) => self.joined(bytes)?,
-                Record::Catalog(bytes) => {
+                JournalRecord::Change(bytes) => self.apply_change(bytes)?,
+                JournalRecord::Joined(bytes) => self.apply_joined(bytes)?,
+                JournalRecord::Catalog(bytes) => {
                     let catalog = Arc::new(decode_catalog(bytes).map_err(malformed)?);
                     self.overlay.stage_catalog(&catalog)?;
-                    self.applier.take_catalog(catalog);
+                    self.applier.replace_catalog(catalog);
                 }
-                Record::Request(bytes) => {
-                    let kept = decode_kept_record(bytes).map_err(malformed)?;
+                JournalRecord::Request(bytes) => {
+                    let kept = decode_ledger_record(bytes).map_err(malformed)?;
                     self.overlay.stage_request(kept.clone())?;
-                    self.applier.keep(kept);
+                    self.applier.insert_record(kept);
                 }
-                Record::Position(bytes) => {
+                JournalRecord::Position(bytes) => {
                     let RegionPosition { streams, stamp_floor } =
                         decode_position(bytes).map_err(malformed)?;
                     self.overlay.stage_position(&streams, stamp_floor)?;
                     self.applier.adopt(&streams, stamp_floor);
                 }
-                Record::Exceptions(bytes) => {
+                JournalRecord::Exceptions(bytes) => {
                     let exceptions = decode_exceptions(bytes).map_err(malformed)?;
                     self.overlay.stage_exceptions(&exceptions)?;
                     self.applier.adopt_exceptions(&exceptions);
                 }
-                Record::Unknown { .. } => {}
+                JournalRecord::Unknown { .. } => {}
             }
         }
         let Some(group) = self.overlay.close_group(self.applier.catalog())? else { return Ok(()) };
         if let Some(sealed) = self.overlay.publish(&group, end) {
             self.sealed = Some(sealed);
         }
-        let is_excess = self.excess == Excess::Materialize && self.overlay.is_full();
-        if is_excess { self.materialize() } else { Ok(()) }
+        let must_materialize =
+            self.overflow == OverflowPolicy::Materialize && self.overlay.is_full();
+        if must_materialize { self.materialize() } else { Ok(()) }
     }
 
-    fn change(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
+    fn apply_change(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         let change = decode_change(bytes).map_err(malformed)?;
         let overlay = &self.overlay;
         let applied = self.applier.apply(&change, |item| overlay.latest(item));
         let applied = applied.map_err(|error| match error {
-            NotApplied::State(error) => error,
+            ApplyError::State(error) => error,
             other => StorageError::Mismatched { detail: other.to_string() },
         })?;
         if applied.is_new {
@@ -352,7 +361,7 @@ impl Replay {
     }
 
     /// Replays a joined item. The record holds the result, so the join is not repeated.
-    fn joined(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
+    fn apply_joined(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         let JoinedItem { item, state } = decode_joined_item(bytes).map_err(malformed)?;
         if self.applier.catalog().by_id(&item.table).is_some() {
             self.overlay.stage_joined(&item, Arc::new(state))?;
@@ -364,7 +373,7 @@ impl Replay {
         let Some(sealed) = self.sealed.take() else { return Ok(()) };
         let installed = self.materializer.materialize(&sealed)?;
         self.materialized = installed.replay_from;
-        drop(self.overlay.installed(installed));
+        drop(self.overlay.install(installed));
         self.sealed = self.overlay.next_layer();
         Ok(())
     }

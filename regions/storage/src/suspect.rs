@@ -11,15 +11,15 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, DiskFile};
 
-const MARK: &str = "suspect";
+const MARKER: &str = "suspect";
 
 /// The size of one read and rewrite.
-const PIECE_BYTES: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 
 /// Rewrites all files in `folders` if the directory is marked, and returns true if it was. The marker stays
 /// on error.
-pub(crate) fn renew(disk: &dyn Disk, folders: &[&str]) -> io::Result<bool> {
-    if !disk.exists(MARK)? {
+pub(crate) fn rewrite_if_suspect(disk: &dyn Disk, folders: &[&str]) -> io::Result<bool> {
+    if !disk.exists(MARKER)? {
         return Ok(false);
     }
     tracing::warn!("a sync has failed in this directory: everything is written anew");
@@ -32,19 +32,19 @@ pub(crate) fn renew(disk: &dyn Disk, folders: &[&str]) -> io::Result<bool> {
         }
         disk.sync_dir(folder)?;
     }
-    disk.remove(MARK)?;
+    disk.remove(MARKER)?;
     Ok(true)
 }
 
 fn rewrite(file: &dyn DiskFile) -> io::Result<()> {
     let length = file.len_bytes()?;
     let mut offset = 0;
-    let mut piece = Vec::new();
+    let mut chunk = Vec::new();
     while offset < length {
-        let bytes = (length - offset).min(PIECE_BYTES);
-        piece.resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
-        file.read_exact_at(&mut piece, offset)?;
-        file.write_all_at(&piece, offset)?;
+        let bytes = (length - offset).min(CHUNK_BYTES);
+        chunk.resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
+        file.read_exact_at(&mut chunk, offset)?;
+        file.write_all_at(&chunk, offset)?;
         offset += bytes;
     }
     Ok(())
@@ -52,17 +52,17 @@ fn rewrite(file: &dyn DiskFile) -> io::Result<()> {
 
 /// A disk that marks its directory as suspect when a file sync fails.
 #[derive(Clone, Debug)]
-pub(crate) struct MarkedDisk(pub(crate) Arc<dyn Disk>);
+pub(crate) struct SyncWatchDisk(pub(crate) Arc<dyn Disk>);
 
-impl MarkedDisk {
+impl SyncWatchDisk {
     fn file(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        Arc::new(MarkedFile { file, disk: Arc::clone(&self.0) })
+        Arc::new(SyncWatchFile { file, disk: Arc::clone(&self.0) })
     }
 }
 
-impl Disk for MarkedDisk {
-    fn boot(&self) -> Option<String> {
-        self.0.boot()
+impl Disk for SyncWatchDisk {
+    fn boot_id(&self) -> Option<String> {
+        self.0.boot_id()
     }
 
     fn create_folder(&self, folder: &str) -> io::Result<()> {
@@ -103,12 +103,12 @@ impl Disk for MarkedDisk {
 }
 
 #[derive(Debug)]
-struct MarkedFile {
+struct SyncWatchFile {
     file: Arc<dyn DiskFile>,
     disk: Arc<dyn Disk>,
 }
 
-impl DiskFile for MarkedFile {
+impl DiskFile for SyncWatchFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
         self.file.read_exact_at(bytes, offset)
     }
@@ -128,7 +128,7 @@ impl DiskFile for MarkedFile {
     fn sync_data(&self) -> io::Result<()> {
         let result = self.file.sync_data();
         if result.is_err()
-            && let Err(error) = self.disk.create(MARK)
+            && let Err(error) = self.disk.create(MARKER)
             && error.kind() != io::ErrorKind::AlreadyExists
         {
             tracing::error!(%error, "a sync has failed, and the directory cannot be marked for it");

@@ -51,13 +51,13 @@ impl Versions {
         {
             dropped(&between);
         }
-        forget(&mut chain, oldest_read, dropped);
+        prune(&mut chain, oldest_read, dropped);
         chain.push((commit, state));
     }
 
     /// Drops the versions invisible at `oldest_read` and later, and calls `dropped` for each.
-    pub(crate) fn forget(&self, oldest_read: u64, dropped: impl FnMut(&ItemState)) {
-        forget(&mut self.chain(), oldest_read, dropped);
+    pub(crate) fn prune(&self, oldest_read: u64, dropped: impl FnMut(&ItemState)) {
+        prune(&mut self.chain(), oldest_read, dropped);
     }
 
     fn chain(&self) -> MutexGuard<'_, Chain> {
@@ -65,7 +65,7 @@ impl Versions {
     }
 }
 
-fn forget(chain: &mut Chain, oldest_read: u64, mut dropped: impl FnMut(&ItemState)) {
+fn prune(chain: &mut Chain, oldest_read: u64, mut dropped: impl FnMut(&ItemState)) {
     let read = chain.partition_point(|(written, _)| *written <= oldest_read);
     for (_, state) in chain.drain(..read.saturating_sub(1)) {
         dropped(&state);
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_oldest_reader_sees_stays_and_what_is_behind_it_goes() {
+    fn pruning_keeps_the_version_of_the_oldest_reader() {
         let states = [state(), state(), state(), state()];
         let versions = Versions::new(1, states[0].clone());
         let mut dropped = 0;
@@ -109,14 +109,14 @@ mod tests {
         assert!(Arc::ptr_eq(&versions.at(3).unwrap(), &states[2]));
         assert_eq!(Arc::strong_count(&states[0]), 1);
         // The last version is published, and no reader needs the earlier ones.
-        versions.forget(4, |_| dropped += 1);
+        versions.prune(4, |_| dropped += 1);
         assert_eq!(dropped, 3);
         assert!(versions.at(3).is_none());
         assert!(Arc::ptr_eq(&versions.at(4).unwrap(), &states[3]));
     }
 
     #[test]
-    fn of_two_writes_in_one_group_only_the_second_is_kept() {
+    fn only_the_last_write_of_a_group_is_kept() {
         let [a, b, c] = [state(), state(), state()];
         let versions = Versions::new(1, a.clone());
         versions.push(2, b.clone(), 1, |_| ());
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_slow_reader_held_back_goes_when_it_has_ended() {
+    fn pinned_versions_are_dropped_after_a_slow_reader_ends() {
         let versions = Versions::new(0, state());
         let one = state();
         for commit in 1..100_000 {

@@ -3,9 +3,9 @@
 //! It combines overlay layers, a redb snapshot, a vector and a catalog. Each durable group publishes a new
 //! view atomically. A reader sees one consistent state for as long as it holds a view.
 
-mod answering;
 mod contested;
 mod listing;
+mod peer_requests;
 
 use core::ops::Bound;
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::RegionPosition;
 use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, TableId};
 
-pub use self::answering::OfferAnswered;
 pub use self::contested::ContestedItem;
-pub use self::listing::{ListingLimits, RequestsBehind, StatesOfSpan};
+pub use self::listing::{ListingLimits, RequestPage, StatePage};
+pub use self::peer_requests::OfferAnswered;
 use crate::item_bytes::{TABLE_BYTES, after_prefix, item_bytes, table_bytes};
 use crate::layer::Layer;
-use crate::state::{Entry, Snapshot};
+use crate::state::{ScanEntry, StateSnapshot};
 use crate::{KeyRange, StorageError};
 
 /// A consistent snapshot of a region's durable data.
@@ -29,7 +29,7 @@ pub struct View {
     pub(crate) commit: u64,
     /// The overlay layers, newest first.
     pub(crate) layers: Vec<Arc<Layer>>,
-    pub(crate) snapshot: Arc<Snapshot>,
+    pub(crate) snapshot: Arc<StateSnapshot>,
     pub(crate) position: Arc<RegionPosition>,
     pub(crate) vector: Arc<VersionVector>,
     pub(crate) catalog: Arc<Catalog>,
@@ -53,7 +53,7 @@ impl View {
     }
 
     /// Returns true if the change `dot` is applied in this view.
-    pub fn shows(&self, dot: &Dot) -> bool {
+    pub fn has_applied(&self, dot: &Dot) -> bool {
         self.vector.contains(dot) && !self.exceptions.contains(dot)
     }
 
@@ -139,15 +139,16 @@ impl View {
     fn entries(
         &self,
         from: &Bound<Box<[u8]>>,
-    ) -> Result<impl Iterator<Item = Entry> + use<>, StorageError> {
-        let mut sources: Vec<core::iter::Peekable<Box<dyn Iterator<Item = Entry>>>> = Vec::new();
+    ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
+        let mut sources: Vec<core::iter::Peekable<Box<dyn Iterator<Item = ScanEntry>>>> =
+            Vec::new();
         for layer in &self.layers {
             let entries = Arc::clone(layer).iter(from.clone(), self.commit).map(Ok);
-            sources.push((Box::new(entries) as Box<dyn Iterator<Item = Entry>>).peekable());
+            sources.push((Box::new(entries) as Box<dyn Iterator<Item = ScanEntry>>).peekable());
         }
         let stored = self.snapshot.scan(from.as_ref().map(|key| &**key))?;
-        sources.push((Box::new(stored) as Box<dyn Iterator<Item = Entry>>).peekable());
-        Ok(core::iter::from_fn(move || next_of(&mut sources)))
+        sources.push((Box::new(stored) as Box<dyn Iterator<Item = ScanEntry>>).peekable());
+        Ok(core::iter::from_fn(move || merge_next(&mut sources)))
     }
 }
 
@@ -159,7 +160,9 @@ fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
 }
 
 /// Pops the smallest key from all sources. On a tie, the first (newest) source wins.
-fn next_of(sources: &mut [core::iter::Peekable<Box<dyn Iterator<Item = Entry>>>]) -> Option<Entry> {
+fn merge_next(
+    sources: &mut [core::iter::Peekable<Box<dyn Iterator<Item = ScanEntry>>>],
+) -> Option<ScanEntry> {
     let mut smallest: Option<(usize, Box<[u8]>)> = None;
     for (at, source) in sources.iter_mut().enumerate() {
         match source.peek() {

@@ -2,7 +2,7 @@
 //!
 //! Backups omit it, so a restored directory never votes under its old id.
 
-use tombolo_agreement::{PACKET_BYTES_MAX, Stored};
+use tombolo_agreement::{PACKET_BYTES_MAX, VoterRecord};
 use tombolo_protocol::{decode_voter_record, encode_voter_record};
 
 use crate::disk::Disk;
@@ -11,14 +11,14 @@ use crate::{StorageError, small_file};
 const FILE: &str = "agreement";
 
 /// Reads the record. A missing file yields an empty one.
-pub fn read(disk: &dyn Disk) -> Result<Stored, StorageError> {
+pub fn read(disk: &dyn Disk) -> Result<VoterRecord, StorageError> {
     let bytes = small_file::read_up_to(disk, FILE, PACKET_BYTES_MAX as u64);
-    let Some(bytes) = bytes.map_err(StorageError::Disk)? else { return Ok(Stored::default()) };
+    let Some(bytes) = bytes.map_err(StorageError::Disk)? else { return Ok(VoterRecord::default()) };
     decode_voter_record(&bytes)
         .map_err(|source| StorageError::Decode { what: "the file `agreement`", source })
 }
 
 /// Writes the record; durable at return.
-pub fn write(disk: &dyn Disk, stored: &Stored) -> Result<(), StorageError> {
+pub fn write(disk: &dyn Disk, stored: &VoterRecord) -> Result<(), StorageError> {
     small_file::replace(disk, FILE, &encode_voter_record(stored)?).map_err(StorageError::Disk)
 }

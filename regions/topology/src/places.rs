@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn every_place_lies_in_the_quarter_of_the_globe_that_its_name_says() {
+    fn every_place_lies_on_its_continent() {
         for place in &PLACES {
             let continent = &place.name[..2];
             let (latitudes, longitudes) = match continent {

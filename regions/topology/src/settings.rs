@@ -14,20 +14,20 @@ mod coordinates;
 mod effective;
 mod error;
 mod field;
-mod given;
-mod keeping;
 mod layers;
+mod listeners;
 mod logging;
 mod members;
 mod names;
 mod nearest;
+mod raw;
 mod reference;
 mod region;
 mod render;
+mod replication;
 mod rules;
 mod section;
-mod serving;
-mod shipping;
+mod storage;
 mod web;
 
 use std::ffi::OsString;
@@ -37,16 +37,18 @@ use tombolo_causality::RegionId;
 
 pub use address::{PeerAddress, PeerAddressError};
 pub use backup::{Backup, BackupDirectory, BackupDirectoryError};
-pub use cluster::{Cluster, ClusterId, ClusterIdError, Member, SessionSecret, SessionSecretError};
+pub use cluster::{
+    ClusterId, ClusterIdError, ClusterSettings, MemberSettings, SessionSecret, SessionSecretError,
+};
 pub use coordinates::{Coordinates, CoordinatesError};
 pub use effective::EffectiveSetting;
 pub use error::{Origin, SettingsError};
-pub use keeping::{Clock, Items, Journal, Leader, Overlay, Requests, State};
+pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
 pub use reference::{Allowed, SettingDoc, Unit, reference};
-pub use region::Region;
-pub use serving::{Http, Listen};
-pub use shipping::Replication;
+pub use region::RegionSettings;
+pub use replication::Replication;
+pub use storage::{Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
 use effective::Origins;
@@ -58,9 +60,9 @@ use section::{Section, SectionValues};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// This region's name and data directory.
-    pub region: Region,
+    pub region: RegionSettings,
     /// The cluster and its members.
-    pub cluster: Cluster,
+    pub cluster: ClusterSettings,
     /// The listening addresses.
     pub listen: Listen,
     /// The limits of the application API.
@@ -113,7 +115,7 @@ impl Settings {
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Self, SettingsError> {
-        Self::of(&Layers::gather(path, environment)?)
+        Self::from_layers(&Layers::load(path, environment)?)
     }
 
     /// Loads settings from a file's `text`, without I/O. `path` appears only in messages.
@@ -122,14 +124,14 @@ impl Settings {
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Self, SettingsError> {
-        Self::of(&Layers::of(text, path, environment)?)
+        Self::from_layers(&Layers::parse(text, path, environment)?)
     }
 
-    fn of(layers: &Layers) -> Result<Self, SettingsError> {
-        let Region { name, data_dir } = Region::load(layers)?;
+    fn from_layers(layers: &Layers) -> Result<Self, SettingsError> {
+        let RegionSettings { name, data_dir } = RegionSettings::load(layers)?;
         let mut settings = Self::for_region(name, data_dir);
         settings.overlay(layers)?;
-        settings.origins = Origins::of(layers);
+        settings.origins = Origins::from_layers(layers);
         settings.check()?;
         Ok(settings)
     }
@@ -138,8 +140,8 @@ impl Settings {
     pub fn for_region(name: RegionId, data_dir: impl Into<PathBuf>) -> Self {
         let listen = Listen::default();
         Self {
-            region: Region { name, data_dir: data_dir.into() },
-            cluster: Cluster::of_one(name, listen.replication.into()),
+            region: RegionSettings { name, data_dir: data_dir.into() },
+            cluster: ClusterSettings::single(name, listen.replication.into()),
             listen,
             http: Http::default(),
             admin: Admin::default(),
@@ -184,7 +186,7 @@ impl Settings {
 
     fn overlay(&mut self, layers: &Layers) -> Result<(), SettingsError> {
         self.listen.overlay(layers)?;
-        self.cluster = Cluster::of_one(self.region.name, self.listen.replication.into());
+        self.cluster = ClusterSettings::single(self.region.name, self.listen.replication.into());
         self.cluster.overlay(layers)?;
         self.http.overlay(layers)?;
         self.admin.overlay(layers)?;
@@ -224,10 +226,10 @@ impl Settings {
 }
 
 /// Returns the sections with their default values.
-fn sections_by_default() -> [SectionValues; 16] {
+fn default_sections() -> [SectionValues; 16] {
     [
-        Region::without_values(),
-        Cluster::default_values(),
+        RegionSettings::without_values(),
+        ClusterSettings::default_values(),
         Listen::default().values(),
         Http::default().values(),
         Admin::default().values(),
@@ -247,8 +249,8 @@ fn sections_by_default() -> [SectionValues; 16] {
 
 /// The name and settings of each section.
 const SECTIONS: [(&str, &[Fact]); 16] = [
-    (Region::NAME, Region::FACTS),
-    (Cluster::NAME, Cluster::FACTS),
+    (RegionSettings::NAME, RegionSettings::FACTS),
+    (ClusterSettings::NAME, ClusterSettings::FACTS),
     (Listen::NAME, Listen::FACTS),
     (Http::NAME, Http::FACTS),
     (Admin::NAME, Admin::FACTS),

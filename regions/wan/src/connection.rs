@@ -16,23 +16,23 @@ use std::time::Instant;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::alarm::Agenda;
-use crate::lane::{End, Lane};
-use crate::link::Link;
-use crate::pump::{self, Delivered, ResetArrived};
+use crate::lane::{Lane, StreamEnd};
+use crate::link::WanLink;
+use crate::pump::{self, PumpOutcome, ResetArrived};
+use crate::timer::TimerQueue;
 
 /// Relays the connection until it closes or is severed.
 pub(crate) async fn carry(
     mut client: TcpStream,
-    link: &Link,
+    link: &WanLink,
     mut severed: watch::Receiver<u64>,
-    agenda: &Arc<Agenda>,
+    timers: &Arc<TimerQueue>,
 ) {
     let mut early = Lane::default();
     let crossed = tokio::select! {
         _ = severed.changed() => false,
-        () = given_up(&client, link, &mut early) => false,
-        () = link.path.cross(agenda) => true,
+        () = client_gone(&client, link, &mut early) => false,
+        () = link.path.cross(timers) => true,
     };
     if !crossed {
         return reset(&client);
@@ -41,13 +41,13 @@ pub(crate) async fn carry(
     let mut upstream = connect(link).await;
     let crossed = tokio::select! {
         _ = severed.changed() => false,
-        () = given_up(&client, link, &mut early) => false,
-        () = link.way_back.cross(agenda) => true,
+        () = client_gone(&client, link, &mut early) => false,
+        () = link.return_path.cross(timers) => true,
     };
     let ended = match &mut upstream {
         Some(upstream) if crossed => tokio::select! {
             _ = severed.changed() => Err(ResetArrived),
-            ended = exchange(&mut client, upstream, link, early, agenda) => ended,
+            ended = exchange(&mut client, upstream, link, early, timers) => ended,
         },
         _ => Err(ResetArrived),
     };
@@ -57,7 +57,7 @@ pub(crate) async fn carry(
     }
 }
 
-async fn connect(link: &Link) -> Option<TcpStream> {
+async fn connect(link: &WanLink) -> Option<TcpStream> {
     let connected = TcpStream::connect(link.upstream).await.and_then(|upstream| {
         upstream.set_nodelay(true)?;
         Ok(upstream)
@@ -69,26 +69,26 @@ async fn connect(link: &Link) -> Option<TcpStream> {
 
 /// Completes if the client disconnects during the handshake. Buffers its data in `early`, because only
 /// reading reveals the end of the stream.
-async fn given_up(client: &TcpStream, link: &Link, early: &mut Lane) {
+async fn client_gone(client: &TcpStream, link: &WanLink, early: &mut Lane) {
     let shape = link.path.condition().borrow().shape;
     loop {
         match early.end() {
-            Some(End::Reset) => return,
+            Some(StreamEnd::Reset) => return,
             // An early half-close is legitimate unless the link is cut.
-            Some(End::Fin) => {
+            Some(StreamEnd::Fin) => {
                 return tokio::select! {
                     () = link.path.until_cut() => {}
-                    () = link.way_back.until_cut() => {}
+                    () = link.return_path.until_cut() => {}
                 };
             }
             None => {}
         }
-        let room = early.room(shape.window_bytes());
-        if room == 0 {
+        let capacity = early.free_bytes(shape.window_bytes());
+        if capacity == 0 {
             return pending().await;
         }
         match client.readable().await {
-            Ok(()) => pump::take_in(client, early, room, |_| Instant::now()),
+            Ok(()) => pump::fill_lane(client, early, capacity, |_| Instant::now()),
             Err(_) => return,
         }
     }
@@ -98,23 +98,23 @@ async fn given_up(client: &TcpStream, link: &Link, early: &mut Lane) {
 async fn exchange(
     client: &mut TcpStream,
     upstream: &mut TcpStream,
-    link: &Link,
+    link: &WanLink,
     early: Lane,
-    agenda: &Arc<Agenda>,
+    timers: &Arc<TimerQueue>,
 ) -> Result<(), ResetArrived> {
     let (client_read, client_write) = client.split();
     let (upstream_read, upstream_write) = upstream.split();
-    let there = pump::pump(client_read, upstream_write, &link.path, early, agenda);
-    let back = pump::pump(upstream_read, client_write, &link.way_back, Lane::default(), agenda);
+    let there = pump::pump(client_read, upstream_write, &link.path, early, timers);
+    let back = pump::pump(upstream_read, client_write, &link.return_path, Lane::default(), timers);
     match tokio::try_join!(there, back)? {
-        (Delivered::All, Delivered::All) => Ok(()),
+        (PumpOutcome::Delivered, PumpOutcome::Delivered) => Ok(()),
         // The reset for a write to a closed peer takes the path's delay too.
-        (Delivered::InVain, _) => {
-            link.way_back.cross(agenda).await;
+        (PumpOutcome::ReceiverGone, _) => {
+            link.return_path.cross(timers).await;
             Err(ResetArrived)
         }
-        (_, Delivered::InVain) => {
-            link.path.cross(agenda).await;
+        (_, PumpOutcome::ReceiverGone) => {
+            link.path.cross(timers).await;
             Err(ResetArrived)
         }
     }

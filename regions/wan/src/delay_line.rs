@@ -46,7 +46,7 @@ impl DelayLine {
         let free = self.busy_until.map_or(now, |busy| busy.max(now));
         let departure = free + self.shape.transmission(bytes);
         self.busy_until = Some(departure);
-        let arrival = departure + self.travel(now);
+        let arrival = departure + self.sample_delay(now);
         let due = self.last_due.map_or(arrival, |last| last.max(arrival));
         self.last_due = Some(due);
         due
@@ -62,7 +62,7 @@ impl DelayLine {
 
     /// Returns the delay with the current jitter. The jitter is clamped symmetrically, so the mean holds even
     /// for delays below three deviations.
-    fn travel(&mut self, now: Instant) -> Duration {
+    fn sample_delay(&mut self, now: Instant) -> Duration {
         let LinkShape { delay, jitter, .. } = self.shape;
         if jitter.is_zero() {
             return delay;
@@ -89,7 +89,7 @@ mod tests {
     }
 
     /// Maps (send time, bytes) pairs to arrival times, all relative to the start.
-    fn dues(shape: LinkShape, sent: &[(Duration, usize)]) -> Vec<Duration> {
+    fn arrivals(shape: LinkShape, sent: &[(Duration, usize)]) -> Vec<Duration> {
         let start = Instant::now();
         let mut line = DelayLine::new(shape, 1);
         sent.iter().map(|&(at, bytes)| line.admit(start + at, bytes) - start).collect()
@@ -99,7 +99,7 @@ mod tests {
     fn without_jitter_every_byte_takes_exactly_the_delay() {
         let shape = LinkShape::with_delay(ms(35));
         let sent = [(ms(0), 1), (ms(0), 65_536), (ms(1), 0), (ms(200), 7)];
-        assert_eq!(dues(shape, &sent), [ms(35), ms(35), ms(36), ms(235)]);
+        assert_eq!(arrivals(shape, &sent), [ms(35), ms(35), ms(36), ms(235)]);
     }
 
     #[test]
@@ -107,13 +107,13 @@ mod tests {
         let shape =
             LinkShape::with_delay(ms(10)).bandwidth(NonZeroU64::new(1_000_000).expect("not zero"));
         let sent = [(ms(0), 5_000), (ms(0), 5_000), (ms(2), 0), (ms(100), 5_000), (ms(100), 1_000)];
-        assert_eq!(dues(shape, &sent), [ms(15), ms(20), ms(20), ms(115), ms(116)]);
+        assert_eq!(arrivals(shape, &sent), [ms(15), ms(20), ms(20), ms(115), ms(116)]);
     }
 
     #[test]
     fn a_deviation_holds_for_ten_standard_deviations_and_is_then_drawn_anew() {
         let shape = LinkShape::with_delay(ms(10)).jitter(ms(1));
-        let due = dues(shape, &[(ms(0), 1), (ms(9), 1), (ms(30), 1), (ms(39), 1)]);
+        let due = arrivals(shape, &[(ms(0), 1), (ms(9), 1), (ms(30), 1), (ms(39), 1)]);
         assert_eq!(due[1], due[0] + ms(9));
         assert_eq!(due[3], due[2] + ms(9));
         assert_ne!(due[2], due[1] + ms(21));
@@ -124,7 +124,7 @@ mod tests {
         let shape = LinkShape::with_delay(ms(10)).jitter(ms(2));
         for gap in [Duration::from_micros(500), ms(2), ms(50)] {
             let sent: Vec<(Duration, usize)> = (0..200_000).map(|i| (gap * i, 100)).collect();
-            let due: Duration = dues(shape, &sent).into_iter().sum();
+            let due: Duration = arrivals(shape, &sent).into_iter().sum();
             let at: Duration = sent.iter().map(|(at, _)| *at).sum();
             let mean_ms = (due.as_secs_f64() - at.as_secs_f64()) * 1e3 / 200_000.0;
             // With a new sample for each chunk, the dense sender's mean would exceed 13 ms.
@@ -136,7 +136,7 @@ mod tests {
     fn the_same_seed_gives_the_same_times() {
         let shape = LinkShape::with_delay(ms(10)).jitter(ms(3));
         let sent: Vec<(Duration, usize)> = (0..100).map(|i| (ms(40) * i, 1)).collect();
-        assert_eq!(dues(shape, &sent), dues(shape, &sent));
+        assert_eq!(arrivals(shape, &sent), arrivals(shape, &sent));
     }
 
     #[test]

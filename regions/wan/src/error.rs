@@ -17,7 +17,7 @@ pub enum WanError {
     },
     /// The plan has a path in one direction only; a connection needs both.
     #[error("there is a path from {from} to {to}, but none back")]
-    NoWayBack {
+    NoReturnPath {
         /// The source place.
         from: String,
         /// The destination place.

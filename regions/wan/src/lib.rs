@@ -20,7 +20,6 @@
 //!
 //! Deliberately absent: packet loss (TCP would turn it into delay), encryption and knowledge of the payload.
 
-mod alarm;
 mod connection;
 mod delay_line;
 mod error;
@@ -32,6 +31,7 @@ mod plan;
 mod pump;
 mod relay;
 mod shape;
+mod timer;
 mod wan;
 
 pub use error::WanError;

@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
-use crate::alarm::Agenda;
 use crate::connection;
-use crate::path::Path;
+use crate::path::WanPath;
+use crate::timer::TimerQueue;
 
 /// The most concurrent connections per link.
 const CONNECTIONS_MAX: usize = 1024;
@@ -32,31 +32,31 @@ pub struct LinkCounters {
 }
 
 #[derive(Debug)]
-pub(crate) struct Link {
+pub(crate) struct WanLink {
     /// The listener's address.
     pub(crate) address: SocketAddr,
     /// The destination's real address.
     pub(crate) upstream: SocketAddr,
-    pub(crate) path: Arc<Path>,
-    pub(crate) way_back: Arc<Path>,
+    pub(crate) path: Arc<WanPath>,
+    pub(crate) return_path: Arc<WanPath>,
     /// A counter whose every increment resets the open connections.
     severed: watch::Sender<u64>,
     slots: Arc<Semaphore>,
     accepted: AtomicU64,
 }
 
-impl Link {
+impl WanLink {
     pub(crate) fn new(
         address: SocketAddr,
         upstream: SocketAddr,
-        path: Arc<Path>,
-        way_back: Arc<Path>,
+        path: Arc<WanPath>,
+        return_path: Arc<WanPath>,
     ) -> Self {
         Self {
             address,
             upstream,
             path,
-            way_back,
+            return_path,
             severed: watch::Sender::new(0),
             slots: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
             accepted: AtomicU64::new(0),
@@ -77,13 +77,13 @@ impl Link {
     }
 
     /// Accepts connections until the relay stops.
-    pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, agenda: Arc<Agenda>) {
+    pub(crate) async fn serve(self: Arc<Self>, listener: TcpListener, timers: Arc<TimerQueue>) {
         loop {
             match listener.accept().await {
                 Ok((client, _)) => {
                     // The link owns the semaphore and never closes it.
                     let Ok(slot) = Arc::clone(&self.slots).acquire_owned().await else { return };
-                    self.spawn(client, slot, &agenda);
+                    self.spawn(client, slot, &timers);
                 }
                 Err(error) => {
                     tracing::warn!(address = %self.address, %error, "accepting failed");
@@ -97,17 +97,17 @@ impl Link {
         self: &Arc<Self>,
         client: TcpStream,
         slot: OwnedSemaphorePermit,
-        agenda: &Arc<Agenda>,
+        timers: &Arc<TimerQueue>,
     ) {
         self.accepted.fetch_add(1, Ordering::Relaxed);
         if let Err(error) = client.set_nodelay(true) {
             tracing::debug!(%error, "the client is gone already");
             return;
         }
-        let (link, agenda) = (Arc::clone(self), Arc::clone(agenda));
+        let (link, timers) = (Arc::clone(self), Arc::clone(timers));
         let severed = link.severed.subscribe();
         tokio::spawn(async move {
-            connection::carry(client, &link, severed, &agenda).await;
+            connection::carry(client, &link, severed, &timers).await;
             drop(slot);
         });
     }

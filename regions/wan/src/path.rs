@@ -9,12 +9,12 @@ use std::time::Instant;
 
 use tokio::sync::watch;
 
-use crate::alarm::Agenda;
 use crate::delay_line::DelayLine;
 use crate::shape::LinkShape;
+use crate::timer::TimerQueue;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Contact {
+pub(crate) enum Connectivity {
     Open,
     /// A black hole: bytes are held, never refused.
     Cut,
@@ -22,23 +22,23 @@ pub(crate) enum Contact {
 
 /// The current conditions of a path.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Condition {
+pub(crate) struct PathCondition {
     pub(crate) shape: LinkShape,
-    pub(crate) contact: Contact,
+    pub(crate) connectivity: Connectivity,
     /// Incremented on every change. Bytes from an earlier revision are readmitted.
-    pub(crate) edition: u64,
+    pub(crate) revision: u64,
 }
 
 #[derive(Debug)]
-pub(crate) struct Path {
-    condition: watch::Sender<Condition>,
+pub(crate) struct WanPath {
+    condition: watch::Sender<PathCondition>,
     line: Mutex<DelayLine>,
     carried_bytes: AtomicU64,
 }
 
-impl Path {
+impl WanPath {
     pub(crate) fn new(shape: LinkShape, seed: u64) -> Self {
-        let condition = Condition { shape, contact: Contact::Open, edition: 0 };
+        let condition = PathCondition { shape, connectivity: Connectivity::Open, revision: 0 };
         Self {
             condition: watch::Sender::new(condition),
             line: Mutex::new(DelayLine::new(shape, seed)),
@@ -46,15 +46,15 @@ impl Path {
         }
     }
 
-    pub(crate) fn set_contact(&self, contact: Contact) {
-        self.alter(|condition| Condition { contact, ..condition });
+    pub(crate) fn set_connectivity(&self, connectivity: Connectivity) {
+        self.update(|condition| PathCondition { connectivity, ..condition });
     }
 
     pub(crate) fn set_shape(&self, shape: LinkShape) {
-        self.alter(|condition| Condition { shape, ..condition });
+        self.update(|condition| PathCondition { shape, ..condition });
     }
 
-    pub(crate) fn condition(&self) -> watch::Receiver<Condition> {
+    pub(crate) fn condition(&self) -> watch::Receiver<PathCondition> {
         self.condition.subscribe()
     }
 
@@ -64,14 +64,14 @@ impl Path {
     }
 
     /// Waits until a signal sent now, such as a handshake, arrives. After a cut heals, the signal is resent.
-    pub(crate) async fn cross(&self, agenda: &Arc<Agenda>) {
+    pub(crate) async fn cross(&self, timers: &Arc<TimerQueue>) {
         let mut condition = self.condition();
-        let mut bell = agenda.bell();
+        let mut timer = timers.timer();
         loop {
-            let open = condition.borrow_and_update().contact == Contact::Open;
+            let open = condition.borrow_and_update().connectivity == Connectivity::Open;
             let due = self.admit(Instant::now(), 0);
             tokio::select! {
-                () = bell.rings_at(due), if open => return,
+                () = timer.sleep_until(due), if open => return,
                 Ok(()) = condition.changed() => {}
             }
         }
@@ -81,7 +81,7 @@ impl Path {
     pub(crate) async fn until_cut(&self) {
         // The sender lives as long as `self`, so this cannot end without a cut.
         let mut condition = self.condition();
-        while condition.borrow_and_update().contact == Contact::Open {
+        while condition.borrow_and_update().connectivity == Connectivity::Open {
             if condition.changed().await.is_err() {
                 return;
             }
@@ -96,14 +96,14 @@ impl Path {
         self.carried_bytes.load(Ordering::Relaxed)
     }
 
-    fn alter(&self, change: impl FnOnce(Condition) -> Condition) {
+    fn update(&self, change: impl FnOnce(PathCondition) -> PathCondition) {
         self.condition.send_if_modified(|condition| {
             let new = change(*condition);
-            if (new.shape, new.contact) == (condition.shape, condition.contact) {
+            if (new.shape, new.connectivity) == (condition.shape, condition.connectivity) {
                 return false;
             }
             self.line.lock().unwrap_or_else(PoisonError::into_inner).restart(new.shape);
-            *condition = Condition { edition: condition.edition + 1, ..new };
+            *condition = PathCondition { revision: condition.revision + 1, ..new };
             true
         });
     }
@@ -114,14 +114,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_change_makes_a_new_edition() {
-        let path = Path::new(LinkShape::default(), 1);
-        path.set_contact(Contact::Open);
+    fn only_a_change_increments_the_revision() {
+        let path = WanPath::new(LinkShape::default(), 1);
+        path.set_connectivity(Connectivity::Open);
         path.set_shape(LinkShape::default());
-        assert_eq!(path.condition().borrow().edition, 0);
-        path.set_contact(Contact::Cut);
-        path.set_contact(Contact::Cut);
-        path.set_contact(Contact::Open);
-        assert_eq!(path.condition().borrow().edition, 2);
+        assert_eq!(path.condition().borrow().revision, 0);
+        path.set_connectivity(Connectivity::Cut);
+        path.set_connectivity(Connectivity::Cut);
+        path.set_connectivity(Connectivity::Open);
+        assert_eq!(path.condition().borrow().revision, 2);
     }
 }

@@ -9,15 +9,15 @@ use crate::error::WanError;
 use crate::shape::LinkShape;
 
 /// The names of a path's source and destination.
-pub(crate) type Ends = (String, String);
+pub(crate) type PlacePair = (String, String);
 
 /// The places and the paths between them. A later setting overrides an earlier one.
 #[derive(Clone, Debug)]
 pub struct WanPlan {
     pub(crate) seed: u64,
     pub(crate) places: BTreeMap<String, SocketAddr>,
-    pub(crate) paths: BTreeMap<Ends, LinkShape>,
-    pub(crate) ports: BTreeMap<Ends, u16>,
+    pub(crate) paths: BTreeMap<PlacePair, LinkShape>,
+    pub(crate) ports: BTreeMap<PlacePair, u16>,
 }
 
 impl WanPlan {
@@ -63,7 +63,7 @@ impl WanPlan {
                 }
             }
             if !self.paths.contains_key(&(to.clone(), from.clone())) {
-                return Err(WanError::NoWayBack { from: from.clone(), to: to.clone() });
+                return Err(WanError::NoReturnPath { from: from.clone(), to: to.clone() });
             }
             shape.check().map_err(|source| WanError::Shape {
                 from: from.clone(),
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_with_a_hole_is_refused() {
+    fn an_invalid_plan_is_refused() {
         let shape = LinkShape::default();
         assert!(matches!(
             two_places().link("a", "c", shape).check(),
@@ -107,7 +107,7 @@ mod tests {
         ));
         assert!(matches!(
             two_places().one_way("a", "b", shape).check(),
-            Err(WanError::NoWayBack { from, to }) if (from.as_str(), to.as_str()) == ("a", "b")
+            Err(WanError::NoReturnPath { from, to }) if (from.as_str(), to.as_str()) == ("a", "b")
         ));
         assert!(matches!(
             two_places().listen("a", "b", 80).check(),

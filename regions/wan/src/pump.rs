@@ -12,9 +12,9 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 
-use crate::alarm::Agenda;
-use crate::lane::{End, Lane};
-use crate::path::{Contact, Path};
+use crate::lane::{Lane, StreamEnd};
+use crate::path::{Connectivity, WanPath};
+use crate::timer::TimerQueue;
 
 const SCRATCH_BYTES: usize = 64 * 1024;
 
@@ -25,11 +25,11 @@ thread_local! {
 
 /// The outcome of a direction that ended without a reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Delivered {
+pub(crate) enum PumpOutcome {
     /// Everything was delivered, the sender's end of stream included.
-    All,
+    Delivered,
     /// The receiver closed early. The other direction still delivers the bytes that it had sent.
-    InVain,
+    ReceiverGone,
 }
 
 /// The sender's reset has reached the receiver.
@@ -40,79 +40,84 @@ pub(crate) struct ResetArrived;
 pub(crate) async fn pump(
     source: ReadHalf<'_>,
     mut sink: WriteHalf<'_>,
-    path: &Path,
+    path: &WanPath,
     mut lane: Lane,
-    agenda: &Arc<Agenda>,
-) -> Result<Delivered, ResetArrived> {
+    timers: &Arc<TimerQueue>,
+) -> Result<PumpOutcome, ResetArrived> {
     let mut changes = path.condition();
-    let mut edition = None;
-    let mut bell = agenda.bell();
+    let mut revision = None;
+    let mut timer = timers.timer();
     loop {
         let now = Instant::now();
         let condition = *changes.borrow_and_update();
-        if edition.replace(condition.edition) != Some(condition.edition) {
-            lane.renew(|bytes| path.admit(now, bytes));
+        if revision.replace(condition.revision) != Some(condition.revision) {
+            lane.reschedule(|bytes| path.admit(now, bytes));
         }
-        let room = lane.room(condition.shape.window_bytes()).min(condition.shape.piece_bytes());
-        let open = condition.contact == Contact::Open;
-        let ripe = open && lane.ripen(now) > 0;
+        let capacity =
+            lane.free_bytes(condition.shape.window_bytes()).min(condition.shape.chunk_bytes());
+        let open = condition.connectivity == Connectivity::Open;
+        let ready = open && lane.advance(now) > 0;
         match lane.end_due(now).filter(|_| open) {
             None => {}
-            Some(End::Reset) => return Err(ResetArrived),
-            Some(End::Fin) => {
+            Some(StreamEnd::Reset) => return Err(ResetArrived),
+            Some(StreamEnd::Fin) => {
                 let shut = sink.shutdown().await;
-                return Ok(if shut.is_ok() { Delivered::All } else { Delivered::InVain });
+                return Ok(if shut.is_ok() {
+                    PumpOutcome::Delivered
+                } else {
+                    PumpOutcome::ReceiverGone
+                });
             }
         }
         // Later bytes cannot overtake those that wait for the receiver, so no timer is needed.
-        let next = lane.next_due().filter(|_| open && !ripe);
+        let next = lane.next_due().filter(|_| open && !ready);
         tokio::select! {
             Ok(()) = changes.changed() => {}
-            _ = source.readable(), if room > 0 => {
-                take_in(source.as_ref(), &mut lane, room, |bytes| path.admit(Instant::now(), bytes));
+            _ = source.readable(), if capacity > 0 => {
+                fill_lane(source.as_ref(), &mut lane, capacity, |bytes| path.admit(Instant::now(), bytes));
             }
-            _ = sink.writable(), if ripe => {
-                let Ok(bytes) = hand_over(sink.as_ref(), &mut lane) else {
-                    return Ok(Delivered::InVain);
+            _ = sink.writable(), if ready => {
+                let Ok(bytes) = drain_lane(sink.as_ref(), &mut lane) else {
+                    return Ok(PumpOutcome::ReceiverGone);
                 };
                 path.count_carried(bytes);
             }
-            () = bell.rings_at(next.unwrap_or(now)), if next.is_some() => {}
+            () = timer.sleep_until(next.unwrap_or(now)), if next.is_some() => {}
         }
     }
 }
 
 /// Reads up to `capacity` bytes, or the end of the stream, into the lane. `admit` maps a byte count to its
 /// due time.
-pub(crate) fn take_in(
+pub(crate) fn fill_lane(
     source: &TcpStream,
     lane: &mut Lane,
-    room: usize,
+    capacity: usize,
     admit: impl FnOnce(usize) -> Instant,
 ) {
     SCRATCH.with_borrow_mut(|scratch| {
-        let room = room.min(scratch.len());
-        match source.try_read(&mut scratch[..room]) {
-            Ok(0) => lane.finish(admit(0), End::Fin),
+        let capacity = capacity.min(scratch.len());
+        match source.try_read(&mut scratch[..capacity]) {
+            Ok(0) => lane.finish(admit(0), StreamEnd::Fin),
             Ok(bytes) => lane.push(admit(bytes), &scratch[..bytes]),
-            Err(error) if is_passing(&error) => {}
-            Err(_) => lane.finish(admit(0), End::Reset),
+            Err(error) if is_transient(&error) => {}
+            Err(_) => lane.finish(admit(0), StreamEnd::Reset),
         }
     });
 }
 
 /// Writes as many arrived bytes as the receiver accepts.
-fn hand_over(sink: &TcpStream, lane: &mut Lane) -> io::Result<usize> {
-    match sink.try_write_vectored(&lane.ripe()) {
+fn drain_lane(sink: &TcpStream, lane: &mut Lane) -> io::Result<usize> {
+    match sink.try_write_vectored(&lane.ready()) {
         Ok(bytes) => {
             lane.consume(bytes);
             Ok(bytes)
         }
-        Err(error) if is_passing(&error) => Ok(0),
+        Err(error) if is_transient(&error) => Ok(0),
         Err(error) => Err(error),
     }
 }
 
-fn is_passing(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted)
 }

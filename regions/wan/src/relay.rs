@@ -12,26 +12,26 @@ use tokio::net::TcpListener;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::oneshot;
 
-use crate::alarm::Agenda;
-use crate::link::Link;
+use crate::link::WanLink;
+use crate::timer::TimerQueue;
 
 /// A link and its non-blocking listener.
-pub(crate) type Served = (Arc<Link>, net::TcpListener);
+pub(crate) type BoundLink = (Arc<WanLink>, net::TcpListener);
 
 /// The running thread. Dropping it stops and joins the thread.
 #[derive(Debug)]
-pub(crate) struct Relay {
+pub(crate) struct RelayThread {
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Relay {
+impl RelayThread {
     /// Starts the thread and waits until it serves all links or fails.
-    pub(crate) fn start(links: Vec<Served>, agenda: Arc<Agenda>) -> io::Result<Self> {
+    pub(crate) fn start(links: Vec<BoundLink>, timers: Arc<TimerQueue>) -> io::Result<Self> {
         let (stop, stopped) = oneshot::channel();
         let (report, reported) = mpsc::sync_channel(1);
         let thread = Builder::new().name("wan-relay".to_owned()).spawn(move || {
-            match serve(links, &agenda) {
+            match serve(links, &timers) {
                 Ok(runtime) => {
                     // The send fails only if the caller is gone, and then `stopped` completes too.
                     report.send(Ok(())).ok();
@@ -49,7 +49,7 @@ impl Relay {
     }
 }
 
-impl Drop for Relay {
+impl Drop for RelayThread {
     fn drop(&mut self) {
         drop(self.stop.take());
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
@@ -58,12 +58,12 @@ impl Drop for Relay {
     }
 }
 
-fn serve(links: Vec<Served>, agenda: &Arc<Agenda>) -> io::Result<Runtime> {
+fn serve(links: Vec<BoundLink>, timers: &Arc<TimerQueue>) -> io::Result<Runtime> {
     let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
     let context = runtime.enter();
     for (link, listener) in links {
         let listener = TcpListener::from_std(listener)?;
-        runtime.spawn(link.serve(listener, Arc::clone(agenda)));
+        runtime.spawn(link.serve(listener, Arc::clone(timers)));
     }
     drop(context);
     Ok(runtime)

@@ -10,12 +10,12 @@ use std::time::Duration;
 const TIME_MAX: Duration = Duration::from_mins(1);
 
 /// The largest read from a socket.
-const PIECE_BYTES_MAX: u64 = 64 * 1024;
+const CHUNK_BYTES_MAX: u64 = 64 * 1024;
 /// The smallest read limit, however slow the path: about one Ethernet packet.
-const PIECE_BYTES_MIN: u64 = 1_460;
+const CHUNK_BYTES_MIN: u64 = 1_460;
 /// The transmission time of a chunk under limited bandwidth, short so that its first byte does not wait long
 /// for its last.
-const PIECE_TIME_MS: u64 = 2;
+const CHUNK_TIME_MS: u64 = 2;
 
 /// The window per direction of a connection if bandwidth is unlimited.
 const WINDOW_BYTES_UNLIMITED: u64 = 4 * 1024 * 1024;
@@ -104,11 +104,11 @@ impl LinkShape {
     }
 
     /// Returns the size limit for one socket read.
-    pub(crate) fn piece_bytes(&self) -> usize {
-        let bytes = self.bandwidth_bytes_per_s.map_or(PIECE_BYTES_MAX, |bandwidth| {
+    pub(crate) fn chunk_bytes(&self) -> usize {
+        let bytes = self.bandwidth_bytes_per_s.map_or(CHUNK_BYTES_MAX, |bandwidth| {
             (bandwidth.get() / 1000)
-                .saturating_mul(PIECE_TIME_MS)
-                .clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX)
+                .saturating_mul(CHUNK_TIME_MS)
+                .clamp(CHUNK_BYTES_MIN, CHUNK_BYTES_MAX)
         });
         saturating_usize(bytes)
     }
@@ -147,11 +147,11 @@ mod tests {
     }
 
     #[test]
-    fn a_piece_is_two_milliseconds_of_bandwidth_within_bounds() {
-        assert_eq!(bandwidth(10).piece_bytes(), 1_460);
-        assert_eq!(bandwidth(10_000_000).piece_bytes(), 20_000);
-        assert_eq!(bandwidth(u64::MAX).piece_bytes(), 65_536);
-        assert_eq!(LinkShape::default().piece_bytes(), 65_536);
+    fn a_chunk_is_two_milliseconds_of_bandwidth_within_bounds() {
+        assert_eq!(bandwidth(10).chunk_bytes(), 1_460);
+        assert_eq!(bandwidth(10_000_000).chunk_bytes(), 20_000);
+        assert_eq!(bandwidth(u64::MAX).chunk_bytes(), 65_536);
+        assert_eq!(LinkShape::default().chunk_bytes(), 65_536);
     }
 
     #[test]

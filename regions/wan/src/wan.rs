@@ -7,62 +7,62 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use crate::alarm::Alarm;
 use crate::error::WanError;
 use crate::jitter::Jitter;
-use crate::link::{Link, LinkCounters};
-use crate::path::{Contact, Path};
-use crate::plan::{Ends, WanPlan};
-use crate::relay::Relay;
+use crate::link::{LinkCounters, WanLink};
+use crate::path::{Connectivity, WanPath};
+use crate::plan::{PlacePair, WanPlan};
+use crate::relay::RelayThread;
 use crate::shape::LinkShape;
+use crate::timer::TimerThread;
 
 /// A running relay. Dropping it closes every socket and joins both threads at their next wake-up.
 #[derive(Debug)]
 pub struct Wan {
-    links: BTreeMap<Ends, Arc<Link>>,
+    links: BTreeMap<PlacePair, Arc<WanLink>>,
     // Drop order matters: the tasks must end before the timer thread that wakes them.
-    _relay: Relay,
-    _alarm: Alarm,
+    _relay: RelayThread,
+    _timer_thread: TimerThread,
 }
 
 impl Wan {
     /// Opens all listeners and starts relaying, with no link cut.
     ///
-    /// Fails if the plan is invalid ([`WanError::UnknownPlace`], [`WanError::NoWayBack`],
+    /// Fails if the plan is invalid ([`WanError::UnknownPlace`], [`WanError::NoReturnPath`],
     /// [`WanError::UnknownLink`], [`WanError::Shape`]) or the system refuses a socket or a thread. A failure
     /// leaves nothing running.
     pub fn start(plan: &WanPlan) -> Result<Self, WanError> {
         plan.check()?;
         let mut seeds = Jitter::new(plan.seed);
-        let paths: BTreeMap<&Ends, Arc<Path>> = plan
+        let paths: BTreeMap<&PlacePair, Arc<WanPath>> = plan
             .paths
             .iter()
-            .map(|(ends, shape)| (ends, Arc::new(Path::new(*shape, seeds.next_u64()))))
+            .map(|(ends, shape)| (ends, Arc::new(WanPath::new(*shape, seeds.next_u64()))))
             .collect();
         let mut links = BTreeMap::new();
         let mut served = Vec::new();
         for (ends, path) in &paths {
             let back = (ends.1.clone(), ends.0.clone());
             // `check` has verified the place and the return path.
-            let (Some(upstream), Some(way_back)) = (plan.places.get(&ends.1), paths.get(&back))
+            let (Some(upstream), Some(return_path)) = (plan.places.get(&ends.1), paths.get(&back))
             else {
                 continue;
             };
             let (listener, address) = listen(plan, ends)?;
-            let link = Link::new(address, *upstream, Arc::clone(path), Arc::clone(way_back));
+            let link = WanLink::new(address, *upstream, Arc::clone(path), Arc::clone(return_path));
             let link = Arc::new(link);
             served.push((Arc::clone(&link), listener));
             links.insert((*ends).clone(), link);
         }
-        let alarm = Alarm::start().map_err(|source| WanError::Run { source })?;
-        let relay =
-            Relay::start(served, alarm.agenda()).map_err(|source| WanError::Run { source })?;
-        Ok(Self { links, _relay: relay, _alarm: alarm })
+        let timer_thread = TimerThread::start().map_err(|source| WanError::Run { source })?;
+        let relay = RelayThread::start(served, timer_thread.timers())
+            .map_err(|source| WanError::Run { source })?;
+        Ok(Self { links, _relay: relay, _timer_thread: timer_thread })
     }
 
     /// Returns the address that `from` dials to reach `to`.
     pub fn address(&self, from: &str, to: &str) -> Result<SocketAddr, WanError> {
-        self.one(from, to).map(|link| link.address)
+        self.find_link(from, to).map(|link| link.address)
     }
 
     /// Returns all links as (from, to), sorted by name.
@@ -72,22 +72,22 @@ impl Wan {
 
     /// Returns the counters of the link from `from` to `to`.
     pub fn counters(&self, from: &str, to: &str) -> Result<LinkCounters, WanError> {
-        self.one(from, to).map(Link::counters)
+        self.find_link(from, to).map(WanLink::counters)
     }
 
     /// Turns both directions into a black hole. Connections stay open, and new ones hang. Sent bytes are held
     /// until the window fills and blocks the sender.
     pub fn cut(&self, a: &str, b: &str) -> Result<(), WanError> {
-        for link in self.both(a, b)? {
-            link.path.set_contact(Contact::Cut);
+        for link in self.find_pair(a, b)? {
+            link.path.set_connectivity(Connectivity::Cut);
         }
         Ok(())
     }
 
     /// Heals both directions. Held bytes and pending handshakes are resent and arrive after the delay.
     pub fn heal(&self, a: &str, b: &str) -> Result<(), WanError> {
-        for link in self.both(a, b)? {
-            link.path.set_contact(Contact::Open);
+        for link in self.find_pair(a, b)? {
+            link.path.set_connectivity(Connectivity::Open);
         }
         Ok(())
     }
@@ -95,20 +95,20 @@ impl Wan {
     /// Applies [`Wan::cut`] to one direction. New connections hang, whichever side opens them. Open ones
     /// still carry the other direction, although real TCP would stall there without acknowledgements.
     pub fn cut_one_way(&self, from: &str, to: &str) -> Result<(), WanError> {
-        self.one(from, to)?.path.set_contact(Contact::Cut);
+        self.find_link(from, to)?.path.set_connectivity(Connectivity::Cut);
         Ok(())
     }
 
     /// Applies [`Wan::heal`] to one direction.
     pub fn heal_one_way(&self, from: &str, to: &str) -> Result<(), WanError> {
-        self.one(from, to)?.path.set_contact(Contact::Open);
+        self.find_link(from, to)?.path.set_connectivity(Connectivity::Open);
         Ok(())
     }
 
     /// Resets both ends of all connections between two places and discards the bytes in flight. New
     /// connections are unaffected.
     pub fn sever(&self, a: &str, b: &str) -> Result<(), WanError> {
-        for link in self.both(a, b)? {
+        for link in self.find_pair(a, b)? {
             link.sever();
         }
         Ok(())
@@ -116,7 +116,7 @@ impl Wan {
 
     /// Changes the shape of both directions. Bytes in flight count as sent now.
     pub fn slow(&self, a: &str, b: &str, shape: LinkShape) -> Result<(), WanError> {
-        let links = self.both(a, b)?;
+        let links = self.find_pair(a, b)?;
         check(a, b, shape)?;
         for link in links {
             link.path.set_shape(shape);
@@ -126,13 +126,13 @@ impl Wan {
 
     /// Applies [`Wan::slow`] to one direction.
     pub fn slow_one_way(&self, from: &str, to: &str, shape: LinkShape) -> Result<(), WanError> {
-        let link = self.one(from, to)?;
+        let link = self.find_link(from, to)?;
         check(from, to, shape)?;
         link.path.set_shape(shape);
         Ok(())
     }
 
-    fn one(&self, from: &str, to: &str) -> Result<&Link, WanError> {
+    fn find_link(&self, from: &str, to: &str) -> Result<&WanLink, WanError> {
         let ends = (from.to_owned(), to.to_owned());
         match self.links.get(&ends) {
             Some(link) => Ok(link),
@@ -140,8 +140,8 @@ impl Wan {
         }
     }
 
-    fn both(&self, a: &str, b: &str) -> Result<[&Link; 2], WanError> {
-        Ok([self.one(a, b)?, self.one(b, a)?])
+    fn find_pair(&self, a: &str, b: &str) -> Result<[&WanLink; 2], WanError> {
+        Ok([self.find_link(a, b)?, self.find_link(b, a)?])
     }
 }
 
@@ -153,7 +153,7 @@ fn check(from: &str, to: &str, shape: LinkShape) -> Result<(), WanError> {
     })
 }
 
-fn listen(plan: &WanPlan, ends: &Ends) -> Result<(TcpListener, SocketAddr), WanError> {
+fn listen(plan: &WanPlan, ends: &PlacePair) -> Result<(TcpListener, SocketAddr), WanError> {
     let port = plan.ports.get(ends).copied().unwrap_or(0);
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let open = || {

@@ -7,7 +7,7 @@ use actix_web::dev::Server;
 use actix_web::http::StatusCode;
 use actix_web::{App, HttpResponse, HttpServer, web};
 use serde::Serialize;
-use tombolo_actors::{AgreementNow, Witness};
+use tombolo_actors::{AgreementReport, Witness};
 use tombolo_causality::RegionId;
 use utoipa::ToSchema;
 
@@ -47,8 +47,8 @@ pub(crate) struct Promotion {
     agreement: Agreement,
 }
 
-impl From<AgreementNow> for Agreement {
-    fn from(now: AgreementNow) -> Self {
+impl From<AgreementReport> for Agreement {
+    fn from(now: AgreementReport) -> Self {
         Self {
             begun: now.has_begun,
             leader: now.leader.map(|leader| leader.to_string()),
@@ -66,7 +66,7 @@ impl From<AgreementNow> for Agreement {
 pub(crate) async fn promote(cx: &ApiContext) -> Result<HttpResponse, Problem> {
     let without = names(&cx.region.promote().await?);
     let promotion = Promotion { without, agreement: cx.region.agreement().into() };
-    Ok(cx.letterhead.show(StatusCode::OK, &promotion))
+    Ok(cx.responses.serialize(StatusCode::OK, &promotion))
 }
 
 /// Serves a witness's `/livez`, and its `/readyz`, which is 200 while it knows a leader.

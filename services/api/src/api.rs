@@ -14,28 +14,28 @@ use std::time::Instant;
 use actix_web::dev::Payload;
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse};
-use tombolo_actors::{Client, Region, SubmitError};
+use tombolo_actors::{ClientContext, Region, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 
 use crate::connections::Connections;
-use crate::console::Mount;
+use crate::console::ConsoleMount;
 use crate::context::ApiContext;
 use crate::cors::Cors;
 use crate::counts::Counts;
-use crate::metrics::Requests;
+use crate::metrics::RequestMetrics;
 use crate::problem::{Problem, excerpt};
 use crate::query::Query;
-use crate::reply::accepts_patches_of_json;
+use crate::reply::add_accept_patch;
 use crate::request::ApiRequest;
-use crate::route::{self, Door, PATH_BYTES_MAX, Route, RouteClass, Verb};
-use crate::sending::Sending;
+use crate::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
+use crate::send_budget::SendBudget;
 use crate::series::Series;
 use crate::sessions::Sessions;
 use crate::traces::RequestSpan;
 use crate::{
-    agreement, backups, conflicts, digests, guarantees, history, homes, items, links, members,
-    metrics, openapi, own_hosts, pages, region, scan, settings, tables, unread, verify,
+    agreement, backups, conflicts, digests, guarantees, history, homes, host_check, items, links,
+    members, metrics, openapi, pages, region, scan, settings, tables, unread, verify,
 };
 
 /// The REST API of one region. Cloning shares it.
@@ -45,12 +45,12 @@ pub(crate) struct Api(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     cx: ApiContext,
-    console: Mount,
+    console: ConsoleMount,
     counts: Counts,
     series: Series,
-    sending: Sending,
+    send_budget: SendBudget,
     sessions: Sessions,
-    requests: Requests,
+    requests: RequestMetrics,
     cors: Cors,
 }
 
@@ -59,12 +59,12 @@ impl Api {
         let settings = region.settings();
         let [_, of_admin] = &connections;
         Self(Arc::new(Shared {
-            console: Mount::new(settings, of_admin.limit),
+            console: ConsoleMount::new(settings, of_admin.limit),
             counts: Counts::new(),
             series: Series::default(),
-            sending: Sending::new(settings.http.unsent_bytes_max),
-            sessions: Sessions::of(&settings.cluster),
-            requests: Requests::new(),
+            send_budget: SendBudget::new(settings.http.unsent_bytes_max),
+            sessions: Sessions::new(&settings.cluster),
+            requests: RequestMetrics::new(),
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             cx: ApiContext::new(region, connections),
         }))
@@ -73,30 +73,29 @@ impl Api {
     /// Answers an HTTP request, and records its metrics and its span.
     pub(crate) async fn answer(
         &self,
-        door: Door,
+        listener: ListenerKind,
         own_host: IpAddr,
         http: &HttpRequest,
         payload: Payload,
     ) -> HttpResponse {
         let began = Instant::now();
         let (cx, method, uri, headers) = (self.cx(), http.method(), http.uri(), http.headers());
-        let route = Route::parse(uri.path(), door);
-        let (class, verb) = (route.map(Route::class), Verb::of(method));
+        let route = Route::parse(uri.path(), listener);
+        let (class, verb) = (route.map(Route::class), Verb::from_method(method));
         let span = cx.tracer.begin(class, verb, headers, began);
         let mut request = ApiRequest {
-            door,
+            listener,
             method,
             uri,
             route,
             headers,
             payload,
-            client: Client::new(Hop::First, Session::new()),
+            client: ClientContext::new(Hop::First, Session::new()),
             span: span.as_ref().map(RequestSpan::context),
             times: None,
         };
-        let cors = (door == Door::Api).then_some(&self.0.cors);
-        let preflight =
-            cors.and_then(|cors| cors.preflight(route, method, headers, &cx.letterhead));
+        let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
+        let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, &cx.responses));
         let mut reply = if let Some(mut reply) = preflight {
             // A browser sends a preflight by itself, without a session.
             self.0.sessions.sign(&mut reply, &request.client, &cx.region);
@@ -105,28 +104,28 @@ impl Api {
             self.reply(&mut request, own_host).await
         };
         if let Some(cors) = cors {
-            cors.open(headers, &mut reply);
+            cors.add_headers(headers, &mut reply);
         }
         let now = Instant::now();
         if let Some(times) = request.times {
-            self.0.requests.wrote(began, times, now);
+            self.0.requests.record_write(began, times, now);
         }
         if let Some(span) = span {
             span.end(reply.status(), request.times, now);
         }
         let duration = now.saturating_duration_since(began);
-        self.0.requests.answered(class, verb, reply.status(), duration);
-        unread::ending(reply, request.payload)
+        self.0.requests.record_request(class, verb, reply.status(), duration);
+        unread::close_if_unread(reply, request.payload)
     }
 
     /// Answers the request and adds the updated session token.
     async fn reply(&self, request: &mut ApiRequest<'_>, own_host: IpAddr) -> HttpResponse {
         let answered = self.handle(request, own_host).await;
-        let mut reply = answered.unwrap_or_else(|problem| problem.reply(&self.cx().letterhead));
+        let mut reply = answered.unwrap_or_else(|problem| problem.reply(&self.cx().responses));
         if reply.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && request.method == Method::PATCH {
-            accepts_patches_of_json(&mut reply);
+            add_accept_patch(&mut reply);
         }
-        guarantees::remark(&mut reply, &request.client);
+        guarantees::add_headers(&mut reply, &request.client);
         self.0.sessions.sign(&mut reply, &request.client, &self.cx().region);
         reply
     }
@@ -137,39 +136,39 @@ impl Api {
         request: &mut ApiRequest<'_>,
         own_host: IpAddr,
     ) -> Result<HttpResponse, Problem> {
-        let ApiRequest { door, method, headers, .. } = *request;
+        let ApiRequest { listener, method, headers, .. } = *request;
         let token = self.0.sessions.read(headers, request.query());
         let token = token.map(|session| request.client.session = session.unwrap_or_default());
         let path = request.uri.path();
         if path.len() > PATH_BYTES_MAX {
             return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
         }
-        let escaped = || route::escaped(path, Verb::of(method));
+        let escaped = || route::escaped(path, Verb::from_method(method));
         let route = request.route.ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
-        let verb = Verb::of(method).filter(|verb| route.takes(*verb));
+        let verb = Verb::from_method(method).filter(|verb| route.accepts(*verb));
         let verb = verb.ok_or_else(|| Problem::MethodNotAllowed {
             method: method.clone(),
             allow: route.allow(),
             escaped: escaped(),
         })?;
-        if door == Door::Admin && !verb.is_safe() {
+        if listener == ListenerKind::Admin && !verb.is_safe() {
             let names = &self.cx().region.settings().admin.hosts_allowed;
-            own_hosts::check(headers, own_host, names)?;
+            host_check::check(headers, own_host, names)?;
         }
         // Check the token last, so that unknown routes stay 404.
         token?;
-        let rests_on_state = route.rests_on_state();
-        self.check_state(rests_on_state)?;
+        let needs_data = route.needs_data();
+        self.check_caught_up(needs_data)?;
         check_parameters(request.query(), route.class(), verb)?;
         let answered = self.dispatch(request, route, verb).await;
         // A state transfer may have begun during the read, which then saw a partial state.
-        self.check_state(rests_on_state && verb.is_safe())?;
-        if rests_on_state { self.0.sending.begin(answered?, verb) } else { answered }
+        self.check_caught_up(needs_data && verb.is_safe())?;
+        if needs_data { self.0.send_budget.admit(answered?, verb) } else { answered }
     }
 
     /// Refuses a request for data during a state transfer.
-    fn check_state(&self, rests_on_state: bool) -> Result<(), Problem> {
-        if rests_on_state && self.cx().region.is_catching_up() {
+    fn check_caught_up(&self, needs_data: bool) -> Result<(), Problem> {
+        if needs_data && self.cx().region.is_catching_up() {
             return Err(SubmitError::CatchingUp.into());
         }
         Ok(())
@@ -198,8 +197,8 @@ impl Api {
             Route::Conflict { id, action } => {
                 Box::pin(conflicts::settle(cx, request, id, action)).await
             }
-            Route::Region => Ok(region::show(cx)),
-            Route::Live => Ok(region::live(&cx.letterhead)),
+            Route::Region => Ok(region::get(cx)),
+            Route::Live => Ok(region::live(&cx.responses)),
             Route::Ready => region::ready(cx),
             Route::OpenApi => Ok(openapi::get(cx, request)),
             Route::Docs => Ok(pages::docs(cx)),
@@ -208,9 +207,9 @@ impl Api {
                 Box::pin(console.answer(cx, request, Arc::new(self.clone()))).await
             }
             Route::Settings => Ok(settings::list(cx)),
-            Route::Counts => Ok(Box::pin(counts.show(cx)).await),
-            Route::Series => Ok(series.show(cx)),
-            Route::Metrics => Ok(metrics::show(cx, requests)),
+            Route::Counts => Ok(Box::pin(counts.get(cx)).await),
+            Route::Series => Ok(series.get(cx)),
+            Route::Metrics => Ok(metrics::get(cx, requests)),
             Route::Digests => Box::pin(digests::get(cx, request)).await,
             Route::Verify => Box::pin(verify::run(cx)).await,
             Route::Verifications => Ok(verify::history(cx)),
@@ -230,7 +229,7 @@ impl Api {
         tokio::join!(series.run(cx, requests), counts.run(&cx.region));
     }
 
-    pub(crate) fn console(&self) -> &Mount {
+    pub(crate) fn console(&self) -> &ConsoleMount {
         &self.0.console
     }
 
@@ -243,7 +242,7 @@ impl Api {
 fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(), Problem> {
     let changes_table = class == RouteClass::Table && !verb.is_safe();
     let selector = || query.selector().filter(|_| changes_table).map(Cow::Borrowed);
-    let unknown = query.unknown().filter(|_| class.knows_its_parameters()).or_else(selector);
+    let unknown = query.unknown().filter(|_| class.refuses_unknown_parameters()).or_else(selector);
     if let Some(name) = unknown {
         let read = openapi::parameters_read(class, verb);
         return Err(Problem::UnknownParameter { name: excerpt(&name), read });

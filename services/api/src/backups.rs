@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tombolo_actors::BackedUp;
+use tombolo_actors::CompletedBackup;
 use tombolo_datatypes::JsonText;
 use utoipa::ToSchema;
 
@@ -22,7 +22,7 @@ use crate::rfc3339;
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = BackupRequest)]
-pub(crate) struct Asked {
+pub(crate) struct BackupRequestBody {
     /// The absolute path of an empty or missing directory below the setting `backup.directory`.
     path: String,
 }
@@ -30,7 +30,7 @@ pub(crate) struct Asked {
 /// A durable backup.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Backup)]
-pub(crate) struct Body {
+pub(crate) struct BackupBody {
     path: String,
     /// Exactly the changes that were visible when the backup began.
     vector: BTreeMap<String, u64>,
@@ -45,8 +45,8 @@ pub(crate) struct Body {
     duration_ms: u64,
 }
 
-impl From<BackedUp> for Body {
-    fn from(BackedUp { path, manifest, duration }: BackedUp) -> Self {
+impl From<CompletedBackup> for BackupBody {
+    fn from(CompletedBackup { path, manifest, duration }: CompletedBackup) -> Self {
         Self {
             path: path.display().to_string(),
             vector: vector_object(&manifest.vector),
@@ -65,18 +65,18 @@ pub(crate) async fn write(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let path = parse(&request.json(cx).await?)?;
-    let body = Body::from(cx.region.back_up(path).await?);
-    Ok(cx.letterhead.show(StatusCode::CREATED, &body))
+    let body = BackupBody::from(cx.region.back_up(path).await?);
+    Ok(cx.responses.serialize(StatusCode::CREATED, &body))
 }
 
 fn parse(text: &JsonText) -> Result<PathBuf, Problem> {
     let bad = |detail: String| Problem::BadBackup { detail };
-    let asked: Asked =
+    let request: BackupRequestBody =
         serde_json::from_str(text.as_str()).map_err(|error| bad(excerpt(&error.to_string())))?;
-    if asked.path.is_empty() || asked.path.contains('\0') {
+    if request.path.is_empty() || request.path.contains('\0') {
         return Err(bad("`path` is none".to_owned()));
     }
-    Ok(asked.path.into())
+    Ok(request.path.into())
 }
 
 #[cfg(test)]
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_all_that_is_asked_for() {
+    fn a_backup_request_has_only_a_path() {
         let parsed = |text: &str| {
             let path = parse(&JsonText::parse(text.as_bytes()).unwrap());
             path.map_err(|problem| problem.entry().code)

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_refused_as_a_request_with_it_is() {
+    fn refusals_match_those_of_the_server() {
         let refused = |body: &str| parse_patch(body.as_bytes(), DataType::Counter).unwrap_err();
         let seen = ["{", "[]", r#"{"add":[1]}"#].map(refused);
         let seen = seen.each_ref().map(|refused| (refused.status, refused.code));

@@ -103,12 +103,12 @@ async fn gather(payload: &mut Payload, bytes_max: usize) -> Result<Bytes, Proble
     // real waker would make it process the whole connection once more.
     let mut is_first = true;
     let mut next = async || {
-        let look = |task: &mut Context<'_>| {
-            let mut nobody = Context::from_waker(Waker::noop());
+        let poll = |task: &mut Context<'_>| {
+            let mut noop = Context::from_waker(Waker::noop());
             let is_first = core::mem::take(&mut is_first);
-            chunks.as_mut().poll_next(if is_first { &mut nobody } else { task })
+            chunks.as_mut().poll_next(if is_first { &mut noop } else { task })
         };
-        poll_fn(look).await
+        poll_fn(poll).await
     };
     let (mut first, mut rest) = (Bytes::new(), BytesMut::new());
     while let Some(chunk) = next().await {

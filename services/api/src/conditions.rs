@@ -13,18 +13,18 @@ use crate::problem::Problem;
 type VersionOf<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
 
 /// Parses the condition of a write to an item.
-pub(crate) fn read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
-    read_with(headers, &|tag| decode_version(tag).ok())
+pub(crate) fn for_write(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
+    for_write_with(headers, &|tag| decode_version(tag).ok())
 }
 
 /// Parses the condition of a write, decoding tags with `version_of`.
-pub(crate) fn read_with(
+pub(crate) fn for_write_with(
     headers: &HeaderMap,
     version_of: VersionOf<'_>,
 ) -> Result<Option<Condition>, Problem> {
     match (headers.contains_key(IF_MATCH), headers.contains_key(IF_NONE_MATCH)) {
         (false, false) => Ok(None),
-        (true, false) => matching(headers, version_of).map(Some),
+        (true, false) => parse_if_match(headers, version_of).map(Some),
         (false, true) => match entity_tags::read(headers, &IF_NONE_MATCH).as_deref() {
             Ok([EntityTag::Any]) => Ok(Some(Condition::Absent)),
             _ => Err(bad(&IF_NONE_MATCH, "of a write it takes `*`")),
@@ -34,20 +34,20 @@ pub(crate) fn read_with(
 }
 
 /// Parses the `If-Match` of a read of an item.
-pub(crate) fn of_reader(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
-    of_reader_with(headers, &|tag| decode_version(tag).ok())
+pub(crate) fn for_read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
+    for_read_with(headers, &|tag| decode_version(tag).ok())
 }
 
 /// Parses the `If-Match` of a read, decoding tags with `version_of`.
-pub(crate) fn of_reader_with(
+pub(crate) fn for_read_with(
     headers: &HeaderMap,
     version_of: VersionOf<'_>,
 ) -> Result<Option<Condition>, Problem> {
-    headers.contains_key(IF_MATCH).then(|| matching(headers, version_of)).transpose()
+    headers.contains_key(IF_MATCH).then(|| parse_if_match(headers, version_of)).transpose()
 }
 
 /// Returns true if `If-None-Match` matches the tag `current` (RFC 9110, section 13.1.2).
-pub(crate) fn has_already(headers: &HeaderMap, current: &str) -> bool {
+pub(crate) fn is_not_modified(headers: &HeaderMap, current: &str) -> bool {
     if !headers.contains_key(IF_NONE_MATCH) {
         return false;
     }
@@ -60,7 +60,7 @@ pub(crate) fn has_already(headers: &HeaderMap, current: &str) -> bool {
 
 /// Parses `If-Match`. A tag that is no version never matches, but is no error: it may come from a store that
 /// served this address before. A weak tag never matches (RFC 9110, section 13.1.1).
-fn matching(headers: &HeaderMap, version_of: VersionOf<'_>) -> Result<Condition, Problem> {
+fn parse_if_match(headers: &HeaderMap, version_of: VersionOf<'_>) -> Result<Condition, Problem> {
     let tags = entity_tags::read(headers, &IF_MATCH);
     let tags = tags.map_err(|_| bad(&IF_MATCH, "it is not ASCII"))?;
     match tags.len() {
@@ -93,38 +93,38 @@ mod tests {
         [(replica, seq)].into_iter().collect()
     }
 
-    fn asked(pairs: &[(HeaderName, &str)]) -> Result<Option<Condition>, &'static str> {
+    fn parsed(pairs: &[(HeaderName, &str)]) -> Result<Option<Condition>, &'static str> {
         let mut headers = HeaderMap::new();
         for (name, value) in pairs {
             headers.append(name.clone(), HeaderValue::from_str(value).unwrap());
         }
-        read(&headers).map_err(|problem| problem.entry().code)
+        for_write(&headers).map_err(|problem| problem.entry().code)
     }
 
     #[test]
     fn versions_are_read_with_or_without_quotes() {
         let [a, b] = [1, 2].map(|seq| encode_version(&version(seq)).unwrap());
         let both = Condition::Versions(vec![version(1), version(2)]);
-        assert_eq!(asked(&[(IF_MATCH, &format!("\"{a}\" , \"{b}\""))]), Ok(Some(both.clone())));
-        assert_eq!(asked(&[(IF_MATCH, &format!("{a},{b}"))]), Ok(Some(both.clone())));
-        assert_eq!(asked(&[(IF_MATCH, &format!(",{a}, ,"),), (IF_MATCH, &b)]), Ok(Some(both)));
-        assert_eq!(asked(&[(IF_MATCH, "*")]), Ok(Some(Condition::Present)));
-        assert_eq!(asked(&[(IF_MATCH, "*,"), (IF_MATCH, "")]), Ok(Some(Condition::Present)));
-        assert_eq!(asked(&[(IF_NONE_MATCH, " * ")]), Ok(Some(Condition::Absent)));
+        assert_eq!(parsed(&[(IF_MATCH, &format!("\"{a}\" , \"{b}\""))]), Ok(Some(both.clone())));
+        assert_eq!(parsed(&[(IF_MATCH, &format!("{a},{b}"))]), Ok(Some(both.clone())));
+        assert_eq!(parsed(&[(IF_MATCH, &format!(",{a}, ,"),), (IF_MATCH, &b)]), Ok(Some(both)));
+        assert_eq!(parsed(&[(IF_MATCH, "*")]), Ok(Some(Condition::Present)));
+        assert_eq!(parsed(&[(IF_MATCH, "*,"), (IF_MATCH, "")]), Ok(Some(Condition::Present)));
+        assert_eq!(parsed(&[(IF_NONE_MATCH, " * ")]), Ok(Some(Condition::Absent)));
         assert_eq!(
-            asked(&[(IF_NONE_MATCH, ""), (IF_NONE_MATCH, ", *")]),
+            parsed(&[(IF_NONE_MATCH, ""), (IF_NONE_MATCH, ", *")]),
             Ok(Some(Condition::Absent))
         );
-        assert_eq!(asked(&[]), Ok(None));
+        assert_eq!(parsed(&[]), Ok(None));
     }
 
     #[test]
-    fn what_was_never_a_version_matches_nothing() {
+    fn a_foreign_tag_matches_nothing() {
         let none = Ok(Some(Condition::Versions(Vec::new())));
         let weak = format!("W/\"{}\"", encode_version(&version(1)).unwrap());
         for tag in ["\"abc\"", "abc", "\"\"", weak.as_str(), "\"é\""] {
             let expected = if tag.is_ascii() { none.clone() } else { Err("bad_header") };
-            assert_eq!(asked(&[(IF_MATCH, tag)]), expected, "{tag}");
+            assert_eq!(parsed(&[(IF_MATCH, tag)]), expected, "{tag}");
         }
     }
 
@@ -133,23 +133,23 @@ mod tests {
         let has = |tags: &str| {
             let mut headers = HeaderMap::new();
             headers.append(IF_NONE_MATCH, HeaderValue::from_str(tags).unwrap());
-            has_already(&headers, "AQ")
+            is_not_modified(&headers, "AQ")
         };
         for tags in ["\"AQ\"", "W/\"AQ\"", "\"x\", ,\"AQ\"", "*"] {
             assert!(has(tags), "{tags}");
         }
-        assert!(!has("\"A\"") && !has("\"a,*,AQ\"") && !has_already(&HeaderMap::new(), "AQ"));
+        assert!(!has("\"A\"") && !has("\"a,*,AQ\"") && !is_not_modified(&HeaderMap::new(), "AQ"));
     }
 
     #[test]
-    fn what_cannot_be_a_condition_is_refused() {
+    fn a_malformed_condition_is_refused() {
         let both = [(IF_MATCH, "*"), (IF_NONE_MATCH, "*")];
-        assert_eq!(asked(&both), Err("bad_header"));
+        assert_eq!(parsed(&both), Err("bad_header"));
         for nothing in ["", " ", ",,"] {
-            assert_eq!(asked(&[(IF_MATCH, nothing)]), Err("bad_header"));
-            assert_eq!(asked(&[(IF_NONE_MATCH, nothing)]), Err("bad_header"));
+            assert_eq!(parsed(&[(IF_MATCH, nothing)]), Err("bad_header"));
+            assert_eq!(parsed(&[(IF_NONE_MATCH, nothing)]), Err("bad_header"));
         }
-        assert_eq!(asked(&[(IF_MATCH, &["a"; 17].join(","))]), Err("bad_header"));
-        assert_eq!(asked(&[(IF_NONE_MATCH, "\"a\"")]), Err("bad_header"));
+        assert_eq!(parsed(&[(IF_MATCH, &["a"; 17].join(","))]), Err("bad_header"));
+        assert_eq!(parsed(&[(IF_NONE_MATCH, "\"a\"")]), Err("bad_header"));
     }
 }

@@ -4,7 +4,7 @@
 
 mod page;
 mod record;
-mod settling;
+mod settlement;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -15,16 +15,16 @@ use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_replication::Key;
 use tombolo_storage::View;
 
-use self::page::{Asked, Found};
-pub(crate) use self::record::{Record, Side, raw};
-pub(crate) use self::settling::settle;
+use self::page::{ConflictQuery, FoundConflict};
+pub(crate) use self::record::{ConflictBody, ConflictSideBody, raw};
+pub(crate) use self::settlement::settle;
 use crate::context::ApiContext;
-use crate::forwarding::{coordinator, passed_back};
+use crate::forwarding::{coordinator, from_forward_reply};
+use crate::permits::run_blocking;
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::request::ApiRequest;
 use crate::tables;
-use crate::turns::run_blocking;
 
 const LIMIT: &str = "limit";
 const LIMIT_DEFAULT: u64 = 100;
@@ -35,7 +35,7 @@ pub(crate) const STATES: [Outcome; 3] = [Outcome::Open, Outcome::Restored, Outco
 
 #[derive(Serialize)]
 struct List<'a> {
-    conflicts: Vec<Record<'a>>,
+    conflicts: Vec<ConflictBody<'a>>,
     next: Option<String>,
 }
 
@@ -45,37 +45,37 @@ pub(crate) async fn list(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let query = request.query();
-    let fresh = request.read_guarantees(cx)?;
-    let name = query.given("table")?.filter(|_| fresh.consistency.is_some());
-    let read = coordinator(cx, request, fresh, &[]).read(name.as_deref(), None, None).await?;
+    let guarantees = request.read_guarantees(cx)?;
+    let name = query.non_empty("table")?.filter(|_| guarantees.consistency.is_some());
+    let read = coordinator(cx, request, guarantees, &[]).read(name.as_deref(), None, None).await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
     };
 
-    let permit = cx.conflict_page_permits.take().await?;
-    request.client.session.saw(view.vector());
-    let asked = asked(&view, query)?;
+    let permit = cx.conflict_page_permits.acquire().await?;
+    request.client.session.record_read(view.vector());
+    let asked = page_query(&view, query)?;
     let page = run_blocking(permit, move || page::page(&view, &asked)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
-    let conflicts = page.found.iter().map(Found::record).collect();
-    Ok(cx.letterhead.show(StatusCode::OK, &List { conflicts, next }))
+    let conflicts = page.found.iter().map(FoundConflict::record).collect();
+    Ok(cx.responses.serialize(StatusCode::OK, &List { conflicts, next }))
 }
 
-fn asked(view: &View, query: Query<'_>) -> Result<Asked, Problem> {
+fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
     let limit = query.number(LIMIT)?.unwrap_or(LIMIT_DEFAULT);
     if !(1..=LIMIT_MAX).contains(&limit) {
         let detail = format!("it is 1 to {LIMIT_MAX}");
         return Err(Problem::BadParameter { name: LIMIT, detail });
     }
-    let table = match query.given("table")? {
-        Some(name) => Some(tables::named(view, name)?.clone()),
+    let table = match query.non_empty("table")? {
+        Some(name) => Some(tables::find(view, name)?.clone()),
         None => None,
     };
     let key = query.key()?.filter(|key| !key.is_empty());
     let key = key.map(|key| Key::new(&key)).transpose()?;
-    let outcome = query.get("state")?.map(|name| outcome_named(&name)).transpose()?;
-    let start = query.given("cursor")?.map(|text| decode_conflict_cursor(&text)).transpose();
+    let outcome = query.get("state")?.map(|name| parse_outcome(&name)).transpose()?;
+    let start = query.non_empty("cursor")?.map(|text| decode_conflict_cursor(&text)).transpose();
     let start = start.map_err(Problem::BadCursor)?;
     let is_of_this_listing = start.as_ref().is_none_or(|cursor| {
         table.as_ref().is_none_or(|table| table.id == cursor.item.table)
@@ -85,10 +85,10 @@ fn asked(view: &View, query: Query<'_>) -> Result<Asked, Problem> {
         return Err(Problem::ForeignCursor);
     }
     let limit = usize::try_from(limit).unwrap_or(1);
-    Ok(Asked { table, key, outcome, start, limit })
+    Ok(ConflictQuery { table, key, outcome, start, limit })
 }
 
-fn outcome_named(name: &str) -> Result<Outcome, Problem> {
+fn parse_outcome(name: &str) -> Result<Outcome, Problem> {
     let mut states = STATES.into_iter();
     states.find(|state| state.name() == name).ok_or_else(|| {
         let detail = format!("it is one of {}", STATES.map(Outcome::name).join(", "));

@@ -13,7 +13,7 @@ use actix_web::web::Bytes;
 use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
 use tombolo_actors::SubmitError;
-use tombolo_console::{Access, Backend, Body, Console, Request};
+use tombolo_console::{Access, Backend, Console, Request, ResponseBody};
 use tombolo_topology::Settings;
 
 use crate::body::{self, BodyLimits};
@@ -29,13 +29,13 @@ const FIELDS_BYTES_MAX: usize = 1 << 20;
 
 /// The console and its open event streams.
 #[derive(Debug)]
-pub(crate) struct Mount {
+pub(crate) struct ConsoleMount {
     console: Console,
     streams: Arc<Semaphore>,
     is_stopping: watch::Sender<bool>,
 }
 
-impl Mount {
+impl ConsoleMount {
     /// Streams get at most half of `connections_max`, so that open tabs cannot block health checks.
     pub(crate) fn new(settings: &Settings, connections_max: usize) -> Self {
         let access =
@@ -72,13 +72,13 @@ impl Mount {
         };
         let response = self.console.respond(backend, request).await;
         let body = match response.body {
-            Body::Full(bytes) => BoxBody::new(bytes),
-            Body::Events(_) if method == Method::HEAD => BoxBody::new(()),
-            Body::Events(events) => self.stream(events)?,
+            ResponseBody::Full(bytes) => BoxBody::new(bytes),
+            ResponseBody::Events(_) if method == Method::HEAD => BoxBody::new(()),
+            ResponseBody::Events(events) => self.stream(events)?,
         };
         let status =
             StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut reply = cx.letterhead.without_body(status).set_body(body);
+        let mut reply = cx.responses.without_body(status).set_body(body);
         for (name, value) in response.headers {
             if let (Ok(name), Ok(value)) =
                 (HeaderName::try_from(name), HeaderValue::try_from(value))

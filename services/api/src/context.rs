@@ -8,25 +8,25 @@ use tombolo_causality::RegionId;
 
 use crate::body::BodyLimits;
 use crate::connections::Connections;
-use crate::guarantees::Promises;
-use crate::reply::Letterhead;
+use crate::guarantees::WaitLimits;
+use crate::permits::{CONCURRENT_PAGES, ReadPermits};
+use crate::reply::ResponseHeaders;
 use crate::traces::Tracer;
-use crate::turns::{PAGES, Turns};
 
 /// The region, and the limits under which it is served.
 #[derive(Debug)]
 pub(crate) struct ApiContext {
     pub(crate) region: Region,
-    pub(crate) letterhead: Letterhead,
+    pub(crate) responses: ResponseHeaders,
     pub(crate) body_limits: BodyLimits,
-    pub(crate) wait_limits: Promises,
+    pub(crate) wait_limits: WaitLimits,
     /// The connections of the API listener and of the admin listener.
     pub(crate) connections: [Arc<Connections>; 2],
     pub(crate) tracer: Tracer,
-    pub(crate) scan_permits: Turns,
-    pub(crate) conflict_page_permits: Turns,
+    pub(crate) scan_permits: ReadPermits,
+    pub(crate) conflict_page_permits: ReadPermits,
     /// Unlike a page, a search may read all conflicts.
-    pub(crate) conflict_search_permits: Turns,
+    pub(crate) conflict_search_permits: ReadPermits,
     pub(crate) digest_permits: Arc<Semaphore>,
 }
 
@@ -34,14 +34,14 @@ impl ApiContext {
     pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
         let http = &region.settings().http;
         Self {
-            letterhead: Letterhead::of(region.name()),
+            responses: ResponseHeaders::new(region.name()),
             body_limits: BodyLimits { bytes_max: http.value_bytes_max, timeout: http.body_timeout },
-            wait_limits: Promises { wait_max: http.wait_max, timeout_max: http.timeout_max },
+            wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
             tracer: Tracer::start(&region),
-            scan_permits: Turns::new(PAGES),
-            conflict_page_permits: Turns::new(PAGES),
-            conflict_search_permits: Turns::new(1),
+            scan_permits: ReadPermits::new(CONCURRENT_PAGES),
+            conflict_page_permits: ReadPermits::new(CONCURRENT_PAGES),
+            conflict_search_permits: ReadPermits::new(1),
             digest_permits: Arc::new(Semaphore::new(1)),
             region,
         }

@@ -1,14 +1,14 @@
 //! CORS lets pages of the configured origins call the API listener. It is off by default.
 //!
 //! Browsers enforce it: the server answers a request from any origin. There are no cookies, so no credentials
-//! are allowed. The admin listener is never opened to other sites ([`crate::own_hosts`]).
+//! are allowed. The admin listener is never opened to other sites ([`crate::host_check`]).
 
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use tombolo_topology::settings::WebOrigin;
 
-use crate::reply::Letterhead;
+use crate::reply::ResponseHeaders;
 use crate::route::Route;
 
 /// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
@@ -48,7 +48,7 @@ impl Cors {
         route: Option<Route<'_>>,
         method: &Method,
         headers: &HeaderMap,
-        letterhead: &Letterhead,
+        responses: &ResponseHeaders,
     ) -> Option<HttpResponse> {
         if self.origins.is_empty() || method != Method::OPTIONS {
             return None;
@@ -56,7 +56,7 @@ impl Cors {
         headers.get(header::ACCESS_CONTROL_REQUEST_METHOD)?;
         self.allowed(headers)?;
         let allow = HeaderValue::from_static(route?.allow());
-        let mut reply = letterhead.no_content();
+        let mut reply = responses.no_content();
         for (name, value) in [
             (header::ALLOW, allow.clone()),
             (header::ACCESS_CONTROL_ALLOW_METHODS, allow),
@@ -69,7 +69,7 @@ impl Cors {
     }
 
     /// Adds the headers that let the requesting page read `reply`.
-    pub(crate) fn open(&self, headers: &HeaderMap, reply: &mut HttpResponse) {
+    pub(crate) fn add_headers(&self, headers: &HeaderMap, reply: &mut HttpResponse) {
         if self.origins.is_empty() {
             return;
         }

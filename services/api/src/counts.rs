@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tombolo_actors::Region;
 use utoipa::ToSchema;
 
-use self::counter::Counter;
+use self::counter::TableCounter;
 use crate::context::ApiContext;
 use crate::rfc3339;
 
@@ -30,14 +30,14 @@ const CONFLICTS_DUTY_DIVISOR: u32 = 4;
 /// The cached counts.
 #[derive(Debug)]
 pub(crate) struct Counts {
-    items: Counter,
-    conflicts: Counter,
+    items: TableCounter,
+    conflicts: TableCounter,
 }
 
 /// The latest counts. They are approximate while tables are written.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Counts)]
-pub(crate) struct Body {
+pub(crate) struct CountsBody {
     /// The time at which the oldest of these counts began.
     #[schema(required, format = DateTime)]
     counted_at: Option<String>,
@@ -59,8 +59,8 @@ struct TableCount {
 impl Counts {
     pub(crate) fn new() -> Self {
         Self {
-            items: Counter::new(slice::items, ITEMS_DUTY_DIVISOR),
-            conflicts: Counter::new(slice::open_conflicts, CONFLICTS_DUTY_DIVISOR),
+            items: TableCounter::new(slice::items, ITEMS_DUTY_DIVISOR),
+            conflicts: TableCounter::new(slice::open_conflicts, CONFLICTS_DUTY_DIVISOR),
         }
     }
 
@@ -70,7 +70,7 @@ impl Counts {
     }
 
     /// Answers `GET /v1/counts`.
-    pub(crate) async fn show(&self, cx: &ApiContext) -> HttpResponse {
+    pub(crate) async fn get(&self, cx: &ApiContext) -> HttpResponse {
         let view = cx.region.view();
         let is_consistent = !cx.region.is_catching_up();
         let refresh =
@@ -85,7 +85,7 @@ impl Counts {
         });
         let at_ms = items.iter().chain(&conflicts).map(|count| count.at_ms).min();
         let counted_at = at_ms.map(rfc3339::text);
-        let body = Body { counted_at, counting: !is_fresh, tables: tables.collect() };
-        cx.letterhead.show(StatusCode::OK, &body)
+        let body = CountsBody { counted_at, counting: !is_fresh, tables: tables.collect() };
+        cx.responses.serialize(StatusCode::OK, &body)
     }
 }

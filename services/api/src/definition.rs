@@ -11,11 +11,11 @@ use tombolo_datatypes::{DataType, JsonText};
 use tombolo_replication::{Consistency, Strategy, TableShape};
 use tombolo_resolvers::ResolverKind;
 
-use crate::language::{self, DataTypeWords, StrategyMember};
 use crate::problem::{Problem, excerpt};
+use crate::vocabulary::{self, DataTypeWords, StrategyMember};
 
 /// A definition whose words are all in the contract.
-struct Asked<'a> {
+struct RequestedDefinition<'a> {
     data_type: &'static DataTypeWords,
     resolver: &'a str,
     mode: &'a str,
@@ -30,29 +30,29 @@ pub(crate) fn parse(text: &JsonText, regions: &[RegionId]) -> Result<TableShape,
     let value = serde_json::from_str(text.as_str());
     let value: Value = value.map_err(|error| bad(format!("it cannot be read: {error}")))?;
     let members = value.as_object().ok_or_else(|| bad("it is not an object"))?;
-    let asked = Asked::read(members)?;
-    let unknown = |name: &&String| !language::DEFINITION_MEMBERS.contains(&name.as_str());
+    let requested = RequestedDefinition::read(members)?;
+    let unknown = |name: &&String| !vocabulary::DEFINITION_MEMBERS.contains(&name.as_str());
     if let Some(name) = members.keys().find(unknown) {
         return Err(Problem::UnknownMember { name: excerpt(name) });
     }
-    asked.check_fit(regions)?;
-    asked.shape(regions)
+    requested.check_fit(regions)?;
+    requested.shape(regions)
 }
 
-impl<'a> Asked<'a> {
+impl<'a> RequestedDefinition<'a> {
     fn read(members: &'a Map<String, Value>) -> Result<Self, Problem> {
         let name = text_of(members, "type")?.ok_or_else(|| bad("`type` is missing"))?;
-        let data_type = language::data_type(name);
+        let data_type = vocabulary::data_type(name);
         let data_type = data_type.ok_or_else(|| {
-            let known = language::DATA_TYPES.each_ref().map(|data_type| data_type.name);
+            let known = vocabulary::DATA_TYPES.each_ref().map(|data_type| data_type.name);
             unknown_word("type", name, &known)
         })?;
         let resolver = text_of(members, "resolver")?.unwrap_or(data_type.resolvers[0]);
-        if !language::is_resolver(resolver) {
+        if !vocabulary::is_resolver(resolver) {
             return Err(unknown_word("resolver", resolver, data_type.resolvers));
         }
         let strategy = object_of(members, "strategy")?;
-        let mode = strategy.map_or(Ok(language::STRATEGY_MODES[0]), mode_of)?;
+        let mode = strategy.map_or(Ok(vocabulary::STRATEGY_MODES[0]), mode_of)?;
         strategy.map_or(Ok(()), |strategy| check_words(strategy, mode))?;
         let consistency = consistency_of(members)?;
         let regions = regions_of(members)?;
@@ -97,7 +97,7 @@ impl<'a> Asked<'a> {
         let resolver = self.resolver.parse::<ResolverKind>();
         let resolver = resolver.map_err(|_| not_yet(format!("resolver {:?}", self.resolver)))?;
         let strategy =
-            self.strategy.map(|asked| strategy::parse(asked, Strategy::default(), cluster));
+            self.strategy.map(|requested| strategy::parse(requested, Strategy::default(), cluster));
         let strategy = strategy.transpose()?.unwrap_or_default();
         let consistency = self.consistency.unwrap_or(Consistency::default_of(strategy));
         if !consistency.fits(strategy) {
@@ -113,21 +113,23 @@ impl<'a> Asked<'a> {
 /// Reads and checks a strategy's mode.
 fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
     let mode = text_of(strategy, "mode")?.ok_or_else(|| bad("`strategy` has no `mode`"))?;
-    if language::STRATEGY_MODES.contains(&mode) {
+    if vocabulary::STRATEGY_MODES.contains(&mode) {
         return Ok(mode);
     }
-    Err(unknown_word("mode", mode, &language::STRATEGY_MODES))
+    Err(unknown_word("mode", mode, &vocabulary::STRATEGY_MODES))
 }
 
 /// Reads the default consistency, if it is given.
 fn consistency_of(members: &Map<String, Value>) -> Result<Option<Consistency>, Problem> {
     let Some(word) = text_of(members, "consistency")? else { return Ok(None) };
-    word.parse().map(Some).map_err(|_| unknown_word("consistency", word, &language::CONSISTENCIES))
+    word.parse()
+        .map(Some)
+        .map_err(|_| unknown_word("consistency", word, &vocabulary::CONSISTENCIES))
 }
 
 /// Returns the other members of a strategy of `mode`.
 fn strategy_members(mode: &str) -> &'static [StrategyMember] {
-    let members = language::STRATEGY_MEMBERS.into_iter().find(|(of, _)| *of == mode);
+    let members = vocabulary::STRATEGY_MEMBERS.into_iter().find(|(of, _)| *of == mode);
     members.map_or(&[], |(_, members)| members)
 }
 
@@ -145,8 +147,8 @@ fn check_words(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem>
 /// Refuses members that a strategy of `mode` does not have.
 fn check_members(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem> {
     let members = strategy_members(mode);
-    let is_strange = |name: &&String| *name != "mode" && members.iter().all(|(m, _)| m != name);
-    match strategy.keys().find(is_strange) {
+    let is_unknown = |name: &&String| *name != "mode" && members.iter().all(|(m, _)| m != name);
+    match strategy.keys().find(is_unknown) {
         Some(name) => Err(Problem::UnknownMember { name: format!("strategy.{}", excerpt(name)) }),
         None => Ok(()),
     }

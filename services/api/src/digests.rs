@@ -11,16 +11,16 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::context::ApiContext;
+use crate::permits::run_blocking;
 use crate::problem::Problem;
 use crate::region::{ExceptionBody, exceptions, vector_object};
 use crate::request::ApiRequest;
 use crate::tables;
-use crate::turns::run_blocking;
 
 /// A hash of all visible data.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Digest)]
-pub(crate) struct Body {
+pub(crate) struct DigestBody {
     version_vector: BTreeMap<String, u64>,
     /// The quarantined (set aside) changes.
     #[schema(max_items = 1000)]
@@ -35,18 +35,18 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let name = request.query().given("table")?;
+    let name = request.query().non_empty("table")?;
     let permit =
         Arc::clone(&cx.digest_permits).acquire_owned().await.map_err(|_| Problem::Stopping)?;
     let view = cx.region.view();
     let table = match name {
-        Some(name) => Some(tables::named(&view, name)?.id),
+        Some(name) => Some(tables::find(&view, name)?.id),
         None => None,
     };
-    request.client.session.saw(view.vector());
+    request.client.session.record_read(view.vector());
     let (version_vector, exceptions) = (vector_object(view.vector()), exceptions(&view));
     let (digest, items) = run_blocking(permit, move || view.digest(table.as_ref())).await??;
     let digest = digest.to_string();
-    let body = Body { version_vector, exceptions, digest, items };
-    Ok(cx.letterhead.show(StatusCode::OK, &body))
+    let body = DigestBody { version_vector, exceptions, digest, items };
+    Ok(cx.responses.serialize(StatusCode::OK, &body))
 }

@@ -26,7 +26,7 @@ pub(crate) fn read<'a>(
 ) -> Result<Vec<EntityTag<'a>>, ToStrError> {
     let mut tags = Vec::new();
     for line in headers.get_all(name) {
-        tags.extend(Elements(line.to_str()?).map(EntityTag::of));
+        tags.extend(Elements(line.to_str()?).map(EntityTag::parse));
     }
     Ok(tags)
 }
@@ -38,7 +38,7 @@ pub(crate) fn joined(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
 }
 
 impl<'a> EntityTag<'a> {
-    fn of(element: &'a str) -> Self {
+    fn parse(element: &'a str) -> Self {
         if element == "*" {
             return Self::Any;
         }
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_elements_and_ends_of_lines_separate_tags_and_are_none() {
+    fn empty_elements_and_line_ends_only_separate_tags() {
         for (given, tags) in [
             (&["\"a\", \"b\""][..], &[Strong("a"), Strong("b")][..]),
             (&[",, \"a\" ,\t, b,"], &[Strong("a"), Strong("b")]),

@@ -13,7 +13,7 @@ use crate::request::ApiRequest;
 use crate::{entity_tags, traces};
 
 /// The forwarded headers, apart from conditions.
-const PASSED_ON: [&str; 6] = [
+const FORWARDED_HEADERS: [&str; 6] = [
     "accept",
     "content-type",
     "content-encoding",
@@ -26,7 +26,7 @@ const PASSED_ON: [&str; 6] = [
 pub(crate) fn coordinator<'a>(
     cx: &'a ApiContext,
     request: &'a mut ApiRequest<'_>,
-    asked: Guarantees,
+    guarantees: Guarantees,
     body: &'a [u8],
 ) -> Coordinator<'a, impl Fn(Duration) -> ForwardRequest + use<'a>> {
     let (method, target): (&'a str, &'a str) = (request.method.as_str(), request.target());
@@ -34,19 +34,19 @@ pub(crate) fn coordinator<'a>(
     let to_forward = move |timeout| ForwardRequest {
         method: method.to_owned(),
         target: target.to_owned(),
-        headers: passed_on(headers, span),
+        headers: forwarded_headers(headers, span),
         body: body.to_vec(),
         timeout,
     };
-    Coordinator::new(&cx.region, &mut request.client, asked, to_forward)
+    Coordinator::new(&cx.region, &mut request.client, guarantees, to_forward)
 }
 
-fn passed_on(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, String)> {
+fn forwarded_headers(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, String)> {
     let one =
         |name: &&str| Some(((*name).to_owned(), headers.get(*name)?.to_str().ok()?.to_owned()));
     let list = |name: HeaderName| Some((name.to_string(), entity_tags::joined(headers, &name)?));
     let lists = [IF_MATCH, IF_NONE_MATCH].into_iter().filter_map(list);
-    let mut passed = PASSED_ON.iter().filter_map(one).chain(lists).collect();
+    let mut passed = FORWARDED_HEADERS.iter().filter_map(one).chain(lists).collect();
     if let Some(span) = span {
         traces::inject(span, &mut passed);
     }
@@ -54,7 +54,7 @@ fn passed_on(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, Str
 }
 
 /// Converts a peer's reply into this region's response.
-pub(crate) fn passed_back(cx: &ApiContext, reply: ForwardReply) -> HttpResponse {
+pub(crate) fn from_forward_reply(cx: &ApiContext, reply: ForwardReply) -> HttpResponse {
     let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::BAD_GATEWAY);
     let mut response = HttpResponse::with_body(status, Bytes::from(reply.body).boxed());
     for (name, value) in reply.headers {
@@ -62,12 +62,12 @@ pub(crate) fn passed_back(cx: &ApiContext, reply: ForwardReply) -> HttpResponse 
             response.headers_mut().insert(name, value);
         }
     }
-    cx.letterhead.asked(&mut response);
+    cx.responses.mark_forwarded(&mut response);
     response
 }
 
 /// Converts a response into the reply to a forwarded request.
-pub(crate) async fn to_be_passed_back(reply: HttpResponse) -> ForwardReply {
+pub(crate) async fn to_forward_reply(reply: HttpResponse) -> ForwardReply {
     let (head, body) = reply.into_parts();
     let text = |(name, value): (&HeaderName, &HeaderValue)| {
         Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))

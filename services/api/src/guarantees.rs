@@ -4,20 +4,20 @@ use core::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{HeaderName, HeaderValue};
-use tombolo_actors::{Client, Guarantees};
+use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_replication::{Consistency, Quorum};
 
-use crate::language::CONSISTENCIES;
 use crate::problem::{Problem, excerpt};
 use crate::query::Query;
 use crate::reply::widen_scope;
+use crate::vocabulary::CONSISTENCIES;
 
 /// The header that warns of a missing guarantee.
 static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
 /// The longest waits that a request can ask for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Promises {
+pub(crate) struct WaitLimits {
     /// The wait for the session's changes.
     pub(crate) wait_max: Duration,
     /// The wait for other regions.
@@ -27,27 +27,27 @@ pub(crate) struct Promises {
 /// Parses the guarantees of a read in a cluster of `regions`.
 pub(crate) fn check_read(
     query: Query<'_>,
-    promises: Promises,
+    limits: WaitLimits,
     regions: impl FnOnce() -> usize,
 ) -> Result<Guarantees, Problem> {
-    let asked = common(query, promises)?;
+    let requested = common(query, limits)?;
     if query.0.is_empty() {
-        return Ok(asked);
+        return Ok(requested);
     }
     let staleness_ms_max = query.number("max_staleness_ms")?;
     let r = count(query, "r", regions, |r, regions| Problem::ReadQuorumTooLarge { r, regions })?;
-    Ok(Guarantees { staleness_ms_max, r, ..asked })
+    Ok(Guarantees { staleness_ms_max, r, ..requested })
 }
 
 /// Parses the guarantees of a write in a cluster of `regions`.
 pub(crate) fn check_write(
     query: Query<'_>,
-    promises: Promises,
+    limits: WaitLimits,
     regions: impl FnOnce() -> usize,
 ) -> Result<Guarantees, Problem> {
-    let asked = common(query, promises)?;
+    let requested = common(query, limits)?;
     if query.0.is_empty() {
-        return Ok(asked);
+        return Ok(requested);
     }
     let is_global = match query.get("scope")?.as_deref() {
         None | Some("region") => false,
@@ -55,19 +55,20 @@ pub(crate) fn check_write(
         Some(word) => return Err(unknown_word("scope", word, &["region", "global"])),
     };
     let w = count(query, "w", regions, |w, regions| Problem::WriteConcernTooLarge { w, regions })?;
-    Ok(Guarantees { w, is_global, ..asked })
+    Ok(Guarantees { w, is_global, ..requested })
 }
 
-fn common(query: Query<'_>, promises: Promises) -> Result<Guarantees, Problem> {
-    let mut asked = Guarantees::default();
+fn common(query: Query<'_>, limits: WaitLimits) -> Result<Guarantees, Problem> {
+    let mut requested = Guarantees::default();
     if !query.0.is_empty() {
-        asked.consistency = level(query)?;
-        asked.wait = query.number("wait_ms")?.map_or(asked.wait, Duration::from_millis);
-        asked.timeout = query.number("timeout_ms")?.map_or(asked.timeout, Duration::from_millis);
+        requested.consistency = level(query)?;
+        requested.wait = query.number("wait_ms")?.map_or(requested.wait, Duration::from_millis);
+        requested.timeout =
+            query.number("timeout_ms")?.map_or(requested.timeout, Duration::from_millis);
     }
-    asked.wait = asked.wait.min(promises.wait_max);
-    asked.timeout = asked.timeout.min(promises.timeout_max);
-    Ok(asked)
+    requested.wait = requested.wait.min(limits.wait_max);
+    requested.timeout = requested.timeout.min(limits.timeout_max);
+    Ok(requested)
 }
 
 fn level(query: Query<'_>) -> Result<Option<Consistency>, Problem> {
@@ -82,16 +83,16 @@ fn count(
     regions: impl FnOnce() -> usize,
     too_large: impl FnOnce(u64, usize) -> Problem,
 ) -> Result<Option<usize>, Problem> {
-    let Some(asked) = query.number(name)? else { return Ok(None) };
-    if asked == 0 {
+    let Some(requested) = query.number(name)? else { return Ok(None) };
+    if requested == 0 {
         return Err(Problem::BadParameter {
             name,
             detail: "it takes at least 1 region".to_owned(),
         });
     }
     let regions = regions();
-    let fitting = usize::try_from(asked).ok().filter(|asked| *asked <= regions);
-    fitting.map(Some).ok_or_else(|| too_large(asked, regions))
+    let fitting = usize::try_from(requested).ok().filter(|requested| *requested <= regions);
+    fitting.map(Some).ok_or_else(|| too_large(requested, regions))
 }
 
 fn unknown_word(name: &'static str, word: &str, known: &[&str]) -> Problem {
@@ -105,7 +106,7 @@ pub(crate) fn warning(Quorum { n, w, r, .. }: Quorum) -> String {
 }
 
 /// Adds the condition's scope and the quorum warning to a response.
-pub(crate) fn remark(reply: &mut HttpResponse, client: &Client) {
+pub(crate) fn add_headers(reply: &mut HttpResponse, client: &ClientContext) {
     if client.is_decided_globally {
         widen_scope(reply);
     }
@@ -118,15 +119,15 @@ pub(crate) fn remark(reply: &mut HttpResponse, client: &Client) {
 mod tests {
     use super::*;
 
-    const PROMISES: Promises =
-        Promises { wait_max: Duration::from_secs(10), timeout_max: Duration::from_secs(20) };
+    const LIMITS: WaitLimits =
+        WaitLimits { wait_max: Duration::from_secs(10), timeout_max: Duration::from_secs(20) };
 
     fn read(query: &str) -> Result<Guarantees, &'static str> {
-        check_read(Query(query), PROMISES, || 3).map_err(|problem| problem.entry().code)
+        check_read(Query(query), LIMITS, || 3).map_err(|problem| problem.entry().code)
     }
 
     fn write(query: &str) -> Result<Guarantees, &'static str> {
-        check_write(Query(query), PROMISES, || 3).map_err(|problem| problem.entry().code)
+        check_write(Query(query), LIMITS, || 3).map_err(|problem| problem.entry().code)
     }
 
     #[test]
@@ -140,12 +141,13 @@ mod tests {
 
     #[test]
     fn parameters_are_taken_and_waits_are_capped() {
-        let asked = read("consistency=quorum&r=3&max_staleness_ms=70&wait_ms=99999999").unwrap();
-        assert_eq!((asked.consistency, asked.r), (Some(Consistency::Quorum), Some(3)));
-        assert_eq!((asked.staleness_ms_max, asked.wait), (Some(70), PROMISES.wait_max));
-        let asked = write("w=3&timeout_ms=99999999&wait_ms=0&scope=global").unwrap();
-        assert_eq!((asked.w, asked.is_global), (Some(3), true));
-        assert_eq!((asked.wait, asked.timeout), (Duration::ZERO, PROMISES.timeout_max));
+        let requested =
+            read("consistency=quorum&r=3&max_staleness_ms=70&wait_ms=99999999").unwrap();
+        assert_eq!((requested.consistency, requested.r), (Some(Consistency::Quorum), Some(3)));
+        assert_eq!((requested.staleness_ms_max, requested.wait), (Some(70), LIMITS.wait_max));
+        let requested = write("w=3&timeout_ms=99999999&wait_ms=0&scope=global").unwrap();
+        assert_eq!((requested.w, requested.is_global), (Some(3), true));
+        assert_eq!((requested.wait, requested.timeout), (Duration::ZERO, LIMITS.timeout_max));
     }
 
     #[test]

@@ -10,14 +10,15 @@ use tombolo_actors::Served;
 use tombolo_datatypes::{CounterState, ItemState, Outcome, Tally, TypeState};
 use tombolo_protocol::encode_version;
 use tombolo_replication::{
-    ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, Wrote, conflicts, history,
+    ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
+    history,
 };
 
-use crate::conflicts::{Record, Side, raw};
+use crate::conflicts::{ConflictBody, ConflictSideBody, raw};
 use crate::context::ApiContext;
-use crate::forwarding::{coordinator, passed_back};
+use crate::forwarding::{coordinator, from_forward_reply};
 use crate::problem::Problem;
-use crate::reply::tagged;
+use crate::reply::with_etag;
 use crate::request::ApiRequest;
 use crate::rfc3339;
 use crate::tables;
@@ -33,7 +34,7 @@ struct Body<'a> {
     /// Each replica's contribution to a counter since a deletion last covered it.
     #[serde(skip_serializing_if = "Option::is_none")]
     totals: Option<BTreeMap<String, String>>,
-    conflicts: Vec<Record<'a>>,
+    conflicts: Vec<ConflictBody<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     replaced: Vec<Replaced<'a>>,
 }
@@ -42,7 +43,7 @@ struct Body<'a> {
 struct Replaced<'a> {
     conflict: String,
     #[serde(flatten)]
-    write: Side<'a>,
+    write: ConflictSideBody<'a>,
 }
 
 #[derive(Serialize)]
@@ -64,18 +65,19 @@ pub(crate) async fn get(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let key = request.key()?;
-    let asked = request.read_guarantees(cx)?;
+    let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
-    let read = coordinator(cx, request, asked, &[]).read(Some(&name), Some(&key), None).await?;
+    let read =
+        coordinator(cx, request, guarantees, &[]).read(Some(&name), Some(&key), None).await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
     };
 
-    let table = tables::named(&view, name)?;
+    let table = tables::find(&view, name)?;
     let item = ItemKey { table: table.id, key };
     let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
-    request.client.session.saw(state.context());
+    request.client.session.record_read(state.context());
     let resolver = table.shape.resolver;
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);
@@ -83,26 +85,27 @@ pub(crate) async fn get(
     let (name, key) = (table.name.as_str(), item.key.as_str());
     let version = encode_version(state.context())?;
     let replaced = replaced(&state, &records);
-    let replaced = replaced
-        .iter()
-        .map(|(id, write)| Replaced { conflict: id.to_string(), write: Side::of(write) });
+    let replaced = replaced.iter().map(|(id, write)| Replaced {
+        conflict: id.to_string(),
+        write: ConflictSideBody::new(write),
+    });
     let body = Body {
         key,
         version: &version,
-        writes: writes.iter().map(Write::of).collect(),
+        writes: writes.iter().map(Write::new).collect(),
         totals: totals(&state),
-        conflicts: records.iter().map(|record| Record::of(name, key, record)).collect(),
+        conflicts: records.iter().map(|record| ConflictBody::new(name, key, record)).collect(),
         replaced: replaced.collect(),
     };
-    Ok(tagged(cx.letterhead.show(StatusCode::OK, &body), &version))
+    Ok(with_etag(cx.responses.serialize(StatusCode::OK, &body), &version))
 }
 
 impl<'a> Write<'a> {
-    fn of(write: &'a HistoryWrite) -> Self {
-        let (value, deleted) = match &write.wrote {
-            Wrote::Value(value) => (raw(value), false),
-            Wrote::Removal => (None, true),
-            Wrote::Part => (None, false),
+    fn new(write: &'a HistoryWrite) -> Self {
+        let (value, deleted) = match &write.effect {
+            WriteEffect::Value(value) => (raw(value), false),
+            WriteEffect::Removal => (None, true),
+            WriteEffect::Part => (None, false),
         };
         Self {
             path: &write.path,
@@ -111,7 +114,7 @@ impl<'a> Write<'a> {
             change: write.written.dot.to_string(),
             region: write.written.dot.replica.region.as_str(),
             written_at: rfc3339::text(write.written.stamp.millis()),
-            stands: write.stands,
+            stands: write.wins,
         }
     }
 }

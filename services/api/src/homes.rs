@@ -18,7 +18,7 @@ use crate::{rfc3339, tables};
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = HomeRequest)]
-pub(crate) struct Asked {
+pub(crate) struct HomeRequestBody {
     /// The new home.
     region: String,
     #[serde(default)]
@@ -44,7 +44,7 @@ enum Kind {
 /// The home of a table.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Home)]
-pub(crate) struct Body {
+pub(crate) struct HomeBody {
     table: String,
     home: String,
     epoch: u32,
@@ -80,8 +80,8 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = tables::named(&cx.region.view(), request.name()?)?.clone();
-    Ok(show(cx, cx.region.homes().report(table).await?, false))
+    let table = tables::find(&cx.region.view(), request.name()?)?.clone();
+    Ok(respond(cx, cx.region.homes().report(table).await?, false))
 }
 
 /// Answers `POST /v1/tables/{table}/home`.
@@ -89,33 +89,33 @@ pub(crate) async fn fail_over(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = tables::named(&cx.region.view(), request.name()?)?.clone();
+    let table = tables::find(&cx.region.view(), request.name()?)?.clone();
     let text = request.json(cx).await?;
     let bad = |detail: &str| Problem::BadHome { detail: excerpt(detail) };
     if !text.as_str().trim_start().starts_with('{') {
         return Err(bad("it is not an object"));
     }
-    let asked: Asked =
+    let requested: HomeRequestBody =
         serde_json::from_str(text.as_str()).map_err(|error| bad(&error.to_string()))?;
-    let to = strategy::member(&asked.region, &cx.regions())?;
-    let takeover = match (asked.kind, asked.force) {
+    let to = strategy::member(&requested.region, &cx.regions())?;
+    let takeover = match (requested.kind, requested.force) {
         (Kind::Planned, false) => Takeover::Planned,
         (Kind::Planned, true) => return Err(bad("only an unplanned move can be forced")),
         (Kind::Unplanned, false) => Takeover::Unplanned,
         (Kind::Unplanned, true) => Takeover::Forced,
     };
     let homes = cx.region.homes();
-    let report = if asked.dry_run {
+    let report = if requested.dry_run {
         homes.preview(table, to, takeover).await?
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(show(cx, report, asked.dry_run))
+    Ok(respond(cx, report, requested.dry_run))
 }
 
-fn show(cx: &ApiContext, report: HomeReport, dry_run: bool) -> HttpResponse {
+fn respond(cx: &ApiContext, report: HomeReport, dry_run: bool) -> HttpResponse {
     let HomeReport { table, home, stranded, incomplete } = report;
-    let body = Body {
+    let body = HomeBody {
         table: table.name.to_string(),
         home: home.to_string(),
         epoch: table.reign.epoch,
@@ -126,7 +126,7 @@ fn show(cx: &ApiContext, report: HomeReport, dry_run: bool) -> HttpResponse {
         stranded_complete: incomplete.is_none(),
         note: incomplete,
     };
-    cx.letterhead.show(StatusCode::OK, &body)
+    cx.responses.serialize(StatusCode::OK, &body)
 }
 
 impl From<StrandedWrite> for Stranded {

@@ -8,13 +8,15 @@ use std::borrow::Cow;
 
 use actix_web::http::Method;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestIdentity, RequestName};
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
+};
 
 use crate::body::Media;
 use crate::percent::{Plus, decode, encode};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::{Door, KeyPlace, Route};
+use crate::route::{KeyLocation, ListenerKind, Route};
 
 pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
@@ -37,7 +39,7 @@ pub(crate) fn read(
         return Err(Problem::BadHeader { name: "idempotency-key".to_owned(), detail });
     }
     let method = method.as_str().as_bytes();
-    let name = |target: &str| RequestName(hash(&[method, target.as_bytes(), key]));
+    let name = |target: &str| IdempotencyKeyHash(hash(&[method, target.as_bytes(), key]));
     let media = [u8::from(Media::declared(headers) == Media::MergePatch)];
     let hash = RequestHash(hash(&[
         &media,
@@ -46,9 +48,9 @@ pub(crate) fn read(
         body,
     ]));
     let path = canonical_path(target)?;
-    let legacy_name = (path != target).then(|| name(target));
-    let request = NamedRequest { name: name(&path), hash };
-    Ok(Some(RequestIdentity { request, legacy_name }))
+    let legacy_key = (path != target).then(|| name(target));
+    let request = IdempotentRequest { key: name(&path), hash };
+    Ok(Some(RequestIdentity { request, legacy_key }))
 }
 
 /// Joins the lines of `name` like [`crate::entity_tags::joined`], but accepts any bytes.
@@ -64,7 +66,9 @@ fn joined(headers: &HeaderMap, name: &HeaderName) -> Vec<u8> {
 /// clients may send `/items/user:17` for `/items/user%3A17`.
 fn canonical_path(target: &str) -> Result<String, Problem> {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    if let Some(Route::Item { table, key: KeyPlace::Query }) = Route::parse(path, Door::Api) {
+    if let Some(Route::Item { table, key: KeyLocation::Query }) =
+        Route::parse(path, ListenerKind::Api)
+    {
         let key = Query(query).key()?.ok_or(Problem::NoKey)?;
         return Ok(format!("/v1/tables/{}/items/{}", normalized(table), encode(&key)));
     }
@@ -100,15 +104,15 @@ mod tests {
         read(method, target, &headers, body).ok().flatten()
     }
 
-    fn name(target: &str) -> RequestName {
-        identity(&Method::PATCH, target, "k", b"1").unwrap().request.name
+    fn name(target: &str) -> IdempotencyKeyHash {
+        identity(&Method::PATCH, target, "k", b"1").unwrap().request.key
     }
 
     #[test]
-    fn a_name_is_that_of_method_resource_and_key() {
+    fn method_resource_and_key_identify_a_request() {
         let request = identity(&Method::PATCH, ITEM, "k", b"1").unwrap().request;
         let other_body = identity(&Method::PATCH, ITEM, "k", b"2").unwrap().request;
-        assert_eq!(other_body.name, request.name);
+        assert_eq!(other_body.key, request.key);
         assert_ne!(other_body.hash, request.hash);
         for (method, target, key) in [
             (Method::PUT, ITEM, "k"),
@@ -116,7 +120,7 @@ mod tests {
             (Method::PATCH, "/v1/tables/t", "k"),
             (Method::PATCH, ITEM, "l"),
         ] {
-            assert_ne!(identity(&method, target, key, b"1").unwrap().request.name, request.name);
+            assert_ne!(identity(&method, target, key, b"1").unwrap().request.key, request.key);
         }
     }
 
@@ -164,19 +168,19 @@ mod tests {
             identity(&Method::PATCH, &target, "k", b"1").unwrap()
         });
         assert_eq!(literal.request, escaped.request);
-        assert_eq!(escaped.legacy_name, None);
-        assert!(literal.legacy_name.is_some_and(|name| name != escaped.request.name));
+        assert_eq!(escaped.legacy_key, None);
+        assert!(literal.legacy_key.is_some_and(|name| name != escaped.request.key));
     }
 
     /// The names are in the logs of running clusters: these bytes never change.
     #[test]
-    fn a_plain_request_keeps_its_name_and_another_has_its_legacy_name_beside_it() {
+    fn canonical_and_legacy_names_are_stable() {
         let plain = identity(&Method::PATCH, ITEM, "k", b"1").unwrap();
-        assert_eq!(plain.legacy_name, None);
-        assert_eq!(hex(plain.request.name), "8178a3270b773056fed228622eef611c");
+        assert_eq!(plain.legacy_key, None);
+        assert_eq!(hex(plain.request.key), "8178a3270b773056fed228622eef611c");
         let asked = identity(&Method::PATCH, &format!("{ITEM}?w=2"), "k", b"1").unwrap();
         assert_eq!(asked.request, plain.request);
-        let legacy = asked.legacy_name.map(hex);
+        let legacy = asked.legacy_key.map(hex);
         assert_eq!(legacy.as_deref(), Some("904e9d7a236fe3de4258924c87e69d34"));
     }
 
@@ -199,7 +203,7 @@ mod tests {
         assert_ne!(hash(&["\"a\"", "\"b\""]), hash(&["\"a\"", "\"c\""]));
     }
 
-    fn hex(RequestName(name): RequestName) -> String {
+    fn hex(IdempotencyKeyHash(name): IdempotencyKeyHash) -> String {
         format!("{:032x}", u128::from_be_bytes(name))
     }
 

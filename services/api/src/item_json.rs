@@ -4,7 +4,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{EncodeError, encode_version};
 use tombolo_replication::Key;
-use tombolo_resolvers::{Resolver, Shown, ShownValue, Siblings, Written};
+use tombolo_resolvers::{Resolver, Siblings, VisibleItem, VisibleValue, WriteId};
 
 use crate::rfc3339;
 
@@ -17,8 +17,11 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    pub(crate) fn of(state: &ItemState, resolver: &dyn Resolver) -> Result<Self, EncodeError> {
-        Self::new(state.context(), resolver.conflicts(state))
+    pub(crate) fn from_state(
+        state: &ItemState,
+        resolver: &dyn Resolver,
+    ) -> Result<Self, EncodeError> {
+        Self::new(state.context(), resolver.conflict_count(state))
     }
 
     pub(crate) fn new(context: &VersionVector, conflicts: usize) -> Result<Self, EncodeError> {
@@ -27,11 +30,11 @@ impl Version {
 }
 
 /// The capacity for everything except the key and the value.
-const AROUND_BYTES: usize = 256;
+const OVERHEAD_BYTES: usize = 256;
 
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
 /// replace the value. Returns `None` if no value is visible.
-pub(crate) fn read(key: &Key, shown: Shown<'_>, version: &Version) -> Option<Vec<u8>> {
+pub(crate) fn read(key: &Key, shown: VisibleItem<'_>, version: &Version) -> Option<Vec<u8>> {
     let mut out = begin(key, shown_bytes(shown));
     let latest = add_shown(&mut out, shown)?;
     add_text(&mut out, "version", version.text.as_bytes());
@@ -40,14 +43,14 @@ pub(crate) fn read(key: &Key, shown: Shown<'_>, version: &Version) -> Option<Vec
 }
 
 /// Writes `{"key":…,"version":…}` for a PUT.
-pub(crate) fn replaced(key: &Key, version: &Version) -> Vec<u8> {
+pub(crate) fn version_only(key: &Key, version: &Version) -> Vec<u8> {
     let mut out = begin(key, 0);
     add_text(&mut out, "version", version.text.as_bytes());
     end(out, version)
 }
 
 /// Writes `{"key":…,"value":…,"version":…}` for an operation. Returns `None` if no value is visible.
-pub(crate) fn operated(key: &Key, shown: Shown<'_>, version: &Version) -> Option<Vec<u8>> {
+pub(crate) fn with_value(key: &Key, shown: VisibleItem<'_>, version: &Version) -> Option<Vec<u8>> {
     let mut out = begin(key, shown_bytes(shown));
     add_shown(&mut out, shown)?;
     add_text(&mut out, "version", version.text.as_bytes());
@@ -63,14 +66,14 @@ fn end(mut out: Vec<u8>, version: &Version) -> Vec<u8> {
     out
 }
 
-pub(crate) fn add_value(out: &mut Vec<u8>, value: ShownValue<'_>) {
+pub(crate) fn add_value(out: &mut Vec<u8>, value: VisibleValue<'_>) {
     match value {
-        ShownValue::Json(text) => out.extend_from_slice(text.as_str().as_bytes()),
-        ShownValue::Integer(number) | ShownValue::Clamped(number) => {
+        VisibleValue::Json(text) => out.extend_from_slice(text.as_str().as_bytes()),
+        VisibleValue::Integer(number) | VisibleValue::Clamped(number) => {
             out.extend_from_slice(number.to_string().as_bytes());
         }
-        ShownValue::Boolean(value) => out.extend_from_slice(value.to_string().as_bytes()),
-        ShownValue::Set(set) => {
+        VisibleValue::Boolean(value) => out.extend_from_slice(value.to_string().as_bytes()),
+        VisibleValue::Set(set) => {
             out.push(b'[');
             for (at, element) in set.elements().enumerate() {
                 if at > 0 {
@@ -84,7 +87,7 @@ pub(crate) fn add_value(out: &mut Vec<u8>, value: ShownValue<'_>) {
 }
 
 fn begin(key: &Key, value_bytes: usize) -> Vec<u8> {
-    let mut out = Vec::with_capacity(key.as_str().len() + value_bytes + AROUND_BYTES);
+    let mut out = Vec::with_capacity(key.as_str().len() + value_bytes + OVERHEAD_BYTES);
     out.extend_from_slice(b"{\"key\":");
     // Writing to memory cannot fail.
     drop(serde_json::to_writer(&mut out, key.as_str()));
@@ -92,30 +95,30 @@ fn begin(key: &Key, value_bytes: usize) -> Vec<u8> {
 }
 
 /// Returns the value's length if it is known cheaply, else 0.
-fn shown_bytes(shown: Shown<'_>) -> usize {
+fn shown_bytes(shown: VisibleItem<'_>) -> usize {
     match shown {
-        Shown::Value(ShownValue::Json(text), _) => text.as_str().len(),
+        VisibleItem::Value(VisibleValue::Json(text), _) => text.as_str().len(),
         _ => 0,
     }
 }
 
 /// Adds the value or the siblings. Returns the latest write among them.
-fn add_shown(out: &mut Vec<u8>, shown: Shown<'_>) -> Option<Written> {
+fn add_shown(out: &mut Vec<u8>, shown: VisibleItem<'_>) -> Option<WriteId> {
     match shown {
-        Shown::Nothing => None,
-        Shown::Value(value, written) => {
+        VisibleItem::Absent => None,
+        VisibleItem::Value(value, written) => {
             out.extend_from_slice(b",\"value\":");
             add_value(out, value);
-            if matches!(value, ShownValue::Clamped(_)) {
+            if matches!(value, VisibleValue::Clamped(_)) {
                 out.extend_from_slice(b",\"clamped\":true");
             }
             Some(written)
         }
-        Shown::Siblings(siblings) => add_siblings(out, siblings),
+        VisibleItem::Siblings(siblings) => add_siblings(out, siblings),
     }
 }
 
-fn add_siblings(out: &mut Vec<u8>, siblings: Siblings<'_>) -> Option<Written> {
+fn add_siblings(out: &mut Vec<u8>, siblings: Siblings<'_>) -> Option<WriteId> {
     out.extend_from_slice(b",\"siblings\":[");
     for (at, (value, written)) in siblings.values().enumerate() {
         let before: &[u8] = if at > 0 { b",{\"value\":" } else { b"{\"value\":" };
@@ -129,7 +132,7 @@ fn add_siblings(out: &mut Vec<u8>, siblings: Siblings<'_>) -> Option<Written> {
 }
 
 /// Adds the time and the region of a write.
-fn add_written(out: &mut Vec<u8>, written: Written) {
+fn add_written(out: &mut Vec<u8>, written: WriteId) {
     add_text(out, "written_at", &rfc3339::format(written.stamp.millis()));
     add_text(out, "written_in", written.dot.replica.region.as_str().as_bytes());
 }
@@ -156,10 +159,10 @@ mod tests {
         String::from_utf8(bytes).unwrap()
     }
 
-    fn written() -> Written {
+    fn written() -> WriteId {
         let replica = ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(1));
         let stamp = HybridTimestamp::new(1_795_539_075_042, 7);
-        Written { dot: Dot::new(replica, 1), stamp }
+        WriteId { dot: Dot::new(replica, 1), stamp }
     }
 
     #[test]
@@ -168,27 +171,37 @@ mod tests {
         let written = written();
         let key = Key::new("a\"b/\n").unwrap();
         assert_eq!(
-            text(read(&key, Shown::Value(ShownValue::Json(&value), written), &version(0)).unwrap()),
+            text(
+                read(&key, VisibleItem::Value(VisibleValue::Json(&value), written), &version(0))
+                    .unwrap()
+            ),
             r#"{"key":"a\"b/\n","value":{"n":123456789012345678901234567890,"f":1.0},"#.to_owned()
                 + r#""version":"AQ","written_at":"2026-11-24T16:51:15.042Z","written_in":"us-east"}"#
         );
     }
 
     #[test]
-    fn answers_to_writes_have_what_the_contract_says() {
+    fn write_responses_match_the_contract() {
         let key = Key::new("hits").unwrap();
-        assert_eq!(text(replaced(&key, &version(0))), r#"{"key":"hits","version":"AQ"}"#);
+        assert_eq!(text(version_only(&key, &version(0))), r#"{"key":"hits","version":"AQ"}"#);
         let lost = r#"{"key":"hits","version":"AQ","conflicts":2}"#;
-        assert_eq!(text(replaced(&key, &version(2))), lost);
+        assert_eq!(text(version_only(&key, &version(2))), lost);
         assert_eq!(
             text(
-                operated(&key, Shown::Value(ShownValue::Integer(-3), written()), &version(0))
-                    .unwrap()
+                with_value(
+                    &key,
+                    VisibleItem::Value(VisibleValue::Integer(-3), written()),
+                    &version(0)
+                )
+                .unwrap()
             ),
             r#"{"key":"hits","value":-3,"version":"AQ"}"#
         );
         assert_eq!(
-            text(read(&key, Shown::Value(ShownValue::Clamped(9), written()), &version(0)).unwrap()),
+            text(
+                read(&key, VisibleItem::Value(VisibleValue::Clamped(9), written()), &version(0))
+                    .unwrap()
+            ),
             r#"{"key":"hits","value":9,"clamped":true,"version":"AQ","written_at":"#.to_owned()
                 + r#""2026-11-24T16:51:15.042Z","written_in":"us-east"}"#
         );

@@ -2,17 +2,17 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
-use tombolo_actors::{Served, SubmitError, Written};
+use tombolo_actors::{ConfirmedWrite, Served, SubmitError};
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_replication::ItemKey;
-use tombolo_replication::leader::{Command, Condition, Refusal};
+use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
 
 use crate::body::{Media, read_json};
 use crate::context::ApiContext;
-use crate::forwarding::{coordinator, passed_back};
+use crate::forwarding::{coordinator, from_forward_reply};
 use crate::item_json::Version;
 use crate::problem::Problem;
-use crate::reply::{acknowledged_by, scoped, tagged};
+use crate::reply::{set_acks, with_etag, with_region_scope};
 use crate::request::ApiRequest;
 use crate::{conditions, item_json, patch, tables};
 
@@ -22,38 +22,38 @@ pub(crate) async fn get(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let (key, name) = (request.key()?, request.name()?);
-    let asked = request.read_guarantees(cx)?;
-    let must_be = conditions::of_reader(request.headers)?;
+    let guarantees = request.read_guarantees(cx)?;
+    let condition = conditions::for_read(request.headers)?;
 
-    let version = must_be.as_ref().and_then(Condition::named);
-    let read = coordinator(cx, request, asked, &[])
+    let version = condition.as_ref().and_then(Condition::named);
+    let read = coordinator(cx, request, guarantees, &[])
         .read(Some(&name), Some(&key), version.as_ref())
         .await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
     };
-    let table = tables::named(&view, name)?;
+    let table = tables::find(&view, name)?;
     let item = ItemKey { table: table.id, key };
     let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
     // The session records deletions too, so that the item cannot reappear.
-    request.client.session.saw(state.context());
+    request.client.session.record_read(state.context());
     let resolver = table.shape.resolver.resolver();
-    let (shown, version) = (resolver.shown(&state), Version::of(&state, resolver)?);
+    let (shown, version) = (resolver.visible(&state), Version::from_state(&state, resolver)?);
     let body = item_json::read(&item.key, shown, &version).ok_or(Problem::NoSuchItem)?;
-    if let Some(Condition::Versions(versions)) = &must_be {
-        let cut = view.catalog().cut_in(&item.table);
-        if !versions.iter().any(|version| state.has_version(version, cut)) {
-            return Err(SubmitError::Refused(Refusal::VersionMismatch).into());
+    if let Some(Condition::Versions(versions)) = &condition {
+        let horizon = view.catalog().horizon_in(&item.table);
+        if !versions.iter().any(|version| state.has_version(version, horizon)) {
+            return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
         }
     }
 
-    let has_it = conditions::has_already(request.headers, &version.text);
-    let letterhead = &cx.letterhead;
+    let is_cached = conditions::is_not_modified(request.headers, &version.text);
+    let responses = &cx.responses;
     let reply =
-        if has_it { letterhead.not_modified() } else { letterhead.json(StatusCode::OK, body) };
-    let reply = tagged(reply, &version.text);
-    Ok(if has_it || must_be.is_some() { scoped(reply) } else { reply })
+        if is_cached { responses.not_modified() } else { responses.json(StatusCode::OK, body) };
+    let reply = with_etag(reply, &version.text);
+    Ok(if is_cached || condition.is_some() { with_region_scope(reply) } else { reply })
 }
 
 /// Answers `PUT`, `PATCH` and `DELETE` of an item.
@@ -63,19 +63,19 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, Problem> {
     let ApiRequest { method, headers, span, .. } = *request;
     let (key, name) = (request.key()?, request.name()?);
-    let asked = request.write_guarantees(cx)?;
-    let condition = conditions::read(headers)?;
+    let guarantees = request.write_guarantees(cx)?;
+    let condition = conditions::for_write(headers)?;
     let sent = read_body(cx, request).await?;
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
     let identity = request.identity(body)?;
 
-    let mut coordinator = coordinator(cx, request, asked, body);
+    let mut coordinator = coordinator(cx, request, guarantees, body);
     let version = condition.as_ref().and_then(Condition::named);
     if let Some(reply) = coordinator.prepare_write(Some(&name), version.as_ref()).await? {
-        return Ok(passed_back(cx, reply));
+        return Ok(from_forward_reply(cx, reply));
     }
     let (table, data_type) =
-        tables::named(&cx.region.view(), name).map(|table| (table.id, table.shape.data_type))?;
+        tables::find(&cx.region.view(), name).map(|table| (table.id, table.shape.data_type))?;
     let operation = match (method, &sent) {
         (&Method::PUT, Some(value)) => Operation::Put(value.clone()),
         (&Method::PATCH, Some(text)) => {
@@ -89,16 +89,16 @@ pub(crate) async fn write(
     };
     let item = ItemKey { table, key };
     let is_conditional = condition.is_some();
-    let command = Command { item, operation, condition, request: identity, span, claim: 0 };
+    let command = ItemCommand { item, operation, condition, request: identity, span, claim: 0 };
     let written = match coordinator.write(command).await? {
         Served::Here(written) => written,
-        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
     };
     drop(coordinator);
 
     request.times = written.answer.times;
     let reply = reply(cx, &written, method)?;
-    Ok(if is_conditional { scoped(reply) } else { reply })
+    Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
 /// Reads the body of a `PUT` or a `PATCH`. A `PATCH` must declare its media type.
@@ -117,33 +117,41 @@ async fn read_body(
     }
 }
 
-fn reply(cx: &ApiContext, written: &Written, method: &Method) -> Result<HttpResponse, Problem> {
-    let (answer, letterhead) = (&written.answer, &cx.letterhead);
+fn reply(
+    cx: &ApiContext,
+    written: &ConfirmedWrite,
+    method: &Method,
+) -> Result<HttpResponse, Problem> {
+    let (answer, responses) = (&written.answer, &cx.responses);
     let version = Version::new(answer.context(), answer.conflicts())?;
     let key = &answer.item.key;
-    let shown = || item_json::operated(key, answer.shown(), &version);
+    let shown = || item_json::with_value(key, answer.shown(), &version);
     let reply = match *method {
         Method::PUT => {
             let status = if answer.existed { StatusCode::OK } else { StatusCode::CREATED };
             // The written value may not be the winning one.
-            let body = if answer.tells_value { shown() } else { None };
-            let body = body.unwrap_or_else(|| item_json::replaced(key, &version));
-            tagged(letterhead.json(status, body), &version.text)
+            let body = if answer.returns_value { shown() } else { None };
+            let body = body.unwrap_or_else(|| item_json::version_only(key, &version));
+            with_etag(responses.json(status, body), &version.text)
         }
         Method::PATCH => {
             let body = shown().ok_or(Problem::NoSuchItem)?;
-            tagged(letterhead.json(StatusCode::OK, body), &version.text)
+            with_etag(responses.json(StatusCode::OK, body), &version.text)
         }
-        _ => letterhead.no_content(),
+        _ => responses.no_content(),
     };
     Ok(acknowledge(cx, written, reply))
 }
 
 /// Adds `Tombolo-Acks`, the regions that hold the write durably.
-pub(crate) fn acknowledge(cx: &ApiContext, written: &Written, reply: HttpResponse) -> HttpResponse {
-    let mut reply = cx.letterhead.acknowledged(reply);
+pub(crate) fn acknowledge(
+    cx: &ApiContext,
+    written: &ConfirmedWrite,
+    reply: HttpResponse,
+) -> HttpResponse {
+    let mut reply = cx.responses.with_local_ack(reply);
     if let Some(holders) = &written.holders {
-        acknowledged_by(&mut reply, holders);
+        set_acks(&mut reply, holders);
     }
     reply
 }

@@ -33,40 +33,42 @@ mod forwarding;
 mod guarantees;
 mod history;
 mod homes;
+mod host_check;
 mod idempotency;
 #[cfg(test)]
 mod import_tests;
 mod item_json;
 mod items;
-mod language;
 mod links;
 mod members;
 mod metrics;
 mod openapi;
-mod own_hosts;
 mod pages;
 mod patch;
 mod percent;
+mod permits;
 mod problem;
 mod query;
-mod reception;
 mod region;
 mod reply;
 mod request;
 mod rfc3339;
 mod route;
 mod scan;
-mod sending;
+mod send_budget;
 mod series;
 mod server;
 mod sessions;
 mod settings;
+mod startup_gate;
 mod tables;
 mod traces;
-mod turns;
 mod unread;
 mod verify;
+mod vocabulary;
 
 pub use agreement::serve_witness;
 pub use rfc3339::text as rfc3339;
-pub use server::{Listeners, Serving, UNAUTHENTICATED_DIVISOR, Waiting, open, serve};
+pub use server::{
+    Listeners, RunningServers, StartingServers, UNAUTHENTICATED_DIVISOR, open, serve,
+};

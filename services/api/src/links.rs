@@ -20,7 +20,7 @@ use crate::route::LinkAction;
 /// All links, by peer.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Links)]
-pub(crate) struct List {
+pub(crate) struct LinksBody {
     links: Vec<Link>,
 }
 
@@ -65,7 +65,7 @@ struct Link {
 }
 
 impl Link {
-    fn of(own: RegionId, status: LinkStatus) -> Self {
+    fn new(own: RegionId, status: LinkStatus) -> Self {
         let wrong = match status.wrong_clock {
             None => vec![],
             Some(WrongClock::Own) => vec![own],
@@ -96,8 +96,8 @@ impl Link {
 /// Answers `GET /v1/links`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let region = &cx.region;
-    let links = region.links().into_iter().map(|link| Link::of(region.name(), link)).collect();
-    cx.letterhead.show(StatusCode::OK, &List { links })
+    let links = region.links().into_iter().map(|link| Link::new(region.name(), link)).collect();
+    cx.responses.serialize(StatusCode::OK, &LinksBody { links })
 }
 
 /// Answers `POST /v1/links/{peer}/{action}`. Pause and resume are idempotent; a resync starts anew.
@@ -114,5 +114,5 @@ pub(crate) async fn act(
         LinkAction::Resume => cx.region.resume_link(peer).await?,
         LinkAction::Resync => cx.region.resync(peer).await?,
     };
-    Ok(cx.letterhead.show(StatusCode::OK, &Link::of(cx.region.name(), link)))
+    Ok(cx.responses.serialize(StatusCode::OK, &Link::new(cx.region.name(), link)))
 }

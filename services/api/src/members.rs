@@ -6,7 +6,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use serde_json::{Map, Value};
-use tombolo_actors::{MemberAnswer, MembersNow};
+use tombolo_actors::{MemberAnswer, MembershipReport};
 use tombolo_causality::RegionId;
 use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_topology::settings::PeerAddress;
@@ -20,7 +20,7 @@ use crate::request::ApiRequest;
 /// The members, in their order.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Members)]
-pub(crate) struct List {
+pub(crate) struct MembersBody {
     /// The number of changes to the list since the cluster began.
     epoch: u64,
     /// The first member. It orders tables and members until agreement has begun.
@@ -55,30 +55,31 @@ struct RemovedMember {
 
 /// Answers `GET /v1/members`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let MembersNow { members, unconfirmed, left } = cx.region.members_now();
-    let orderer = members.orderer().unwrap_or(cx.region.name());
-    let removed = members.removed().iter().zip(left).map(|(removed, (unconfirmed, levelling))| {
-        let ends = levelling.ends.into_iter();
-        RemovedMember {
-            region: removed.region.to_string(),
-            unconfirmed_by: names(&unconfirmed),
-            last: ends.map(|(replica, seq)| (replica.to_string(), seq)).collect(),
-            behind: names(&levelling.behind),
-        }
-    });
+    let MembershipReport { members, unconfirmed, left } = cx.region.membership_report();
+    let orderer = members.sequencer().unwrap_or(cx.region.name());
+    let removed =
+        members.removed().iter().zip(left).map(|(removed, (unconfirmed, convergence))| {
+            let ends = convergence.ends.into_iter();
+            RemovedMember {
+                region: removed.region.to_string(),
+                unconfirmed_by: names(&unconfirmed),
+                last: ends.map(|(replica, seq)| (replica.to_string(), seq)).collect(),
+                behind: names(&convergence.behind),
+            }
+        });
     let listed = members.members().iter().zip(&unconfirmed).map(|(member, unconfirmed)| Member {
         region: member.region.to_string(),
         replication: member.address.as_str().to_owned(),
         unconfirmed_by: names(unconfirmed),
     });
-    let body = List {
+    let body = MembersBody {
         epoch: members.epoch(),
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
         agreement: cx.region.agreement().into(),
     };
-    cx.letterhead.show(StatusCode::OK, &body)
+    cx.responses.serialize(StatusCode::OK, &body)
 }
 
 /// Answers `POST /v1/members`. Adding an existing member changes nothing.
@@ -91,11 +92,11 @@ pub(crate) async fn add(
     let command = MemberCommand::Add { region, address };
     let status = match cx.region.call_members(command).await? {
         MemberAnswer::Changed => StatusCode::CREATED,
-        MemberAnswer::AsItWas => StatusCode::OK,
+        MemberAnswer::Unchanged => StatusCode::OK,
     };
     let region = region.to_string();
     let member = Member { region, replication, unconfirmed_by: Vec::new() };
-    Ok(cx.letterhead.show(status, &member))
+    Ok(cx.responses.serialize(status, &member))
 }
 
 /// Answers `DELETE /v1/members/{region}`. Removing a region again changes nothing.
@@ -108,7 +109,7 @@ pub(crate) async fn remove(
     let region = region.ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
     let command = MemberCommand::Remove { region, is_lost: request.query().flag("lost")? };
     cx.region.call_members(command).await?;
-    Ok(cx.letterhead.no_content())
+    Ok(cx.responses.no_content())
 }
 
 /// Parses a new member's name and address. Refuses other fields.
@@ -143,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn a_malformed_member_is_refused() {
         let bad = [
             "[]",
             r#"{"region":"a"}"#,

@@ -15,11 +15,11 @@ use actix_web::http::header::HeaderValue;
 use prometheus::proto::MetricType;
 use tombolo_actors::{LinkStatus, Region};
 
-pub(crate) use self::requests::Requests;
+pub(crate) use self::requests::RequestMetrics;
 use self::samples::Samples;
 use crate::connections::Connections;
 use crate::context::ApiContext;
-use crate::traces::Tally;
+use crate::traces::TraceTally;
 
 /// The text format that every collector reads.
 const CONTENT_TYPE: HeaderValue =
@@ -37,14 +37,14 @@ struct Metric {
 struct Scrape<'a> {
     region: &'a Region,
     links: Vec<LinkStatus>,
-    requests: &'a Requests,
+    requests: &'a RequestMetrics,
     /// Each listener's name and connections.
     connections: [(&'static str, &'a Connections); 2],
-    tally: &'a Tally,
+    tally: &'a TraceTally,
 }
 
 /// Answers `GET /metrics`.
-pub(crate) fn show(cx: &ApiContext, requests: &Requests) -> HttpResponse {
+pub(crate) fn get(cx: &ApiContext, requests: &RequestMetrics) -> HttpResponse {
     let region = &cx.region;
     let [applications, operators] = &cx.connections;
     let scrape = Scrape {
@@ -60,7 +60,7 @@ pub(crate) fn show(cx: &ApiContext, requests: &Requests) -> HttpResponse {
         (metric.collect)(&scrape, &mut samples);
         page += &samples.encode(metric);
     }
-    cx.letterhead.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
+    cx.responses.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
 }
 
 #[cfg(test)]

@@ -25,11 +25,11 @@ use utoipa::openapi::{
     PathItem, PathsBuilder, Ref, Required, Response, ResponseBuilder,
 };
 
-use self::operations::{Body, Operation, Reply};
-use self::parameters::{Param, Place};
+use self::operations::{BodySpec, OperationSpec, ResponseSpec};
+use self::parameters::{Param, ParamLocation};
 use crate::context::ApiContext;
 use crate::request::ApiRequest;
-use crate::route::{Door, RouteClass, Verb};
+use crate::route::{ListenerKind, RouteClass, Verb};
 
 const ABOUT: &str = "A geo-replicated store with multi-leader, leader-follower and quorum tables. \
 `HEAD` is answered wherever `GET` is. \
@@ -58,17 +58,17 @@ const TAGS: [(&str, &str); 7] = [
 pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
     static DOCUMENTS: [OnceLock<Vec<u8>>; 2] = [const { OnceLock::new() }; 2];
     // Serializing plain text cannot fail.
-    let render = || serde_json::to_vec(&document(request.door)).unwrap_or_default();
-    let text = DOCUMENTS[request.door as usize].get_or_init(render);
-    cx.letterhead.json(StatusCode::OK, text.clone())
+    let render = || serde_json::to_vec(&document(request.listener)).unwrap_or_default();
+    let text = DOCUMENTS[request.listener as usize].get_or_init(render);
+    cx.responses.json(StatusCode::OK, text.clone())
 }
 
-fn document(door: Door) -> OpenApi {
+fn document(listener: ListenerKind) -> OpenApi {
     let mut paths = PathsBuilder::new();
-    for class in door.classes() {
+    for class in listener.classes() {
         let mut item = PathItem::default();
-        for operation in operations::of(class) {
-            let described = Some(describe(operation, door));
+        for operation in operations::for_class(class) {
+            let described = Some(describe(operation, listener));
             match operation.verb {
                 Verb::Get => item.get = described,
                 Verb::Put => item.put = described,
@@ -79,9 +79,9 @@ fn document(door: Door) -> OpenApi {
         }
         paths = paths.path(class.template(), item);
     }
-    let title = match door {
-        Door::Api => "Tombolo: a region, for applications",
-        Door::Admin => "Tombolo: a region, for operators",
+    let title = match listener {
+        ListenerKind::Api => "Tombolo: a region, for applications",
+        ListenerKind::Admin => "Tombolo: a region, for operators",
     };
     let licence = LicenseBuilder::new().name("MIT OR Apache-2.0").build();
     let info = InfoBuilder::new()
@@ -102,13 +102,13 @@ fn document(door: Door) -> OpenApi {
 
 /// Returns the query parameters of a call, for the error about an unknown one.
 pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str> {
-    let operations = operations::of(class).filter(|operation| operation.verb == verb);
+    let operations = operations::for_class(class).filter(|operation| operation.verb == verb);
     let own = operations.flat_map(|operation| operation.parameters.iter().copied().flatten());
     let of_all = own.chain(&parameters::ON_EVERY_CALL);
-    of_all.filter(|parameter| parameter.place == Place::Query).map(|p| p.name).collect()
+    of_all.filter(|parameter| parameter.location == ParamLocation::Query).map(|p| p.name).collect()
 }
 
-fn describe(operation: &Operation, door: Door) -> Described {
+fn describe(operation: &OperationSpec, listener: ListenerKind) -> Described {
     let mut described = OperationBuilder::new()
         .operation_id(Some(operation.id))
         .summary(Some(operation.summary))
@@ -119,7 +119,7 @@ fn describe(operation: &Operation, door: Door) -> Described {
     for parameter in operation.parameters.iter().copied().flatten().chain(of_all) {
         described = described.parameter(parameter.describe());
     }
-    if let Some(Body { meaning, media, schema }) = operation.body {
+    if let Some(BodySpec { meaning, media, schema }) = operation.body {
         let mut body =
             RequestBodyBuilder::new().description(Some(meaning)).required(Some(Required::True));
         for media in media {
@@ -128,18 +128,18 @@ fn describe(operation: &Operation, door: Door) -> Described {
         described = described.request_body(Some(body.build()));
     }
     for reply in operation.replies {
-        described = described.response(reply.status.to_string(), answered(reply));
+        described = described.response(reply.status.to_string(), success_response(reply));
     }
-    let is_checked = door == Door::Admin && !operation.verb.is_safe();
+    let is_checked = listener == ListenerKind::Admin && !operation.verb.is_safe();
     let operators: &[&str] = if is_checked { problems::OF_OPERATORS } else { &[] };
     let contract: &[&str] =
-        if operation.class.knows_its_parameters() { problems::OF_THE_CONTRACT } else { &[] };
-    let of_state: &[&str] = if operation.class.rests_on_state() { problems::OF_STATE } else { &[] };
+        if operation.class.refuses_unknown_parameters() { problems::OF_THE_CONTRACT } else { &[] };
+    let of_state: &[&str] = if operation.class.needs_data() { problems::OF_STATE } else { &[] };
     let of_all = problems::OF_EVERY_CALL.iter().chain(contract).chain(operators).chain(of_state);
     let codes = operation.problems.iter().copied().flatten().chain(of_all).copied();
     for (status, meaning) in problems::by_status(codes) {
-        described =
-            described.response(status.to_string(), refused(operation.verb, status, &meaning));
+        described = described
+            .response(status.to_string(), error_response(operation.verb, status, &meaning));
     }
     described.build()
 }
@@ -148,15 +148,16 @@ fn content(schema: &str) -> utoipa::openapi::Content {
     ContentBuilder::new().schema(Some(Ref::from_schema_name(schema))).build()
 }
 
-fn answered(reply: &Reply) -> Response {
-    let mut response = headed(ResponseBuilder::new().description(reply.meaning), reply.headers);
+fn success_response(reply: &ResponseSpec) -> Response {
+    let mut response =
+        with_headers(ResponseBuilder::new().description(reply.meaning), reply.headers);
     if let Some((media, schema)) = reply.body {
         response = response.content(media, content(schema));
     }
     response.build()
 }
 
-fn refused(verb: Verb, status: u16, meaning: &str) -> Response {
+fn error_response(verb: Verb, status: u16, meaning: &str) -> Response {
     let headers: &[&Param] = match status {
         412 => &[&parameters::SCOPE],
         415 if verb == Verb::Patch => {
@@ -164,15 +165,15 @@ fn refused(verb: Verb, status: u16, meaning: &str) -> Response {
         }
         415 => &[&parameters::ACCEPT, &parameters::ACCEPT_ENCODING],
         429 | 503 => &[&parameters::RETRY_AFTER],
-        504 => &[&parameters::ACKS_WHERE_UNMET],
+        504 => &[&parameters::ACKS_IF_UNMET],
         _ => &[],
     };
-    headed(ResponseBuilder::new().description(meaning), headers)
+    with_headers(ResponseBuilder::new().description(meaning), headers)
         .content("application/problem+json", content("Problem"))
         .build()
 }
 
-fn headed(mut response: ResponseBuilder, headers: &[&Param]) -> ResponseBuilder {
+fn with_headers(mut response: ResponseBuilder, headers: &[&Param]) -> ResponseBuilder {
     for header in parameters::ON_EVERY_REPLY.iter().chain(headers) {
         response = response.header(header.name, header.describe_header());
     }

@@ -16,17 +16,17 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-i
 
 /// Answers `GET /docs`. The page uses relative links, so it works below a proxy's prefix.
 pub(crate) fn docs(cx: &ApiContext) -> HttpResponse {
-    show(cx, "text/html; charset=utf-8", DOCS)
+    respond(cx, "text/html; charset=utf-8", DOCS)
 }
 
 /// Answers `GET /docs.js`.
 pub(crate) fn docs_script(cx: &ApiContext) -> HttpResponse {
-    show(cx, "text/javascript; charset=utf-8", DOCS_SCRIPT)
+    respond(cx, "text/javascript; charset=utf-8", DOCS_SCRIPT)
 }
 
-fn show(cx: &ApiContext, content_type: &'static str, text: &str) -> HttpResponse {
+fn respond(cx: &ApiContext, content_type: &'static str, text: &str) -> HttpResponse {
     let content_type = HeaderValue::from_static(content_type);
-    let mut reply = cx.letterhead.reply(StatusCode::OK, content_type, text.into());
+    let mut reply = cx.responses.reply(StatusCode::OK, content_type, text.into());
     let rules: [(HeaderName, &'static str); 4] = [
         (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),

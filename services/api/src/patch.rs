@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::value::RawValue;
 use tombolo_datatypes::{CounterState, DataType, Element, JsonText, Operation};
 
-use crate::language::OPERATIONS;
 use crate::problem::{Problem, excerpt};
+use crate::vocabulary::OPERATIONS;
 
 /// Parses `text` for an item of `data_type`.
 pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, Problem> {
@@ -29,11 +29,11 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
         return wrong(name);
     }
     // A document's operations have the same names but take paths: `{"increment":{"/views":1}}`.
-    let says_where = |(name, operand): &(&String, &&RawValue)| {
+    let has_paths = |(name, operand): &(&String, &&RawValue)| {
         let is_of_both = ["increment", "add", "remove"].contains(&name.as_str());
         is_of_both && operand.get().starts_with('{')
     };
-    if let Some((name, _)) = members.iter().find(says_where) {
+    if let Some((name, _)) = members.iter().find(has_paths) {
         return wrong(name);
     }
     let operand = |name: &str| members.get(name).copied();
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_counter_is_moved_by_the_sum_of_what_is_asked() {
+    fn increment_and_decrement_are_summed() {
         for (text, by) in [
             (r#"{"increment":3}"#, 3),
             (r#"{"decrement":2}"#, -2),
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_integer_is_bad_and_what_is_too_large_does_not_fit() {
+    fn non_integers_are_bad_and_huge_integers_overflow() {
         for text in [
             r#"{"increment":1.5}"#,
             r#"{"increment":3.0}"#,
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_element_or_both_added_and_removed_is_bad() {
+    fn invalid_or_contradictory_elements_are_refused() {
         for text in [
             r#"{"add":"a"}"#,
             r#"{"add":[["a"]]}"#,

@@ -19,9 +19,7 @@ pub(crate) enum Plus {
 pub(crate) enum PercentError {
     /// A `%` without two hexadecimal digits.
     #[error("% at byte {offset} begins no escape")]
-    Escape {
-        offset: usize,
-    },
+    Escape { offset: usize },
     /// Bytes that are not UTF-8.
     #[error("the decoded bytes are not UTF-8")]
     NotUtf8,
@@ -109,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn half_an_escape_and_what_is_not_utf_8_are_refused() {
+    fn partial_escapes_and_invalid_utf_8_are_refused() {
         for (raw, offset) in [("%", 0), ("a%4", 1), ("%4g", 0), ("%%41", 0), ("ab%é", 2)] {
             assert_eq!(path(raw), Err(PercentError::Escape { offset }), "{raw}");
         }

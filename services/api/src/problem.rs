@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use actix_web::http::Method;
 use tombolo_actors::{
-    BackupError, MemberError, PauseError, RequestError, ResyncError, SubmitError, TableError,
+    MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError, TableError,
     VerifyError,
 };
 use tombolo_causality::RegionId;
@@ -18,8 +18,8 @@ use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
-pub(crate) use self::reply::Body;
-pub(crate) use self::table::Entry;
+pub(crate) use self::reply::ProblemBody;
+pub(crate) use self::table::ProblemEntry;
 use crate::percent::PercentError;
 
 /// An error of this crate, or one passed up from the region.
@@ -33,9 +33,7 @@ pub(crate) enum Problem {
     },
     /// The path is longer than that of any resource.
     #[error("the path is longer than {bytes_max} bytes")]
-    PathTooLong {
-        bytes_max: usize,
-    },
+    PathTooLong { bytes_max: usize },
     /// The resource does not take that method.
     #[error(
         "{} is not among what this resource takes: {allow}{}",
@@ -51,10 +49,7 @@ pub(crate) enum Problem {
     },
     /// A name in the path has invalid percent-encoding.
     #[error("the {what} cannot be read: {source}")]
-    BadEncoding {
-        what: &'static str,
-        source: PercentError,
-    },
+    BadEncoding { what: &'static str, source: PercentError },
     /// The key has invalid percent-encoding.
     #[error("the key cannot be read: {0}")]
     UnreadableKey(#[source] PercentError),
@@ -69,10 +64,7 @@ pub(crate) enum Problem {
     BadTableName(#[from] TableNameError),
     /// A parameter that cannot be read.
     #[error("the parameter `{name}` cannot be read: {detail}")]
-    BadParameter {
-        name: &'static str,
-        detail: String,
-    },
+    BadParameter { name: &'static str, detail: String },
     /// A parameter that this call does not have.
     #[error("this call has no parameter {name:?}; it reads {}", read.join(", "))]
     UnknownParameter {
@@ -82,10 +74,7 @@ pub(crate) enum Problem {
     },
     /// A header that cannot be read.
     #[error("the header `{name}` cannot be read: {detail}")]
-    BadHeader {
-        name: String,
-        detail: String,
-    },
+    BadHeader { name: String, detail: String },
     /// The cursor is malformed or damaged.
     #[error("the cursor cannot be read: {0}")]
     BadCursor(#[source] DecodeError),
@@ -94,30 +83,22 @@ pub(crate) enum Problem {
     ForeignCursor,
     /// A part of the contract that this version does not have.
     #[error("this version does not have it yet: {what}")]
-    NotSupportedYet {
-        what: String,
-    },
+    NotSupportedYet { what: String },
     /// A linearizable read of a table without a home.
     #[error("`strong` is answered by a table's home, and only a leader_follower table has one")]
     StrongNeedsHome,
     /// The body has the wrong media type.
     #[error("send the header Content-Type: {expected}")]
-    MediaType {
-        expected: &'static str,
-    },
+    MediaType { expected: &'static str },
     /// The body is compressed.
     #[error("send the body as it is, without the header Content-Encoding")]
     ContentEncoding,
     /// The body is longer than a value may be.
     #[error("the body is longer than {bytes_max} bytes")]
-    TooLarge {
-        bytes_max: usize,
-    },
+    TooLarge { bytes_max: usize },
     /// The body did not arrive in time.
     #[error("the body did not arrive within {timeout:?}")]
-    BodyTimeout {
-        timeout: Duration,
-    },
+    BodyTimeout { timeout: Duration },
     /// The body ended before its declared length, or its chunks are malformed.
     #[error("the body ended early or is malformed")]
     BodyIncomplete,
@@ -126,38 +107,25 @@ pub(crate) enum Problem {
     Json(#[from] JsonError),
     /// The body is text in another encoding than UTF-8.
     #[error("the body is {encoding}; send it as UTF-8")]
-    BodyEncoding {
-        encoding: &'static str,
-    },
+    BodyEncoding { encoding: &'static str },
     /// The body of a PATCH is malformed.
     #[error("the patch is not taken: {detail}")]
-    BadPatch {
-        detail: String,
-    },
+    BadPatch { detail: String },
     /// The operation is one of another data type.
     #[error("a {data_type} takes no {operation}")]
-    WrongOperation {
-        data_type: DataType,
-        operation: String,
-    },
+    WrongOperation { data_type: DataType, operation: String },
     /// An operand larger than any counter.
     #[error("a counter holds ±(2^53 - 1), and the number leads out of it from wherever it stands")]
     NumberTooLarge,
     /// A definition is malformed or has an unknown word.
     #[error("the definition is not taken: {detail}")]
-    BadDefinition {
-        detail: String,
-    },
+    BadDefinition { detail: String },
     /// A body has an unknown member.
     #[error("what is asked for has no member {name:?}")]
-    UnknownMember {
-        name: String,
-    },
+    UnknownMember { name: String },
     /// A PATCH names an immutable member of a definition.
     #[error("{name:?} of a table never changes")]
-    FixedMember {
-        name: &'static str,
-    },
+    FixedMember { name: &'static str },
     /// A resolver of another data type.
     #[error("a {data_type} is not resolved by {resolver:?} but by {}", fitting.join(", "))]
     ResolverMismatch {
@@ -168,24 +136,16 @@ pub(crate) enum Problem {
     },
     /// Fields of a data type that has none.
     #[error("a {data_type} has no fields")]
-    FieldsMismatch {
-        data_type: &'static str,
-    },
+    FieldsMismatch { data_type: &'static str },
     /// Regions that are not those of this cluster.
     #[error("the regions do not fit: {detail}")]
-    RegionsMismatch {
-        detail: String,
-    },
+    RegionsMismatch { detail: String },
     /// The body of a backup request is malformed.
     #[error("the body is to be {{\"path\":\"/…\"}}: {detail}")]
-    BadBackup {
-        detail: String,
-    },
+    BadBackup { detail: String },
     /// The table does not exist.
     #[error("there is no table {name:?}")]
-    NoSuchTable {
-        name: String,
-    },
+    NoSuchTable { name: String },
     /// The item has no visible value.
     #[error("there is no such item")]
     NoSuchItem,
@@ -194,62 +154,40 @@ pub(crate) enum Problem {
     NoSuchConflict,
     /// No region can have that name.
     #[error("{name:?} is not a peer of this region")]
-    NoSuchPeer {
-        name: String,
-    },
+    NoSuchPeer { name: String },
     /// No region can have that name.
     #[error("{name:?} is not a member and never was")]
-    NoSuchMember {
-        name: String,
-    },
+    NoSuchMember { name: String },
     /// The body of a new member is malformed.
     #[error("the member is not taken: {detail}")]
-    BadMember {
-        detail: String,
-    },
+    BadMember { detail: String },
     /// The `Host` header does not name this listener.
     #[error("this listener is not {host:?}; an operator's calls name it by its own address")]
-    ForeignHost {
-        host: String,
-    },
+    ForeignHost { host: String },
     /// A page of another site sent the request.
     #[error("the request comes from a page of {origin:?}")]
-    ForeignOrigin {
-        origin: String,
-    },
+    ForeignOrigin { origin: String },
     /// The token of a session was not issued here, or is damaged.
     #[error(transparent)]
     BadSession(#[from] SessionTokenError),
     /// The write concern exceeds the number of regions.
     #[error("w={w} regions, and there are {regions}")]
-    WriteConcernTooLarge {
-        w: u64,
-        regions: usize,
-    },
+    WriteConcernTooLarge { w: u64, regions: usize },
     /// The read quorum exceeds the number of regions.
     #[error("r={r} regions, and there are {regions}")]
-    ReadQuorumTooLarge {
-        r: u64,
-        regions: usize,
-    },
+    ReadQuorumTooLarge { r: u64, regions: usize },
     /// A strategy does not fit the cluster.
     #[error("the strategy does not fit: {detail}")]
-    StrategyMismatch {
-        detail: String,
-    },
+    StrategyMismatch { detail: String },
     /// A move of a home cannot be read.
     #[error("send {{\"region\":\"…\",\"kind\":\"planned\"}} or \"unplanned\": {detail}")]
-    BadHome {
-        detail: String,
-    },
+    BadHome { detail: String },
     /// A request did not get its guarantees.
     #[error(transparent)]
     Request(RequestError),
     /// The region takes no commands.
     #[error("the region {region} takes no commands")]
-    NotReady {
-        region: RegionId,
-    },
+    NotReady { region: RegionId },
     /// The region is stopping.
     #[error("the region is stopping")]
     Stopping,
@@ -270,7 +208,7 @@ pub(crate) enum Problem {
     Resync(#[from] ResyncError),
     /// No backup was written.
     #[error(transparent)]
-    Backup(#[from] BackupError),
+    Backup(#[from] RegionBackupError),
     /// The region did not do a write.
     #[error(transparent)]
     Submit(#[from] SubmitError),

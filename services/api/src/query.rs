@@ -7,9 +7,9 @@
 
 use std::borrow::Cow;
 
-use crate::language::{PARAMETERS, SELECTORS};
 use crate::percent::{PercentError, Plus, decode};
 use crate::problem::Problem;
+use crate::vocabulary::{PARAMETERS, SELECTORS};
 
 /// The query of one request, as it was sent.
 #[derive(Clone, Copy, Debug)]
@@ -23,7 +23,7 @@ impl<'a> Query<'a> {
     }
 
     /// Returns the value of `name` unless it is empty, as for a first page or for all tables.
-    pub(crate) fn given(self, name: &'static str) -> Result<Option<Cow<'a, str>>, Problem> {
+    pub(crate) fn non_empty(self, name: &'static str) -> Result<Option<Cow<'a, str>>, Problem> {
         Ok(self.get(name)?.filter(|value| !value.is_empty()))
     }
 
@@ -97,8 +97,8 @@ mod tests {
         assert_eq!(query.get("key").unwrap().unwrap(), "a/b c%2F");
         assert_eq!(query.get("empty").unwrap().unwrap(), "");
         assert_eq!(query.get("bare").unwrap().unwrap(), "");
-        assert_eq!(query.given("empty").unwrap(), None);
-        assert_eq!(query.given("kind").unwrap().unwrap(), "x");
+        assert_eq!(query.non_empty("empty").unwrap(), None);
+        assert_eq!(query.non_empty("kind").unwrap().unwrap(), "x");
         assert_eq!(query.get("kind").unwrap().unwrap(), "x");
         assert_eq!(query.get("ey").unwrap(), None);
         assert_eq!(query.number("w").unwrap(), Some(2));
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_of_no_call_is_found_however_it_is_written() {
+    fn an_unknown_parameter_is_found_in_any_encoding() {
         for known in ["", "&", "w=2&&key=a%2Fb&from=&%6Bey=x", "session=unknown&since"] {
             assert_eq!(Query(known).unknown(), None, "{known}");
         }
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn what_selects_something_is_found_also_where_it_cannot_be_read() {
+    fn a_malformed_selector_is_still_found() {
         for (query, selector) in [
             ("", None),
             ("w=2&limit=5", None),
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_twice_or_cannot_be_read_is_refused() {
+    fn repeated_or_malformed_parameters_are_refused() {
         for query in ["key=a&key=a", "key=a&%6bey=b", "key=%", "key=%ff"] {
             assert!(Query(query).get("key").is_err(), "{query}");
             assert!(Query(query).key().is_err(), "{query}");

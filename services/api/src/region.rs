@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 
 use crate::context::ApiContext;
 use crate::problem::Problem;
-use crate::reply::Letterhead;
+use crate::reply::ResponseHeaders;
 use crate::rfc3339;
 
 /// A region and its progress.
@@ -84,7 +84,7 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 }
 
 /// Answers `GET /v1/region`.
-pub(crate) fn show(cx: &ApiContext) -> HttpResponse {
+pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
     let region = &cx.region;
     let (name, view) = (region.name(), region.view());
     let members = region.members();
@@ -106,18 +106,18 @@ pub(crate) fn show(cx: &ApiContext) -> HttpResponse {
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
     };
-    cx.letterhead.show(StatusCode::OK, &body)
+    cx.responses.serialize(StatusCode::OK, &body)
 }
 
 /// Answers `GET /livez`.
-pub(crate) fn live(letterhead: &Letterhead) -> HttpResponse {
-    letterhead.show(StatusCode::OK, &Health { status: "live" })
+pub(crate) fn live(responses: &ResponseHeaders) -> HttpResponse {
+    responses.serialize(StatusCode::OK, &Health { status: "live" })
 }
 
 /// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
 pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
     if cx.region.is_ready() {
-        Ok(cx.letterhead.show(StatusCode::OK, &Health { status: "ready" }))
+        Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready" }))
     } else {
         Err(Problem::NotReady { region: cx.region.name() })
     }

@@ -29,12 +29,12 @@ const VARY: HeaderValue = HeaderValue::from_static("tombolo-session");
 
 /// The region's standard headers. Its methods build responses that carry them.
 #[derive(Clone, Debug)]
-pub(crate) struct Letterhead {
+pub(crate) struct ResponseHeaders {
     region: HeaderValue,
 }
 
-impl Letterhead {
-    pub(crate) fn of(region: RegionId) -> Self {
+impl ResponseHeaders {
+    pub(crate) fn new(region: RegionId) -> Self {
         // A region's name is a valid header value. Leaking it spares the workers a shared reference count.
         Self { region: HeaderValue::from_static(region.as_str().to_owned().leak()) }
     }
@@ -48,7 +48,7 @@ impl Letterhead {
     ) -> HttpResponse {
         let mut reply = HttpResponse::with_body(status, Bytes::from(body).boxed());
         reply.headers_mut().insert(header::CONTENT_TYPE, content_type);
-        self.print_on(&mut reply);
+        self.add_to(&mut reply);
         reply
     }
 
@@ -58,7 +58,7 @@ impl Letterhead {
     }
 
     /// Serializes `body` into a response. The hot paths write their JSON directly.
-    pub(crate) fn show(&self, status: StatusCode, body: &impl Serialize) -> HttpResponse {
+    pub(crate) fn serialize(&self, status: StatusCode, body: &impl Serialize) -> HttpResponse {
         // Serializing plain strings and numbers cannot fail.
         self.json(status, serde_json::to_vec(body).unwrap_or_default())
     }
@@ -73,39 +73,39 @@ impl Letterhead {
 
     pub(crate) fn without_body(&self, status: StatusCode) -> HttpResponse {
         let mut reply = HttpResponse::new(status);
-        self.print_on(&mut reply);
+        self.add_to(&mut reply);
         reply
     }
 
     /// Sets `Tombolo-Acks` to this region.
-    pub(crate) fn acknowledged(&self, mut reply: HttpResponse) -> HttpResponse {
+    pub(crate) fn with_local_ack(&self, mut reply: HttpResponse) -> HttpResponse {
         reply.headers_mut().insert(ACKS.clone(), self.region.clone());
         reply
     }
 
     /// Names this region as the receiver in a response that a peer served.
-    pub(crate) fn asked(&self, reply: &mut HttpResponse) {
+    pub(crate) fn mark_forwarded(&self, reply: &mut HttpResponse) {
         let headers = reply.headers_mut();
         headers.insert(REGION.clone(), self.region.clone());
         // Earlier releases omit these headers.
-        tell_caches(headers);
+        add_cache_headers(headers);
     }
 
-    fn print_on(&self, reply: &mut HttpResponse) {
+    fn add_to(&self, reply: &mut HttpResponse) {
         let headers = reply.headers_mut();
         headers.insert(REGION.clone(), self.region.clone());
         headers.insert(SERVED_BY.clone(), self.region.clone());
-        tell_caches(headers);
+        add_cache_headers(headers);
     }
 }
 
-fn tell_caches(headers: &mut HeaderMap) {
+fn add_cache_headers(headers: &mut HeaderMap) {
     headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);
     headers.insert(header::VARY, VARY);
 }
 
 /// Adds the item's version as its `ETag`.
-pub(crate) fn tagged(mut reply: HttpResponse, version: &str) -> HttpResponse {
+pub(crate) fn with_etag(mut reply: HttpResponse, version: &str) -> HttpResponse {
     // A version is URL-safe, so it is a valid header value.
     if let Ok(tag) = HeaderValue::try_from(["\"", version, "\""].concat()) {
         reply.headers_mut().insert(header::ETAG, tag);
@@ -114,13 +114,13 @@ pub(crate) fn tagged(mut reply: HttpResponse, version: &str) -> HttpResponse {
 }
 
 /// Adds the media type that a refused PATCH should have (RFC 5789, section 2.2).
-pub(crate) fn accepts_patches_of_json(reply: &mut HttpResponse) {
+pub(crate) fn add_accept_patch(reply: &mut HttpResponse) {
     let json = HeaderValue::from_static("application/json");
     reply.headers_mut().insert(ACCEPT_PATCH.clone(), json);
 }
 
 /// Sets `Tombolo-Acks` to `holders`.
-pub(crate) fn acknowledged_by(reply: &mut HttpResponse, holders: &[RegionId]) {
+pub(crate) fn set_acks(reply: &mut HttpResponse, holders: &[RegionId]) {
     let names: Vec<_> = holders.iter().map(RegionId::as_str).collect();
     // Region names are valid header values.
     if let Ok(names) = HeaderValue::try_from(names.join(",")) {
@@ -129,13 +129,13 @@ pub(crate) fn acknowledged_by(reply: &mut HttpResponse, holders: &[RegionId]) {
 }
 
 /// Reports that a condition was checked against this region's state alone.
-pub(crate) fn scoped(mut reply: HttpResponse) -> HttpResponse {
+pub(crate) fn with_region_scope(mut reply: HttpResponse) -> HttpResponse {
     reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("region"));
     reply
 }
 
 /// Reports that a condition was checked for the whole cluster.
-pub(crate) fn scoped_globally(mut reply: HttpResponse) -> HttpResponse {
+pub(crate) fn with_global_scope(mut reply: HttpResponse) -> HttpResponse {
     reply.headers_mut().insert(SCOPE.clone(), HeaderValue::from_static("global"));
     reply
 }

@@ -6,8 +6,8 @@ use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::uri::PathAndQuery;
 use actix_web::http::{Method, Uri};
-use tombolo_actors::meters::WriteTimes;
-use tombolo_actors::{Client, Guarantees};
+use tombolo_actors::metrics::WriteTimes;
+use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, SpanContext};
@@ -17,19 +17,19 @@ use crate::context::ApiContext;
 use crate::percent::{Plus, decode};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::{Door, KeyPlace, Route};
+use crate::route::{KeyLocation, ListenerKind, Route};
 use crate::{guarantees, idempotency};
 
 /// A request from a client, a peer or the console.
 pub(crate) struct ApiRequest<'a> {
-    pub(crate) door: Door,
+    pub(crate) listener: ListenerKind,
     pub(crate) method: &'a Method,
     pub(crate) uri: &'a Uri,
     pub(crate) route: Option<Route<'a>>,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
     /// The session, and the coordinator's remarks for the response.
-    pub(crate) client: Client,
+    pub(crate) client: ClientContext,
     /// The request's span, if it is traced.
     pub(crate) span: Option<SpanContext>,
     /// The times of a write's steps. The handler sets them.
@@ -57,8 +57,8 @@ impl<'a> ApiRequest<'a> {
     pub(crate) fn key(&self) -> Result<Key, Problem> {
         let text = match self.route {
             Some(
-                Route::Item { key: KeyPlace::Path(raw), .. }
-                | Route::History { key: KeyPlace::Path(raw), .. },
+                Route::Item { key: KeyLocation::Path(raw), .. }
+                | Route::History { key: KeyLocation::Path(raw), .. },
             ) => decode(raw, Plus::Literal).map_err(Problem::UnreadableKey)?,
             _ => self.query().key()?.ok_or(Problem::NoKey)?,
         };

@@ -21,11 +21,11 @@ pub(crate) enum Route<'a> {
     /// `/v1/tables/{table}`
     Table { table: &'a str },
     /// `/v1/tables/{table}/items/{key}`, or `/v1/tables/{table}/item?key=`
-    Item { table: &'a str, key: KeyPlace<'a> },
+    Item { table: &'a str, key: KeyLocation<'a> },
     /// `/v1/tables/{table}/items`
     Items { table: &'a str },
     /// `/v1/tables/{table}/items/{key}/history`, or `/v1/tables/{table}/item/history?key=`
-    History { table: &'a str, key: KeyPlace<'a> },
+    History { table: &'a str, key: KeyLocation<'a> },
     /// `/v1/tables/{table}/home`
     Home { table: &'a str },
     /// `/v1/conflicts`
@@ -80,7 +80,7 @@ pub(crate) enum Route<'a> {
 
 /// The location of an item's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KeyPlace<'a> {
+pub(crate) enum KeyLocation<'a> {
     /// The encoded path segment.
     Path(&'a str),
     /// The query, which proxies do not normalize.
@@ -111,7 +111,7 @@ pub(crate) enum ConflictAction {
 
 /// The listener that received a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Door {
+pub(crate) enum ListenerKind {
     /// The listener for applications.
     Api,
     /// The listener for operators, which serves all routes.
@@ -142,7 +142,7 @@ impl Verb {
         }
     }
 
-    pub(crate) fn of(method: &Method) -> Option<Self> {
+    pub(crate) fn from_method(method: &Method) -> Option<Self> {
         match *method {
             Method::GET | Method::HEAD => Some(Self::Get),
             Method::PUT => Some(Self::Put),
@@ -161,7 +161,7 @@ impl Verb {
 
 impl<'a> Route<'a> {
     /// Returns the resource that `path` names on this listener.
-    pub(crate) fn parse(path: &'a str, door: Door) -> Option<Self> {
+    pub(crate) fn parse(path: &'a str, listener: ListenerKind) -> Option<Self> {
         let route = match path {
             "/livez" => Self::Live,
             "/readyz" => Self::Ready,
@@ -174,7 +174,7 @@ impl<'a> Route<'a> {
             _ if path.starts_with("/console/") => Self::ConsolePage,
             _ => Self::parse_v1(path.strip_prefix("/v1/")?)?,
         };
-        (door == Door::Admin || !route.class().is_for_operators()).then_some(route)
+        (listener == ListenerKind::Admin || !route.class().is_admin_only()).then_some(route)
     }
 
     fn parse_v1(path: &'a str) -> Option<Self> {
@@ -183,15 +183,15 @@ impl<'a> Route<'a> {
             ("tables", None, None, None) => Self::Tables,
             ("tables", Some(table), None, None) => Self::Table { table },
             ("tables", Some(table), Some("item"), None) => {
-                Self::Item { table, key: KeyPlace::Query }
+                Self::Item { table, key: KeyLocation::Query }
             }
             ("tables", Some(table), Some("items"), None) => Self::Items { table },
             ("tables", Some(table), Some("item"), Some("history")) => {
-                Self::History { table, key: KeyPlace::Query }
+                Self::History { table, key: KeyLocation::Query }
             }
             ("tables", Some(table), Some("items"), Some(key)) => match segments.next() {
-                None => Self::Item { table, key: KeyPlace::Path(key) },
-                Some("history") => Self::History { table, key: KeyPlace::Path(key) },
+                None => Self::Item { table, key: KeyLocation::Path(key) },
+                Some("history") => Self::History { table, key: KeyLocation::Path(key) },
                 Some(_) => return None,
             },
             ("tables", Some(table), Some("home"), None) => Self::Home { table },
@@ -234,7 +234,7 @@ impl<'a> Route<'a> {
     }
 
     /// Returns true if the response depends on the region's tables or items.
-    pub(crate) fn rests_on_state(self) -> bool {
+    pub(crate) fn needs_data(self) -> bool {
         match self {
             Self::Tables
             | Self::Table { .. }
@@ -269,7 +269,7 @@ impl<'a> Route<'a> {
         }
     }
 
-    pub(crate) fn takes(self, verb: Verb) -> bool {
+    pub(crate) fn accepts(self, verb: Verb) -> bool {
         match self {
             Self::Table { .. } | Self::Item { .. } => verb != Verb::Post,
             Self::Link { .. }
@@ -329,32 +329,32 @@ mod tests {
 
     #[test]
     fn a_key_keeps_its_escapes_and_ends_at_a_bare_slash() {
-        let key = |path| match Route::parse(path, Door::Api) {
+        let key = |path| match Route::parse(path, ListenerKind::Api) {
             Some(Route::Item { table: "t", key }) => Some(key),
             _ => None,
         };
-        assert_eq!(key("/v1/tables/t/items/a%2Fb"), Some(KeyPlace::Path("a%2Fb")));
-        assert_eq!(key("/v1/tables/t/items/.."), Some(KeyPlace::Path("..")));
-        assert_eq!(key("/v1/tables/t/items/"), Some(KeyPlace::Path("")));
-        assert_eq!(key("/v1/tables/t/item"), Some(KeyPlace::Query));
+        assert_eq!(key("/v1/tables/t/items/a%2Fb"), Some(KeyLocation::Path("a%2Fb")));
+        assert_eq!(key("/v1/tables/t/items/.."), Some(KeyLocation::Path("..")));
+        assert_eq!(key("/v1/tables/t/items/"), Some(KeyLocation::Path("")));
+        assert_eq!(key("/v1/tables/t/item"), Some(KeyLocation::Query));
         assert_eq!(key("/v1/tables/t/items/a/b"), None);
         assert_eq!(key("/v1/tables/t/item/a"), None);
     }
 
     #[test]
-    fn items_without_a_key_are_all_of_them() {
+    fn items_without_a_key_is_the_scan_route() {
         let items = Some(Route::Items { table: "t" });
-        assert_eq!(Route::parse("/v1/tables/t/items", Door::Api), items);
-        assert_ne!(Route::parse("/v1/tables/t/items/", Door::Api), items);
+        assert_eq!(Route::parse("/v1/tables/t/items", ListenerKind::Api), items);
+        assert_ne!(Route::parse("/v1/tables/t/items/", ListenerKind::Api), items);
     }
 
     #[test]
     fn a_history_is_below_its_item_and_a_key_may_be_called_history() {
-        let parse = |path| Route::parse(path, Door::Api);
+        let parse = |path| Route::parse(path, ListenerKind::Api);
         let history = |key| Some(Route::History { table: "t", key });
-        assert_eq!(parse("/v1/tables/t/items/k/history"), history(KeyPlace::Path("k")));
-        assert_eq!(parse("/v1/tables/t/item/history"), history(KeyPlace::Query));
-        let item = Route::Item { table: "t", key: KeyPlace::Path("history") };
+        assert_eq!(parse("/v1/tables/t/items/k/history"), history(KeyLocation::Path("k")));
+        assert_eq!(parse("/v1/tables/t/item/history"), history(KeyLocation::Query));
+        let item = Route::Item { table: "t", key: KeyLocation::Path("history") };
         assert_eq!(parse("/v1/tables/t/items/history"), Some(item));
         assert_eq!(parse("/v1/tables/t/items/k/history/x"), None);
         assert_eq!(parse("/v1/conflicts/1/forget"), None);
@@ -364,17 +364,17 @@ mod tests {
     fn nothing_but_the_exact_path_matches() {
         for path in ["", "/", "*", "/v1", "/v1/", "/v1//tables", "/v2/tables", "/livez/", "//livez"]
         {
-            assert_eq!(Route::parse(path, Door::Admin), None, "{path}");
+            assert_eq!(Route::parse(path, ListenerKind::Admin), None, "{path}");
         }
         for path in ["/v1/links/eu-west", "/v1/links/eu-west/stop", "/v1/links/a/pause/b"] {
-            assert_eq!(Route::parse(path, Door::Admin), None, "{path}");
+            assert_eq!(Route::parse(path, ListenerKind::Admin), None, "{path}");
         }
     }
 
     #[test]
-    fn what_is_for_operators_is_not_on_the_api_listener() {
+    fn the_api_listener_has_no_admin_routes() {
         let link = Route::Link { peer: "eu-west", action: LinkAction::Pause };
-        assert_eq!(Route::parse("/v1/links/eu-west/pause", Door::Admin), Some(link));
+        assert_eq!(Route::parse("/v1/links/eu-west/pause", ListenerKind::Admin), Some(link));
         for path in [
             "/v1/links/eu-west/pause",
             "/v1/links",
@@ -383,12 +383,12 @@ mod tests {
             "/v1/backups",
             "/v1/members",
         ] {
-            assert_eq!(Route::parse(path, Door::Api), None, "{path}");
+            assert_eq!(Route::parse(path, ListenerKind::Api), None, "{path}");
         }
     }
 
     #[test]
-    fn allow_names_exactly_what_is_taken() {
+    fn allow_lists_exactly_the_accepted_methods() {
         let verbs = [
             (Verb::Get, "GET, HEAD"),
             (Verb::Put, "PUT"),
@@ -411,8 +411,9 @@ mod tests {
             "/v1/members/a",
         ];
         for path in paths {
-            let route = Route::parse(path, Door::Admin).unwrap();
-            let taken = verbs.iter().filter(|(verb, _)| route.takes(*verb)).map(|(_, name)| *name);
+            let route = Route::parse(path, ListenerKind::Admin).unwrap();
+            let taken =
+                verbs.iter().filter(|(verb, _)| route.accepts(*verb)).map(|(_, name)| *name);
             assert_eq!(taken.collect::<Vec<_>>().join(", "), route.allow(), "{path}");
         }
     }

@@ -14,12 +14,12 @@ use tombolo_storage::KeyRange;
 
 use self::page::{Bounds, page};
 use crate::context::ApiContext;
-use crate::forwarding::{coordinator, passed_back};
+use crate::forwarding::{coordinator, from_forward_reply};
+use crate::permits::run_blocking;
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::request::ApiRequest;
 use crate::tables;
-use crate::turns::run_blocking;
 
 /// The default number of items in a page.
 const LIMIT_DEFAULT: usize = 100;
@@ -38,24 +38,24 @@ pub(crate) async fn list(
     let query = request.query();
     let (range, cursor) = (range(query)?, cursor(query)?);
     let bounds = Bounds { items: limit(query)?, bytes: PAGE_BYTES_MAX, rows: ROWS_MAX };
-    let asked = request.read_guarantees(cx)?;
+    let requested = request.read_guarantees(cx)?;
     let name = request.name()?;
-    let read = coordinator(cx, request, asked, &[]).read(Some(&name), None, None).await?;
+    let read = coordinator(cx, request, requested, &[]).read(Some(&name), None, None).await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
     };
-    let table = tables::named(&view, name)?.clone();
-    let permit = cx.scan_permits.take().await?;
+    let table = tables::find(&view, name)?.clone();
+    let permit = cx.scan_permits.acquire().await?;
     // The session records the whole view, so that deleted items cannot reappear.
-    request.client.session.saw(view.vector());
+    request.client.session.record_read(view.vector());
     let range = match cursor {
-        Some(cursor) if !cursor.is_of(&table.id) => return Err(Problem::ForeignCursor),
-        Some(cursor) => range.after(cursor.into_place()),
+        Some(cursor) if !cursor.belongs_to(&table.id) => return Err(Problem::ForeignCursor),
+        Some(cursor) => range.after(cursor.into_position()),
         None => range,
     };
     let body = run_blocking(permit, move || page(&view, &table, &range, bounds)).await??;
-    Ok(cx.letterhead.json(StatusCode::OK, body))
+    Ok(cx.responses.json(StatusCode::OK, body))
 }
 
 fn range(query: Query<'_>) -> Result<KeyRange, Problem> {
@@ -66,14 +66,14 @@ fn range(query: Query<'_>) -> Result<KeyRange, Problem> {
     if let Some(from) = query.get("from")? {
         range = range.starting_at(from);
     }
-    if let Some(to) = query.given("to")? {
+    if let Some(to) = query.non_empty("to")? {
         range = range.before(to);
     }
     Ok(range)
 }
 
 fn cursor(query: Query<'_>) -> Result<Option<ScanCursor>, Problem> {
-    let given = query.given("cursor")?;
+    let given = query.non_empty("cursor")?;
     given.map(|text| decode_cursor(&text)).transpose().map_err(Problem::BadCursor)
 }
 
@@ -90,22 +90,22 @@ fn limit(query: Query<'_>) -> Result<usize, Problem> {
 mod tests {
     use super::*;
 
-    fn asked(query: &str) -> Option<usize> {
+    fn requested(query: &str) -> Option<usize> {
         limit(Query(query)).ok()
     }
 
     #[test]
-    fn a_page_has_1_to_1000_items_and_100_where_it_is_not_said() {
-        assert_eq!(asked(""), Some(100));
-        assert_eq!(asked("limit=1"), Some(1));
-        assert_eq!(asked("limit=1000"), Some(1_000));
+    fn the_limit_is_1_to_1000_and_defaults_to_100() {
+        assert_eq!(requested(""), Some(100));
+        assert_eq!(requested("limit=1"), Some(1));
+        assert_eq!(requested("limit=1000"), Some(1_000));
         for query in ["limit=0", "limit=1001", "limit=", "limit=-1", "limit=18446744073709551615"] {
-            assert_eq!(asked(query), None, "{query}");
+            assert_eq!(requested(query), None, "{query}");
         }
     }
 
     #[test]
-    fn what_stands_empty_bounds_nothing() {
+    fn empty_parameters_bound_nothing() {
         assert_eq!(range(Query("prefix=&from=&to=&cursor=")).unwrap(), KeyRange::all());
         assert_eq!(cursor(Query("cursor=")).unwrap(), None);
         assert!(matches!(cursor(Query("cursor=x")), Err(Problem::BadCursor(_))));

@@ -14,10 +14,10 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-pub(crate) use self::body::Body;
+pub(crate) use self::body::SeriesBody;
 use self::sampler::{Point, Sampler};
 use crate::context::ApiContext;
-use crate::metrics::Requests;
+use crate::metrics::RequestMetrics;
 
 /// The time that one point covers.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ pub(crate) struct Series {
 
 impl Series {
     /// Samples until the future is dropped. Sampling a link also dates the changes of its state.
-    pub(crate) async fn run(&self, cx: &ApiContext, requests: &Requests) {
+    pub(crate) async fn run(&self, cx: &ApiContext, requests: &RequestMetrics) {
         let period = INTERVAL / SAMPLES;
         let mut ticks = interval_at(Instant::now() + period, period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -50,9 +50,9 @@ impl Series {
     }
 
     /// Answers `GET /v1/series`.
-    pub(crate) fn show(&self, cx: &ApiContext) -> HttpResponse {
-        let body = Body::of(INTERVAL, self.points().make_contiguous());
-        cx.letterhead.show(StatusCode::OK, &body)
+    pub(crate) fn get(&self, cx: &ApiContext) -> HttpResponse {
+        let body = SeriesBody::new(INTERVAL, self.points().make_contiguous());
+        cx.responses.serialize(StatusCode::OK, &body)
     }
 
     fn push(&self, point: Point) {

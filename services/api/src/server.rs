@@ -21,17 +21,17 @@ use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tombolo_actors::{Answerer, Region};
+use tombolo_actors::{ForwardHandler, Region};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::Http;
 
 use self::capacity::Capacity;
 pub use self::capacity::UNAUTHENTICATED_DIVISOR;
-use self::client::{Client, Timeouts};
+use self::client::{ClientStream, Timeouts};
 use crate::api::Api;
 use crate::connections::Connections;
-use crate::reception::Reception;
-use crate::route::Door;
+use crate::route::ListenerKind;
+use crate::startup_gate::StartupGate;
 
 /// The longest time for a request's head to arrive.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,46 +55,46 @@ pub struct Listeners {
 
 /// The running servers of a region.
 #[derive(Debug)]
-pub struct Serving {
+pub struct RunningServers {
     handles: [ServerHandle; 2],
     tasks: [JoinHandle<io::Result<()>>; 2],
     /// Forwarded requests are answered while this lives.
-    _answerer: Arc<dyn Answerer>,
+    _answerer: Arc<dyn ForwardHandler>,
     api: Api,
     statistics: JoinHandle<()>,
 }
 
 /// The servers of a region that is still starting.
 #[derive(Debug)]
-pub struct Waiting {
+pub struct StartingServers {
     handles: [ServerHandle; 2],
     tasks: [JoinHandle<io::Result<()>>; 2],
-    reception: Reception,
+    gate: StartupGate,
     connections: [Arc<Connections>; 2],
 }
 
 /// Starts the servers on their own threads, before the region runs.
 ///
 /// It must be called within a tokio runtime. The servers ignore signals, so the caller must stop them.
-pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<Waiting> {
+pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<StartingServers> {
     let Capacity { workers, api, admin } = Capacity::of_process(settings)?;
     let connections = [api, admin].map(Connections::new);
-    let reception = Reception::new(settings);
+    let gate = StartupGate::new(settings);
     let [of_api, of_admin] = connections.each_ref();
     let servers = [
-        server(listeners.api, &reception, Door::Api, &settings.http, workers, of_api)?,
-        server(listeners.admin, &reception, Door::Admin, &settings.http, 1, of_admin)?,
+        server(listeners.api, &gate, ListenerKind::Api, &settings.http, workers, of_api)?,
+        server(listeners.admin, &gate, ListenerKind::Admin, &settings.http, 1, of_admin)?,
     ];
     let handles = servers.each_ref().map(Server::handle);
-    Ok(Waiting { handles, tasks: servers.map(tokio::spawn), reception, connections })
+    Ok(StartingServers { handles, tasks: servers.map(tokio::spawn), gate, connections })
 }
 
 /// Starts the servers for a running region.
-pub fn serve(region: Region, listeners: Listeners) -> io::Result<Serving> {
+pub fn serve(region: Region, listeners: Listeners) -> io::Result<RunningServers> {
     open(region.settings(), listeners)?.serve(region)
 }
 
-impl Waiting {
+impl StartingServers {
     /// Stops the servers if the region will not start.
     pub async fn stop(self) {
         for handle in &self.handles {
@@ -103,22 +103,22 @@ impl Waiting {
     }
 
     /// Serves `region` from now on.
-    pub fn serve(self, region: Region) -> io::Result<Serving> {
-        let Self { handles, tasks, reception, connections } = self;
+    pub fn serve(self, region: Region) -> io::Result<RunningServers> {
+        let Self { handles, tasks, gate, connections } = self;
         let api = Api::new(region, connections);
-        let answerer: Arc<dyn Answerer> = Arc::new(api.clone());
-        api.cx().region.answer_forwarded_by(&answerer);
-        reception.open(api.clone());
+        let answerer: Arc<dyn ForwardHandler> = Arc::new(api.clone());
+        api.cx().region.set_forward_handler(&answerer);
+        gate.open(api.clone());
         let statistics = tokio::spawn(api.clone().gather_statistics());
-        Ok(Serving { handles, tasks, _answerer: answerer, api, statistics })
+        Ok(RunningServers { handles, tasks, _answerer: answerer, api, statistics })
     }
 }
 
-/// Assembles a server from its parts, because actix-web's `HttpServer` accepts no custom stream ([`Client`]).
+/// Assembles a server from its parts, because actix-web's `HttpServer` accepts no custom stream ([`ClientStream`]).
 fn server(
     listener: TcpListener,
-    reception: &Reception,
-    door: Door,
+    gate: &StartupGate,
+    kind: ListenerKind,
     http: &Http,
     workers: usize,
     connections: &Arc<Connections>,
@@ -132,11 +132,11 @@ fn server(
         .shutdown_timeout(STOP_TIMEOUT_S)
         .disable_signals();
     let stopping = builder.graceful_shutdown_signal();
-    let (reception, connections) = (reception.clone(), Arc::clone(connections));
+    let (gate, connections) = (gate.clone(), Arc::clone(connections));
     let (keep_alive, stall_timeout) = (http.keep_alive, http.stall_timeout);
     let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
     let service = move || {
-        let app = App::new().configure(|config| reception.configure(door, address.ip(), config));
+        let app = App::new().configure(|config| gate.configure(kind, address.ip(), config));
         let app = map_config(app.into_factory(), |()| AppConfig::default());
         let (stopping, connections) = (stopping.clone(), Arc::clone(&connections));
         let http = HttpService::build()
@@ -152,7 +152,10 @@ fn server(
         fn_service(move |stream: TcpStream| {
             set_options(&stream, stall_timeout);
             let peer = stream.peer_addr().ok();
-            ready(Ok::<_, DispatchError>((Client::new(stream, timeouts, connections.open()), peer)))
+            ready(Ok::<_, DispatchError>((
+                ClientStream::new(stream, timeouts, connections.open()),
+                peer,
+            )))
         })
         .and_then(http)
     };
@@ -169,7 +172,7 @@ fn set_options(stream: &TcpStream, stall_timeout: Duration) {
     }
 }
 
-impl Serving {
+impl RunningServers {
     /// Stops accepting connections, finishes running requests and flushes their traces.
     pub async fn stop(self) -> io::Result<()> {
         self.statistics.abort();

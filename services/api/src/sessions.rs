@@ -5,10 +5,10 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use tombolo_actors::{Client, Region};
+use tombolo_actors::{ClientContext, Region};
 use tombolo_causality::{Session, VersionVector};
 use tombolo_protocol::{SessionKey, SessionToken, decode_session, encode_session};
-use tombolo_topology::settings::Cluster;
+use tombolo_topology::settings::ClusterSettings;
 
 use crate::problem::Problem;
 use crate::query::Query;
@@ -27,7 +27,7 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    pub(crate) fn of(cluster: &Cluster) -> Self {
+    pub(crate) fn new(cluster: &ClusterSettings) -> Self {
         let key = SessionKey::derive(cluster.id.as_str(), cluster.session_secret.as_str());
         let empty = encode_session(&key, &Session::new(), VersionVector::new);
         // A token is base64, so it is a valid header value.
@@ -49,12 +49,7 @@ impl Sessions {
     }
 
     /// Copies the request's token, or the empty one, into a response that touched no data.
-    pub(crate) fn give_back(
-        &self,
-        headers: &HeaderMap,
-        query: Query<'_>,
-        reply: &mut HttpResponse,
-    ) {
+    pub(crate) fn echo(&self, headers: &HeaderMap, query: Query<'_>, reply: &mut HttpResponse) {
         let in_query = || {
             let token = query.get("session").ok().flatten()?;
             HeaderValue::try_from(&*token).ok()
@@ -64,7 +59,7 @@ impl Sessions {
     }
 
     /// Adds the client's token, unless the region that served the request has added one.
-    pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &Client, region: &Region) {
+    pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &ClientContext, region: &Region) {
         let (session, lost) = (&client.session, client.lost.len());
         let headers = reply.headers_mut();
         if headers.contains_key(&SESSION) {
@@ -74,7 +69,7 @@ impl Sessions {
             (self.empty.clone(), 0)
         } else {
             // Encoding small sorted entries cannot fail.
-            let token = encode_session(&self.key, session, || region.everywhere());
+            let token = encode_session(&self.key, session, || region.applied_everywhere());
             let Ok(SessionToken { text, dropped }) = token else { return };
             let Ok(text) = HeaderValue::try_from(text) else { return };
             (text, dropped)

@@ -11,7 +11,7 @@ use crate::context::ApiContext;
 /// All settings, in the order of the example file.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Settings)]
-pub(crate) struct List {
+pub(crate) struct SettingsBody {
     settings: Vec<Setting>,
 }
 
@@ -44,5 +44,5 @@ impl From<EffectiveSetting> for Setting {
 /// Answers `GET /v1/settings`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let settings = cx.region.settings().effective().into_iter().map(Setting::from).collect();
-    cx.letterhead.show(StatusCode::OK, &List { settings })
+    cx.responses.serialize(StatusCode::OK, &SettingsBody { settings })
 }

@@ -1,7 +1,7 @@
 //! These handlers define, read, list, alter and drop tables.
 
-mod altering;
 mod tag;
+mod update;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -9,10 +9,12 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
 use serde::Serialize;
-use tombolo_actors::{Guarantees, Reach, RequestError, Served, SubmitError, TableError};
+use tombolo_actors::{
+    ConfirmationScope, Guarantees, RequestError, Served, SubmitError, TableError,
+};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
-use tombolo_replication::leader::{Condition, Refusal, TableCommand, TableOperation};
+use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName};
 use tombolo_storage::View;
 use utoipa::ToSchema;
@@ -20,10 +22,10 @@ use utoipa::ToSchema;
 use self::tag::RegionsTag;
 use crate::context::ApiContext;
 use crate::definition::strategy::StrategyBody;
-use crate::forwarding::{coordinator, passed_back};
+use crate::forwarding::{coordinator, from_forward_reply};
 use crate::idempotency::IDEMPOTENCY_KEY;
 use crate::problem::Problem;
-use crate::reply::{acknowledged_by, scoped, scoped_globally, tagged};
+use crate::reply::{set_acks, with_etag, with_global_scope, with_region_scope};
 use crate::request::ApiRequest;
 use crate::{conditions, definition, guarantees};
 
@@ -59,18 +61,18 @@ struct Fields {}
 /// All tables.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Tables)]
-pub(crate) struct List<'a> {
+pub(crate) struct TablesBody<'a> {
     tables: Vec<Definition<'a>>,
 }
 
 impl<'a> Definition<'a> {
-    fn of(table: &'a TableDefinition, regions: &'a [&'a str]) -> Self {
+    fn new(table: &'a TableDefinition, regions: &'a [&'a str]) -> Self {
         Self {
             name: table.name.as_str(),
             id: table.id.to_string(),
             r#type: table.shape.data_type.name(),
             resolver: table.shape.resolver.name(),
-            strategy: StrategyBody::of(table.shape.strategy, regions.len()),
+            strategy: StrategyBody::new(table.shape.strategy, regions.len()),
             epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
             deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
             warning: match table.shape.strategy {
@@ -87,7 +89,7 @@ impl<'a> Definition<'a> {
 }
 
 /// Looks up a table by name.
-pub(crate) fn named<'v>(
+pub(crate) fn find<'v>(
     view: &'v View,
     name: Cow<'_, str>,
 ) -> Result<&'v Arc<TableDefinition>, Problem> {
@@ -103,17 +105,17 @@ pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let asked = request.read_guarantees(cx)?;
-    let read = coordinator(cx, request, asked, &[]).read(None, None, None).await?;
+    let guarantees = request.read_guarantees(cx)?;
+    let read = coordinator(cx, request, guarantees, &[]).read(None, None, None).await?;
     let view = match read {
         Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(passed_back(cx, reply)),
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
     };
 
     let regions = cx.regions();
     let regions = names(&regions);
-    let tables = view.catalog().iter().map(|table| Definition::of(table, &regions)).collect();
-    Ok(cx.letterhead.show(StatusCode::OK, &List { tables }))
+    let tables = view.catalog().iter().map(|table| Definition::new(table, &regions)).collect();
+    Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
 }
 
 /// Answers `GET` of a table.
@@ -121,29 +123,29 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let asked = request.read_guarantees(cx)?;
-    let read = coordinator(cx, request, asked, &[]).read(None, None, None).await?;
+    let guarantees = request.read_guarantees(cx)?;
+    let read = coordinator(cx, request, guarantees, &[]).read(None, None, None).await?;
     if let Served::Elsewhere(reply) = read {
-        return Ok(passed_back(cx, reply));
+        return Ok(from_forward_reply(cx, reply));
     }
 
     let regions = cx.regions();
-    let regions = RegionsTag::of(&names(&regions));
-    let must_be = conditions::of_reader_with(request.headers, &|tag| regions.version(tag))?;
+    let regions = RegionsTag::new(&names(&regions));
+    let condition = conditions::for_read_with(request.headers, &|tag| regions.version(tag))?;
     let view = cx.region.view();
-    let table = named(&view, request.name()?)?;
+    let table = find(&view, request.name()?)?;
     let version = table.version();
-    if let Some(Condition::Versions(versions)) = &must_be
+    if let Some(Condition::Versions(versions)) = &condition
         && !versions.contains(&version)
     {
-        return Err(SubmitError::Refused(Refusal::VersionMismatch).into());
+        return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
     }
     let tag = regions.tag(&version)?;
-    if conditions::has_already(request.headers, &tag) {
-        return Ok(scoped(tagged(cx.letterhead.not_modified(), &tag)));
+    if conditions::is_not_modified(request.headers, &tag) {
+        return Ok(with_region_scope(with_etag(cx.responses.not_modified(), &tag)));
     }
-    let shown = show(cx, StatusCode::OK, table)?;
-    Ok(if must_be.is_some() { scoped(shown) } else { shown })
+    let shown = respond(cx, StatusCode::OK, table)?;
+    Ok(if condition.is_some() { with_region_scope(shown) } else { shown })
 }
 
 /// Answers `PUT`, `PATCH` and `DELETE` of a table.
@@ -151,28 +153,28 @@ pub(crate) async fn write(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let asked = request.write_guarantees(cx)?;
-    if asked.consistency == Some(Consistency::Strong) {
+    let guarantees = request.write_guarantees(cx)?;
+    if guarantees.consistency == Some(Consistency::Strong) {
         return Err(Problem::StrongNeedsHome);
     }
     let (command, alteration) = read_command(cx, request).await?;
     let is_conditional = command.condition.is_some();
     let reply = if command.operation == TableOperation::Drop {
-        drop_table(cx, command, asked, &mut request.client.session).await?
+        drop_table(cx, command, guarantees, &mut request.client.session).await?
     } else {
         // Every region confirms the change, so any write concern is met.
         let done = match alteration {
-            Some(body) => altering::alter(cx, command, &body).await?,
-            None => cx.region.call_table(command, Reach::Everywhere).await?,
+            Some(body) => update::alter(cx, command, &body).await?,
+            None => cx.region.call_table(command, ConfirmationScope::Everywhere).await?,
         };
-        request.client.session.wrote(done.dot);
+        request.client.session.record_write(done.dot);
         let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
         let table = done.table.ok_or(TableError::Gone)?;
-        let mut reply = show(cx, status, &table)?;
-        acknowledged_by(&mut reply, &cx.regions());
+        let mut reply = respond(cx, status, &table)?;
+        set_acks(&mut reply, &cx.regions());
         reply
     };
-    Ok(if is_conditional { scoped_globally(reply) } else { reply })
+    Ok(if is_conditional { with_global_scope(reply) } else { reply })
 }
 
 /// Reads the command. A PATCH's body is returned beside it, because its meaning depends on the table.
@@ -182,11 +184,11 @@ async fn read_command(
 ) -> Result<(TableCommand, Option<JsonText>), Problem> {
     let ApiRequest { method, headers, .. } = *request;
     let regions = cx.regions();
-    let regions = RegionsTag::of(&names(&regions));
-    let condition = conditions::read_with(headers, &|tag| regions.version(tag))?;
+    let regions = RegionsTag::new(&names(&regions));
+    let condition = conditions::for_write_with(headers, &|tag| regions.version(tag))?;
     // A repeated idempotent request is answered even if its table has been dropped since.
     if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
-        named(&cx.region.view(), request.name()?)?;
+        find(&cx.region.view(), request.name()?)?;
     }
     let name = TableName::new(&request.name()?)?;
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
@@ -206,41 +208,41 @@ async fn read_command(
 async fn drop_table(
     cx: &ApiContext,
     command: TableCommand,
-    asked: Guarantees,
+    guarantees: Guarantees,
     session: &mut Session,
 ) -> Result<HttpResponse, Problem> {
-    let (region, w) = (&cx.region, asked.w.unwrap_or(1));
-    let is_named = command.request.is_some();
+    let (region, w) = (&cx.region, guarantees.w.unwrap_or(1));
+    let is_idempotent = command.request.is_some();
     let holders = if w == 1 {
-        let done = region.call_table(command, Reach::AtLeastHere).await?;
-        session.wrote(done.dot);
+        let done = region.call_table(command, ConfirmationScope::AtLeastHere).await?;
+        session.record_write(done.dot);
         region.holders(&done.dot)
     } else {
-        let may_wait = region.may_wait().ok_or(SubmitError::Overloaded)?;
-        let done = region.call_table(command, Reach::Here).await?;
-        session.wrote(done.dot);
-        let held = region.held_by(done.dot, w, asked.timeout, may_wait).await;
+        let may_wait = region.wait_permit().ok_or(SubmitError::Overloaded)?;
+        let done = region.call_table(command, ConfirmationScope::Here).await?;
+        session.record_write(done.dot);
+        let held = region.wait_for_copies(done.dot, w, guarantees.timeout, may_wait).await;
         held.map_err(|shortfall| RequestError::ConcernUnmet {
             shortfall,
             is_leaderless: false,
-            is_named,
+            is_idempotent,
         })?
     };
-    let mut reply = cx.letterhead.no_content();
-    acknowledged_by(&mut reply, &holders);
+    let mut reply = cx.responses.no_content();
+    set_acks(&mut reply, &holders);
     Ok(reply)
 }
 
-fn show(
+fn respond(
     cx: &ApiContext,
     status: StatusCode,
     table: &TableDefinition,
 ) -> Result<HttpResponse, Problem> {
     let regions = cx.regions();
     let regions = names(&regions);
-    let tag = RegionsTag::of(&regions).tag(&table.version())?;
-    let shown = cx.letterhead.show(status, &Definition::of(table, &regions));
-    Ok(tagged(shown, &tag))
+    let tag = RegionsTag::new(&regions).tag(&table.version())?;
+    let shown = cx.responses.serialize(status, &Definition::new(table, &regions));
+    Ok(with_etag(shown, &tag))
 }
 
 fn names(regions: &[RegionId]) -> Vec<&str> {

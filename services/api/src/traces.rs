@@ -28,23 +28,23 @@ use tombolo_actors::{Observer, Region};
 use self::config::Config;
 use self::exporter::Exporter;
 pub(crate) use self::propagation::inject;
-use self::queue::Queue;
+use self::queue::SpanQueue;
 use self::replication::ReplicationSpans;
 pub(crate) use self::request::RequestSpan;
-pub(crate) use self::tally::Tally;
+pub(crate) use self::tally::TraceTally;
 use crate::route::{RouteClass, Verb};
 
 /// The tracer of one region.
 #[derive(Debug, Default)]
 pub(crate) struct Tracer {
     pipeline: Option<Pipeline>,
-    tally: Arc<Tally>,
+    tally: Arc<TraceTally>,
 }
 
 #[derive(Debug)]
 struct Pipeline {
     requests: SdkTracer,
-    queue: Queue,
+    queue: SpanQueue,
     /// The region holds its observer only weakly.
     _replication: Arc<ReplicationSpans>,
 }
@@ -55,9 +55,9 @@ impl Tracer {
         let Some(config) = Config::read(&region.settings().telemetry, &config::variable) else {
             return Self::default();
         };
-        let tally = Arc::new(Tally::default());
+        let tally = Arc::new(TraceTally::default());
         let exporter = Exporter::new(&config, &config::resource(region.name()), Arc::clone(&tally));
-        let queue = Queue::start(&config, exporter, Arc::clone(&tally));
+        let queue = SpanQueue::start(&config, exporter, Arc::clone(&tally));
         let provider = || SdkTracerProvider::builder().with_span_processor(queue.clone());
         let scope = InstrumentationScope::builder("tombolo");
         let scope = scope.with_version(env!("CARGO_PKG_VERSION")).build();
@@ -65,7 +65,7 @@ impl Tracer {
         // A traced change was sampled where it was written. Sampling it again would break its links.
         let changes = provider().with_sampler(Sampler::AlwaysOn).build().tracer_with_scope(scope);
         let replication = Arc::new(ReplicationSpans::new(changes, Arc::clone(&tally)));
-        region.observed_by(&(Arc::clone(&replication) as Arc<dyn Observer>));
+        region.set_observer(&(Arc::clone(&replication) as Arc<dyn Observer>));
         Self { pipeline: Some(Pipeline { requests, queue, _replication: replication }), tally }
     }
 
@@ -82,7 +82,7 @@ impl Tracer {
     }
 
     /// The counts of sent and dropped spans.
-    pub(crate) fn tally(&self) -> &Tally {
+    pub(crate) fn tally(&self) -> &TraceTally {
         &self.tally
     }
 

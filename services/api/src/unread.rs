@@ -12,12 +12,12 @@ use actix_web::dev::Payload;
 use actix_web::web::Bytes;
 
 /// A response body that holds the unread payload.
-struct Holding {
+struct BodyWithPayload {
     body: BoxBody,
     _request: Payload,
 }
 
-impl MessageBody for Holding {
+impl MessageBody for BodyWithPayload {
     type Error = <BoxBody as MessageBody>::Error;
 
     fn size(&self) -> BodySize {
@@ -33,9 +33,11 @@ impl MessageBody for Holding {
 }
 
 /// Makes `reply` hold `payload`, if any of it is unread.
-pub(crate) fn ending(reply: HttpResponse, payload: Payload) -> HttpResponse {
+pub(crate) fn close_if_unread(reply: HttpResponse, payload: Payload) -> HttpResponse {
     match payload {
         Payload::None => reply,
-        payload => reply.map_body(|_, body| BoxBody::new(Holding { body, _request: payload })),
+        payload => {
+            reply.map_body(|_, body| BoxBody::new(BodyWithPayload { body, _request: payload }))
+        }
     }
 }

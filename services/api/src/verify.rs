@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_actors::{Verification, Verified};
+use tombolo_actors::{PeerVerification, Verification};
 use utoipa::ToSchema;
 
 use crate::context::ApiContext;
@@ -18,7 +18,7 @@ use crate::rfc3339;
 /// The results, by region.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Verification)]
-pub(crate) struct Body {
+pub(crate) struct VerificationBody {
     regions: Vec<Peer>,
 }
 
@@ -52,7 +52,7 @@ struct Peer {
 /// The latest comparisons, including resyncs and those after a catch-up.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Verifications)]
-pub(crate) struct History {
+pub(crate) struct VerificationsBody {
     /// True if a comparison is under way.
     running: bool,
     /// One for each peer of each comparison, newest first.
@@ -75,10 +75,10 @@ impl From<Verification> for PastVerification {
     }
 }
 
-impl From<Verified> for Peer {
-    fn from(verified: Verified) -> Self {
+impl From<PeerVerification> for Peer {
+    fn from(verified: PeerVerification) -> Self {
         let identical = verified.is_identical();
-        let Verified { region, vector, findings, differing_exceptions, reason } = verified;
+        let PeerVerification { region, vector, findings, differing_exceptions, reason } = verified;
         let lacks = "it lacks tables that it shows the definitions of".to_owned();
         let differ = "changes that one has set aside the other has not".to_owned();
         Self {
@@ -100,7 +100,7 @@ impl From<Verified> for Peer {
 /// Answers `POST /v1/verify`.
 pub(crate) async fn run(cx: &ApiContext) -> Result<HttpResponse, Problem> {
     let regions = cx.region.verify().await?.into_iter().map(Peer::from).collect();
-    Ok(cx.letterhead.show(StatusCode::OK, &Body { regions }))
+    Ok(cx.responses.serialize(StatusCode::OK, &VerificationBody { regions }))
 }
 
 /// Answers `GET /v1/verifications`.
@@ -108,5 +108,5 @@ pub(crate) fn history(cx: &ApiContext) -> HttpResponse {
     // This is read first, so that a comparison which no longer runs is in the list.
     let running = cx.region.is_verifying();
     let verifications = cx.region.verifications().into_iter().map(Into::into).collect();
-    cx.letterhead.show(StatusCode::OK, &History { running, verifications })
+    cx.responses.serialize(StatusCode::OK, &VerificationsBody { running, verifications })
 }

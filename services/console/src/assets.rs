@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::LazyLock;
 
-use crate::http::{Body, Response};
+use crate::http::{Response, ResponseBody};
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
@@ -69,7 +69,7 @@ pub(crate) fn respond(path: &str, asked_version: Option<&str>) -> Option<Respons
     let (_, content_type, text) = FILES.iter().find(|(file, ..)| *file == name)?;
     let is_current = asked_version == Some(version());
     let cache = if is_current { "max-age=31536000, immutable" } else { "no-cache" };
-    let body = Body::Full(text.as_bytes().to_vec());
+    let body = ResponseBody::Full(text.as_bytes().to_vec());
     Some(Response::new(200, content_type, body).header("cache-control", cache))
 }
 

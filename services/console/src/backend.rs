@@ -11,13 +11,13 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The admin REST contract of a region and its peers.
 pub trait Backend: Send + Sync {
-    /// Makes one call. The error says why there is no answer; a refusal is a [`Reply`].
-    fn call(&self, call: Call) -> LocalBoxFuture<'static, Result<Reply, String>>;
+    /// Makes one call. The error says why there is no answer; a refusal is a [`AdminReply`].
+    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>>;
 }
 
 /// One REST request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Call {
+pub struct AdminCall {
     /// The region to ask, if not this one. Peers answer only `GET`.
     pub peer: Option<String>,
     /// The HTTP method, in upper case.
@@ -32,9 +32,9 @@ pub struct Call {
     pub timeout: Duration,
 }
 
-/// The answer to a [`Call`].
+/// The answer to a [`AdminCall`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reply {
+pub struct AdminReply {
     /// The HTTP status.
     pub status: u16,
     /// The `ETag` header, with its quotes.
@@ -43,7 +43,7 @@ pub struct Reply {
     pub body: Vec<u8>,
 }
 
-impl Call {
+impl AdminCall {
     pub(crate) fn new(method: &'static str, target: impl Into<String>) -> Self {
         let (headers, body) = (Vec::new(), Vec::new());
         Self { peer: None, method, target: target.into(), headers, body, timeout: DEFAULT_TIMEOUT }
@@ -75,7 +75,7 @@ impl Call {
     }
 
     /// Makes the call. Any status but 2xx is an error.
-    pub(crate) async fn send(self, backend: &dyn Backend) -> Result<Reply, Error> {
+    pub(crate) async fn send(self, backend: &dyn Backend) -> Result<AdminReply, Error> {
         let reply = backend.call(self).await.map_err(Error::Unreachable)?;
         if (200..300).contains(&reply.status) {
             Ok(reply)
@@ -85,7 +85,7 @@ impl Call {
     }
 }
 
-impl Reply {
+impl AdminReply {
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
         Ok(serde_json::from_slice(&self.body)?)
     }

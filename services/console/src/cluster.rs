@@ -13,10 +13,10 @@ mod status;
 
 use self::links::Action;
 use crate::context::{Context, Method};
-use crate::view::Outcome;
+use crate::view::PageResult;
 
 /// Runs the page or action at `path`, if it is one of these.
-pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Outcome> {
+pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<PageResult> {
     Some(match (method, path) {
         (Method::Get, "overview") => overview::show(cx).await,
         (Method::Get, "map") => map::show(cx).await,

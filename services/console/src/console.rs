@@ -8,11 +8,11 @@ use tokio::sync::Semaphore;
 use crate::backend::Backend;
 use crate::context::{Context, Method};
 use crate::error::Error;
-use crate::http::{Body, Request, Response};
+use crate::http::{Request, Response, ResponseBody};
 use crate::layout::Layout;
 use crate::notices::Notices;
 use crate::peer_cache::PeerCache;
-use crate::view::{Outcome, Page, View};
+use crate::view::{Page, PageResult, Rendered};
 use crate::{assets, cluster, data, events, url};
 
 /// The console's permission to make changes.
@@ -63,13 +63,15 @@ impl Console {
                 return events::respond(cx, Arc::clone(&self.streams));
             }
         }
-        match route(&cx, method, path).await.unwrap_or_else(|error| View::error(path, &error)) {
-            View::Page(page) => self.document(&cx, &request, path, &page),
-            View::Fragment(html) => Response::html(200, html),
-            View::Json(value) => {
-                Response::new(200, "application/json", Body::Full(value.to_string().into_bytes()))
-            }
-            View::Done { target, notice } => {
+        match route(&cx, method, path).await.unwrap_or_else(|error| Rendered::error(path, &error)) {
+            Rendered::Page(page) => self.document(&cx, &request, path, &page),
+            Rendered::Fragment(html) => Response::html(200, html),
+            Rendered::Json(value) => Response::new(
+                200,
+                "application/json",
+                ResponseBody::Full(value.to_string().into_bytes()),
+            ),
+            Rendered::Done { target, notice } => {
                 let number = self.notices.add(notice).to_string();
                 let target = url::with_query(&target, &[("notice", &number)]);
                 let location = url::base(&request.path) + &target;
@@ -90,14 +92,14 @@ impl Console {
             Ok(html) => Response::html(page.failure.as_ref().map_or(200, |it| it.status), html),
             Err(error) => {
                 let text = Error::from(error).to_string().into_bytes();
-                Response::new(500, "text/plain; charset=utf-8", Body::Full(text))
+                Response::new(500, "text/plain; charset=utf-8", ResponseBody::Full(text))
             }
         }
     }
 }
 
 /// Runs the page or action at `path`, which is relative to `/console/`.
-pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Outcome {
+pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> PageResult {
     if method == Method::Post && !cx.is_writable() {
         return Err(Error::ReadOnly);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 
-use crate::backend::{Backend, Call, Reply};
+use crate::backend::{AdminCall, AdminReply, Backend};
 use crate::cluster::model::Region;
 use crate::command::Command;
 use crate::console::{Access, Console};
@@ -74,13 +74,13 @@ impl Context {
     }
 
     /// Makes a call. Any status but 2xx is an error.
-    pub(crate) async fn send(&self, call: Call) -> Result<Reply, Error> {
+    pub(crate) async fn send(&self, call: AdminCall) -> Result<AdminReply, Error> {
         call.send(&*self.backend).await
     }
 
     /// Reads a resource of this region.
     pub(crate) async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<T, Error> {
-        self.send(Call::get(target)).await?.json()
+        self.send(AdminCall::get(target)).await?.json()
     }
 
     /// The latest answer of `peer`, at once. An old answer is refreshed in the background.

@@ -22,10 +22,10 @@ use askama::Template;
 use crate::command::Command;
 use crate::context::{Context, Method};
 use crate::error::Error;
-use crate::view::{Outcome, View};
+use crate::view::{PageResult, Rendered};
 
 /// Runs the page or action at `path`, if it is one of these.
-pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Outcome> {
+pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<PageResult> {
     use Method::{Get, Post};
     Some(match (method, path) {
         (Get, "tables") => tables::list(cx).await,
@@ -65,8 +65,8 @@ struct Fault {
 }
 
 /// Shows a fragment's error in the fragment's place, because htmx drops an error page.
-fn fragment(outcome: Outcome) -> Outcome {
-    outcome.or_else(|error| View::fragment(&Fault { error }))
+fn fragment(outcome: PageResult) -> PageResult {
+    outcome.or_else(|error| Rendered::fragment(&Fault { error }))
 }
 
 #[derive(Template)]
@@ -75,6 +75,6 @@ struct CommandLine {
     command: Command,
 }
 
-fn command(command: Command) -> Outcome {
-    View::fragment(&CommandLine { command })
+fn command(command: Command) -> PageResult {
+    Rendered::fragment(&CommandLine { command })
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::backend::Reply;
+use crate::backend::AdminReply;
 
 /// A failed page or action.
 #[derive(Debug, thiserror::Error)]
@@ -44,7 +44,7 @@ pub(crate) struct Problem {
 
 impl Problem {
     /// The problem in `reply`, or its bare status if the body holds none.
-    pub(crate) fn of(reply: &Reply) -> Self {
+    pub(crate) fn of(reply: &AdminReply) -> Self {
         reply.json().unwrap_or_else(|_| Self {
             status: reply.status,
             title: "Refused".to_owned(),

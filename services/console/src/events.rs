@@ -18,8 +18,8 @@ use tokio::time::Instant;
 
 use crate::console::route;
 use crate::context::{Context, Method};
-use crate::http::{Body, Response};
-use crate::view::{Page, View};
+use crate::http::{Response, ResponseBody};
+use crate::view::{Page, Rendered};
 
 /// Open event streams. A further page says that it is not live, and tries again.
 pub(crate) const EVENT_STREAMS_MAX: usize = 32;
@@ -51,7 +51,8 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
         }
         Err(_) => stream::iter([event("busy", "")]).boxed_local(),
     };
-    Response::new(200, "text/event-stream", Body::Events(events)).header("x-accel-buffering", "no")
+    Response::new(200, "text/event-stream", ResponseBody::Events(events))
+        .header("x-accel-buffering", "no")
 }
 
 impl Subscription {
@@ -62,7 +63,7 @@ impl Subscription {
             return event("beat", "");
         };
         match route(&self.cx, Method::Get, path).await {
-            Ok(View::Page(Page { html, refresh: Some(refresh), .. })) => {
+            Ok(Rendered::Page(Page { html, refresh: Some(refresh), .. })) => {
                 self.due = Some(Instant::now() + refresh);
                 if html == self.sent {
                     return event("beat", "");

@@ -30,18 +30,18 @@ pub struct Response {
     /// The headers, with names in lower case.
     pub headers: Vec<(&'static str, String)>,
     /// The content.
-    pub body: Body,
+    pub body: ResponseBody,
 }
 
 /// The content of a [`Response`].
-pub enum Body {
+pub enum ResponseBody {
     /// A complete body.
     Full(Vec<u8>),
     /// Server-sent events, each ready for the wire. The caller drops the stream to end it.
     Events(LocalBoxStream<'static, String>),
 }
 
-impl fmt::Debug for Body {
+impl fmt::Debug for ResponseBody {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Full(bytes) => write!(f, "Full({} bytes)", bytes.len()),
@@ -51,7 +51,7 @@ impl fmt::Debug for Body {
 }
 
 impl Response {
-    pub(crate) fn new(status: u16, content_type: &str, body: Body) -> Self {
+    pub(crate) fn new(status: u16, content_type: &str, body: ResponseBody) -> Self {
         Self { status, headers: Vec::new(), body }
             .header("content-type", content_type)
             .header("content-security-policy", POLICY)
@@ -62,7 +62,7 @@ impl Response {
     }
 
     pub(crate) fn html(status: u16, html: String) -> Self {
-        Self::new(status, "text/html; charset=utf-8", Body::Full(html.into_bytes()))
+        Self::new(status, "text/html; charset=utf-8", ResponseBody::Full(html.into_bytes()))
     }
 
     /// Sets a header, replacing an earlier value.

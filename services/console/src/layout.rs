@@ -7,7 +7,7 @@ use crate::view::Page;
 
 /// An entry of the navigation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Section {
+pub(crate) enum NavSection {
     Overview,
     Map,
     Links,
@@ -21,13 +21,16 @@ pub(crate) enum Section {
     Settings,
 }
 
-const NAVIGATION: [(&str, &[Section]); 3] = [
-    ("Monitor", &[Section::Overview, Section::Map, Section::Links, Section::Latency]),
-    ("Data", &[Section::Tables, Section::Items, Section::Conflicts]),
-    ("Cluster", &[Section::Failover, Section::Convergence, Section::Members, Section::Settings]),
+const NAVIGATION: [(&str, &[NavSection]); 3] = [
+    ("Monitor", &[NavSection::Overview, NavSection::Map, NavSection::Links, NavSection::Latency]),
+    ("Data", &[NavSection::Tables, NavSection::Items, NavSection::Conflicts]),
+    (
+        "Cluster",
+        &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Settings],
+    ),
 ];
 
-impl Section {
+impl NavSection {
     /// The section that the first segment of `path` names.
     pub(crate) fn of(path: &str) -> Option<Self> {
         let first = path.split('/').next()?;
@@ -72,6 +75,6 @@ pub(crate) struct Layout<'a> {
 
 impl Layout<'_> {
     fn current(&self) -> &'static str {
-        self.page.section.map_or("", Section::name)
+        self.page.section.map_or("", NavSection::name)
     }
 }

@@ -25,6 +25,6 @@ mod tests;
 mod url;
 mod view;
 
-pub use backend::{Backend, Call, Reply};
+pub use backend::{AdminCall, AdminReply, Backend};
 pub use console::{Access, Console};
-pub use http::{Body, Request, Response};
+pub use http::{Request, Response, ResponseBody};

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_notice_is_shown_once_and_the_oldest_makes_room() {
+    fn a_notice_is_shown_once_and_the_oldest_is_evicted() {
         let notices = Notices::default();
         let numbers: Vec<_> = (0..=NOTICES_MAX).map(|n| notices.add(n.to_string())).collect();
         assert_eq!(notices.take(numbers[0]), None);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use crate::backend::{Backend, Call, Reply};
+use crate::backend::{AdminCall, AdminReply, Backend};
 
 /// The most cached answers. The entry with the oldest refresh is evicted first.
 const PEER_ANSWERS_MAX: usize = 128;
@@ -29,7 +29,7 @@ pub(crate) struct Cached<T> {
 
 #[derive(Debug, Default)]
 struct Entry {
-    answer: Option<(Instant, Reply)>,
+    answer: Option<(Instant, AdminReply)>,
     fault: Option<String>,
     asked_at: Option<Instant>,
     is_refreshing: bool,
@@ -73,7 +73,7 @@ impl PeerCache {
     }
 
     async fn refresh(self, backend: Arc<dyn Backend>, key: Key) {
-        let result = Call::get(&key.1).at(&key.0).timeout(TIMEOUT).send(&*backend).await;
+        let result = AdminCall::get(&key.1).at(&key.0).timeout(TIMEOUT).send(&*backend).await;
         if let Some(entry) = self.entries().get_mut(&key) {
             entry.is_refreshing = false;
             entry.fault = result.as_ref().err().map(ToString::to_string);

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use crate::{Access, Backend, Body, Call, Console, Reply, Request, Response};
+use crate::{Access, AdminCall, AdminReply, Backend, Console, Request, Response, ResponseBody};
 
 const OWN: &str = "us-east";
 const REGIONS: [&str; 3] = [OWN, "ap-southeast", "eu-west"];
@@ -22,12 +22,12 @@ const SINCE: &str = "2026-01-02T03:04:05.000Z";
 pub(crate) struct Mock {
     /// By region and path.
     resources: Mutex<BTreeMap<(String, String), Value>>,
-    calls: Mutex<Vec<Call>>,
+    calls: Mutex<Vec<AdminCall>>,
     console: Console,
 }
 
 impl Backend for Mock {
-    fn call(&self, call: Call) -> LocalBoxFuture<'static, Result<Reply, String>> {
+    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
         self.calls.lock().unwrap().push(call.clone());
         let key = (call.peer.unwrap_or(OWN.into()), call.target);
         let body = match self.resources.lock().unwrap().get(&key) {
@@ -36,7 +36,11 @@ impl Backend for Mock {
             None => json!({}),
         };
         let status = body["status"].as_u64().unwrap_or(200).try_into().unwrap();
-        Box::pin(future::ready(Ok(Reply { status, etag: None, body: body.to_string().into() })))
+        Box::pin(future::ready(Ok(AdminReply {
+            status,
+            etag: None,
+            body: body.to_string().into(),
+        })))
     }
 }
 
@@ -139,7 +143,7 @@ pub(crate) fn run(test: impl Future<Output = ()>) {
 }
 
 fn text(response: Response) -> String {
-    let Body::Full(bytes) = response.body else { panic!("the body is a stream") };
+    let ResponseBody::Full(bytes) = response.body else { panic!("the body is a stream") };
     String::from_utf8(bytes).unwrap()
 }
 

@@ -5,13 +5,13 @@ use std::time::Duration;
 use askama::Template;
 
 use crate::error::Error;
-pub(crate) use crate::layout::Section;
+pub(crate) use crate::layout::NavSection;
 
-pub(crate) type Outcome = Result<View, Error>;
+pub(crate) type PageResult = Result<Rendered, Error>;
 
 /// A handler's answer.
 #[derive(Debug)]
-pub(crate) enum View {
+pub(crate) enum Rendered {
     Page(Page),
     /// A part of a page, for htmx.
     Fragment(String),
@@ -27,7 +27,7 @@ pub(crate) enum View {
 /// The content of a whole page.
 #[derive(Debug, Default)]
 pub(crate) struct Page {
-    pub(crate) section: Option<Section>,
+    pub(crate) section: Option<NavSection>,
     pub(crate) title: String,
     pub(crate) html: String,
     /// The shortest time between two updates, if the page is live.
@@ -45,29 +45,29 @@ pub(crate) struct Failure {
     pub(crate) caution: Option<&'static str>,
 }
 
-impl View {
+impl Rendered {
     pub(crate) fn page(
-        section: Section,
+        section: NavSection,
         title: impl Into<String>,
         content: &impl Template,
-    ) -> Outcome {
+    ) -> PageResult {
         let (title, html) = (title.into(), content.render()?);
         Ok(Self::Page(Page { section: Some(section), title, html, ..Page::default() }))
     }
 
-    pub(crate) fn fragment(content: &impl Template) -> Outcome {
+    pub(crate) fn fragment(content: &impl Template) -> PageResult {
         Ok(Self::Fragment(content.render()?))
     }
 
     /// Redirects to `target`, which is relative to `/console/`.
-    pub(crate) fn done(target: impl Into<String>, notice: impl Into<String>) -> Outcome {
+    pub(crate) fn done(target: impl Into<String>, notice: impl Into<String>) -> PageResult {
         Ok(Self::Done { target: target.into(), notice: notice.into() })
     }
 
     /// A page that shows only `error`, in the section of `path`.
     pub(crate) fn error(path: &str, error: &Error) -> Self {
-        let section = Section::of(path);
-        let title = section.map_or("Console", Section::name).to_owned();
+        let section = NavSection::of(path);
+        let title = section.map_or("Console", NavSection::name).to_owned();
         Self::Page(Page { section, title, ..Page::default() }).failed(error)
     }
 
@@ -85,7 +85,7 @@ impl View {
     }
 
     /// Shows `form` again below an action's `error`, or the error alone if the form cannot be built.
-    pub(crate) fn refused(form: Outcome, error: Error) -> Outcome {
+    pub(crate) fn refused(form: PageResult, error: Error) -> PageResult {
         match form {
             Ok(view) => Ok(view.failed(&error)),
             Err(_) => Err(error),

@@ -1,7 +1,7 @@
 //! Defines the command line.
 
-mod asking;
 mod backups;
+mod client_args;
 mod forks;
 mod items;
 mod operators;
@@ -17,16 +17,16 @@ use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use tombolo_causality::RegionId;
 
-pub(crate) use self::asking::{Asking, DEFAULT_URL, Format};
 pub(crate) use self::backups::{Backup, Restore};
+pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, Format};
 pub(crate) use self::forks::RecoverFork;
 pub(crate) use self::items::{Delete, Export, FileFormat, Get, Patch, Put, Scan};
 pub(crate) use self::operators::{
-    Alter, ConflictAction, Conflicts, Define, LinkAction, Links, MemberAction, Members, Regions,
-    TableAction, Tables, Watch,
+    Alter, ConflictsArgs, ConflictsSubcommand, Define, LinksArgs, LinksSubcommand, MembersArgs,
+    MembersSubcommand, RegionsArgs, TablesArgs, TablesSubcommand, Watch,
 };
 pub(crate) use self::simulate::Simulate;
-pub(crate) use self::strategy::{Failover, Strategy};
+pub(crate) use self::strategy::{Failover, StrategyArgs};
 
 /// A geo-replicated store in which every region is a leader.
 ///
@@ -36,13 +36,13 @@ pub(crate) use self::strategy::{Failover, Strategy};
 #[command(version, propagate_version = true)]
 pub(crate) struct Cli {
     #[command(subcommand)]
-    pub(crate) command: Command,
+    pub(crate) command: CliCommand,
     #[command(flatten)]
-    pub(crate) asking: Asking,
+    pub(crate) asking: ClientArgs,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum CliCommand {
     /// Run one region.
     Serve(Serve),
     /// Run several regions on this machine, with the real distances between them.
@@ -60,19 +60,19 @@ pub(crate) enum Command {
     /// Write the items of a table to standard output, in a format that `put --from` loads.
     Export(Export),
     /// Define, show, alter and drop tables.
-    Tables(Tables),
+    Tables(TablesArgs),
     /// Move the home of a leader-follower table, or show its home, epoch and stranded writes.
     ///
     /// With --to alone this is a planned switchover: the present home hands over all its writes.
     Failover(Failover),
     /// Show, pause, resume and compare the links to the other regions.
-    Links(Links),
+    Links(LinksArgs),
     /// Show, add and remove the members of the cluster.
-    Members(Members),
+    Members(MembersArgs),
     /// Show the identity and replication progress of regions.
-    Regions(Regions),
+    Regions(RegionsArgs),
     /// Show and settle conflicts.
-    Conflicts(Conflicts),
+    Conflicts(ConflictsArgs),
     /// Compare the region's data with every other region, and repair differences.
     ///
     /// Exits with 4 if anything differed, and with 1 if a region could not be compared.
@@ -129,8 +129,8 @@ pub(crate) struct Demo {
     #[arg(long, default_value = "tombolo-data", value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
     /// The latency of the links between regions.
-    #[arg(long, value_enum, default_value_t = Distance::Real)]
-    pub(crate) wan: Distance,
+    #[arg(long, value_enum, default_value_t = DemoLatency::Real)]
+    pub(crate) wan: DemoLatency,
     /// Restart a region when its process exits.
     #[arg(long)]
     pub(crate) restart: bool,
@@ -141,7 +141,7 @@ pub(crate) struct Demo {
 
 /// The latency between the regions of a demo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Distance {
+pub(crate) enum DemoLatency {
     /// The measured latency between the places.
     Real,
     /// No added latency: loopback.
@@ -156,7 +156,7 @@ pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
 }
 
 /// Exits with a usage error, as the parser does. Checks that need all arguments use this.
-pub(crate) fn misused(reason: &anyhow::Error) -> ! {
+pub(crate) fn exit_with_usage_error(reason: &anyhow::Error) -> ! {
     Cli::command().error(ErrorKind::ValueValidation, format!("{reason:#}")).exit()
 }
 
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_to_ask_may_be_said_before_and_behind_the_command() {
+    fn client_options_may_precede_or_follow_the_command() {
         for arguments in [
             ["tombolo", "--url", "a:1", "-o", "json", "links", "pause", "b"],
             ["tombolo", "links", "pause", "b", "--url", "a:1", "-o", "json"],
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_is_told_where_to_by_itself_or_by_the_settings() {
+    fn a_restore_needs_a_target_or_a_settings_file() {
         assert_eq!(refused(&["restore", "--from", "b", "--to", "d"]), None);
         assert_eq!(refused(&["restore", "--from", "b", "--config", "r.toml"]), None);
         let missing = Some(ErrorKind::MissingRequiredArgument);
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_looks_at_most_ten_times_a_second() {
+    fn a_watch_polls_at_most_ten_times_a_second() {
         assert_eq!(refused(&["watch", "--interval-ms", "100"]), None);
         let too_often = refused(&["watch", "--interval-ms", "99"]);
         assert_eq!(too_often, Some(ErrorKind::ValueValidation));
@@ -245,11 +245,11 @@ mod tests {
 
     #[test]
     fn the_demo_has_the_defaults_of_the_contract() {
-        let Command::Demo(demo) = Cli::parse_from(["tombolo", "demo"]).command else {
+        let CliCommand::Demo(demo) = Cli::parse_from(["tombolo", "demo"]).command else {
             panic!("another command");
         };
         let names: Vec<_> = demo.regions.iter().map(RegionId::as_str).collect();
         assert_eq!(names, ["us-east", "eu-west", "ap-southeast"]);
-        assert_eq!((demo.base_port, demo.wan, demo.restart), (7400, Distance::Real, false));
+        assert_eq!((demo.base_port, demo.wan, demo.restart), (7400, DemoLatency::Real, false));
     }
 }

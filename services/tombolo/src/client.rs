@@ -15,10 +15,10 @@ use ureq::Agent;
 use ureq::http::{HeaderValue, Request, Response};
 
 pub(crate) use self::address::Address;
-pub(crate) use self::problem::Problem;
+pub(crate) use self::problem::ProblemReply;
 pub(crate) use self::resource::Resource;
-pub(crate) use self::session::{Session, SessionSource};
-use crate::failure::Failure;
+pub(crate) use self::session::{CliSession, SessionSource};
+use crate::failure::CliError;
 
 /// The timeout for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,14 +31,14 @@ const SESSION: &str = "tombolo-session";
 
 /// A REST client that threads can share.
 #[derive(Debug)]
-pub(crate) struct Client {
+pub(crate) struct CliClient {
     agent: Agent,
-    session: Session,
+    session: CliSession,
 }
 
 /// One REST request.
 #[derive(Debug)]
-pub(crate) struct Call<'a> {
+pub(crate) struct RestCall<'a> {
     method: &'static str,
     address: &'a Address,
     resource: Resource,
@@ -47,7 +47,7 @@ pub(crate) struct Call<'a> {
     timeout: Option<Duration>,
 }
 
-impl<'a> Call<'a> {
+impl<'a> RestCall<'a> {
     pub(crate) fn new(method: &'static str, address: &'a Address, resource: Resource) -> Self {
         let timeout = Some(ANSWER_TIMEOUT);
         Self { method, address, resource, headers: Vec::new(), body: None, timeout }
@@ -75,31 +75,34 @@ impl<'a> Call<'a> {
 
     /// Removes the timeout, for requests that walk all of a region's data.
     #[must_use]
-    pub(crate) fn patiently(self) -> Self {
+    pub(crate) fn without_timeout(self) -> Self {
         Self { timeout: None, ..self }
     }
 }
 
 /// A successful response.
 #[derive(Debug)]
-pub(crate) struct Reply {
+pub(crate) struct RestReply {
     pub(crate) status: u16,
     /// The body: JSON, or empty.
     pub(crate) body: String,
     url: String,
 }
 
-impl Reply {
+impl RestReply {
     /// Parses the body.
-    pub(crate) fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Failure> {
+    pub(crate) fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<T, CliError> {
         let read = serde_json::from_str(&self.body);
-        read.map_err(|error| Failure::Answer { url: self.url.clone(), detail: error.to_string() })
+        read.map_err(|error| CliError::BadResponse {
+            url: self.url.clone(),
+            detail: error.to_string(),
+        })
     }
 }
 
-impl Client {
+impl CliClient {
     /// Creates a client that continues `session` and keeps at most `connections` idle connections per host.
-    pub(crate) fn new(session: Session, connections: usize) -> Self {
+    pub(crate) fn new(session: CliSession, connections: usize) -> Self {
         let config = Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
@@ -113,22 +116,22 @@ impl Client {
         Self { agent: config.into(), session }
     }
 
-    pub(crate) fn session(&self) -> &Session {
+    pub(crate) fn session(&self) -> &CliSession {
         &self.session
     }
 
     /// Sends a request. Any status but 2xx is a failure.
-    pub(crate) fn ask(&self, call: Call<'_>) -> Result<Reply, Failure> {
+    pub(crate) fn send(&self, call: RestCall<'_>) -> Result<RestReply, CliError> {
         let url = format!("{}{}", call.address, call.resource.target());
         let is_read = call.method == "GET";
         let mut request = Request::builder().method(call.method).uri(&url);
         let token = self.session.token().map(|token| (SESSION, token));
         for (name, value) in call.headers.into_iter().chain(token) {
             let value = HeaderValue::try_from(value);
-            let value = value.map_err(|_| Failure::Header { name })?;
+            let value = value.map_err(|_| CliError::Header { name })?;
             request = request.header(name, value);
         }
-        let malformed = |_| Failure::Answer {
+        let malformed = |_| CliError::BadResponse {
             url: url.clone(),
             detail: "the request cannot be written".to_owned(),
         };
@@ -136,7 +139,7 @@ impl Client {
             Some(body) => self.run(request.body(body).map_err(malformed)?, call.timeout),
             None => self.run(request.body(()).map_err(malformed)?, call.timeout),
         };
-        let response = answered.map_err(|error| Failure::of_transport(&url, is_read, error))?;
+        let response = answered.map_err(|error| CliError::from_transport(&url, is_read, error))?;
         self.receive((url, is_read), response)
     }
 
@@ -153,7 +156,7 @@ impl Client {
         &self,
         (url, is_read): (String, bool),
         mut response: Response<ureq::Body>,
-    ) -> Result<Reply, Failure> {
+    ) -> Result<RestReply, CliError> {
         let token = response.headers().get(SESSION).and_then(|token| token.to_str().ok());
         if let Some(token) = token {
             self.session.advance(token);
@@ -163,17 +166,17 @@ impl Client {
         let retry_after = retry_after.map(Duration::from_secs);
         let status = response.status().as_u16();
         let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
-        let body = body.map_err(|error| Failure::of_transport(&url, is_read, error))?;
+        let body = body.map_err(|error| CliError::from_transport(&url, is_read, error))?;
         if !(200..300).contains(&status) {
-            return Err(Failure::Refused(
-                Problem::read(status, body).with_retry_after(retry_after),
+            return Err(CliError::Refused(
+                ProblemReply::read(status, body).with_retry_after(retry_after),
             ));
         }
         let body = String::from_utf8(body);
-        let body = body.map_err(|_| Failure::Answer {
+        let body = body.map_err(|_| CliError::BadResponse {
             url: url.clone(),
             detail: "it is not UTF-8".to_owned(),
         })?;
-        Ok(Reply { status, body, url })
+        Ok(RestReply { status, body, url })
     }
 }

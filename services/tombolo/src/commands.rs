@@ -5,6 +5,7 @@ mod conflicts;
 mod export;
 mod failover;
 mod forks;
+mod item_row;
 mod items;
 mod links;
 mod load;
@@ -13,7 +14,6 @@ mod pages;
 mod regions;
 mod reports;
 mod scan;
-mod shown;
 mod tables;
 mod value;
 mod verify;
@@ -24,72 +24,74 @@ use std::process::ExitCode;
 
 use tombolo_storage::with_causes;
 
-use crate::cli::{Asking, Command, Format};
-use crate::client::{Client, Session};
-use crate::failure::Failure;
+use crate::cli::{CliCommand, ClientArgs, Format};
+use crate::client::{CliClient, CliSession};
+use crate::failure::CliError;
 use crate::output::Printer;
 
 /// The options, client and printer that every command uses.
 #[derive(Debug)]
-pub(crate) struct Desk<'a> {
-    pub(crate) asking: &'a Asking,
-    pub(crate) client: Client,
+pub(crate) struct CommandContext<'a> {
+    pub(crate) options: &'a ClientArgs,
+    pub(crate) client: CliClient,
     pub(crate) printer: Printer,
 }
 
 /// Runs `command`, reports any failure and returns the exit code.
-pub(crate) fn run(asking: &Asking, command: &Command) -> ExitCode {
-    match done(asking, command) {
+pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
+    match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) if failure.is_nobody_listening() => ExitCode::SUCCESS,
+        Err(failure) if failure.is_broken_pipe() => ExitCode::SUCCESS,
         Err(failure) => {
-            tell(asking.output, &failure);
+            report(options.output, &failure);
             ExitCode::from(&failure)
         }
     }
 }
 
-fn done(asking: &Asking, command: &Command) -> Result<(), Failure> {
-    let session = Session::of(asking.session.as_ref())?;
-    let client = Client::new(session, load::JOBS);
-    let mut desk = Desk { asking, client, printer: Printer::new(asking.output) };
+fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
+    let session = CliSession::load(options.session.as_ref())?;
+    let client = CliClient::new(session, load::JOBS);
+    let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     let done = match command {
-        Command::Get(arguments) => items::get(&mut desk, arguments),
-        Command::Put(arguments) => items::put(&mut desk, arguments),
-        Command::Patch(arguments) => items::patch(&mut desk, arguments),
-        Command::Delete(arguments) => items::delete(&mut desk, arguments),
-        Command::Scan(arguments) => scan::run(&mut desk, arguments),
-        Command::Export(arguments) => export::run(&mut desk, arguments),
-        Command::Tables(arguments) => tables::run(&mut desk, arguments),
-        Command::Failover(arguments) => failover::run(&mut desk, arguments),
-        Command::Links(arguments) => links::run(&mut desk, arguments),
-        Command::Members(arguments) => members::run(&mut desk, arguments),
-        Command::Regions(arguments) => regions::run(&mut desk, arguments),
-        Command::Conflicts(arguments) => conflicts::run(&mut desk, arguments),
-        Command::Verify => verify::run(&mut desk),
-        Command::Verifications => verify::history(&mut desk),
-        Command::Counts => reports::counts(&mut desk),
-        Command::Settings => reports::settings(&mut desk),
-        Command::Backup(arguments) => backups::back_up(&mut desk, arguments),
-        Command::Restore(arguments) => backups::restore(&mut desk, arguments),
-        Command::RecoverFork(arguments) => forks::recover(&mut desk, arguments),
-        Command::Watch(arguments) => watch::run(&mut desk, arguments),
-        Command::Serve(_)
-        | Command::Demo(_)
-        | Command::Simulate(_)
-        | Command::Completions { .. } => Ok(()),
+        CliCommand::Get(arguments) => items::get(&mut cx, arguments),
+        CliCommand::Put(arguments) => items::put(&mut cx, arguments),
+        CliCommand::Patch(arguments) => items::patch(&mut cx, arguments),
+        CliCommand::Delete(arguments) => items::delete(&mut cx, arguments),
+        CliCommand::Scan(arguments) => scan::run(&mut cx, arguments),
+        CliCommand::Export(arguments) => export::run(&mut cx, arguments),
+        CliCommand::Tables(arguments) => tables::run(&mut cx, arguments),
+        CliCommand::Failover(arguments) => failover::run(&mut cx, arguments),
+        CliCommand::Links(arguments) => links::run(&mut cx, arguments),
+        CliCommand::Members(arguments) => members::run(&mut cx, arguments),
+        CliCommand::Regions(arguments) => regions::run(&mut cx, arguments),
+        CliCommand::Conflicts(arguments) => conflicts::run(&mut cx, arguments),
+        CliCommand::Verify => verify::run(&mut cx),
+        CliCommand::Verifications => verify::history(&mut cx),
+        CliCommand::Counts => reports::counts(&mut cx),
+        CliCommand::Settings => reports::settings(&mut cx),
+        CliCommand::Backup(arguments) => backups::back_up(&mut cx, arguments),
+        CliCommand::Restore(arguments) => backups::restore(&mut cx, arguments),
+        CliCommand::RecoverFork(arguments) => forks::recover(&mut cx, arguments),
+        CliCommand::Watch(arguments) => watch::run(&mut cx, arguments),
+        CliCommand::Serve(_)
+        | CliCommand::Demo(_)
+        | CliCommand::Simulate(_)
+        | CliCommand::Completions { .. } => Ok(()),
     };
-    let flushed = desk.printer.flush().map_err(Failure::Output);
+    let flushed = cx.printer.flush().map_err(CliError::Output);
     // Save the session even if the command failed halfway.
-    let kept = desk.client.session().keep();
-    done.and(flushed).and(kept)
+    let saved = cx.client.session().save();
+    done.and(flushed).and(saved)
 }
 
 /// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.
-fn tell(format: Format, failure: &Failure) {
+fn report(format: Format, failure: &CliError) {
     let text = match failure {
-        Failure::Refused(problem) if format == Format::Json => problem.text.clone(),
-        Failure::Advised { failure, .. } if format == Format::Json => return tell(format, failure),
+        CliError::Refused(problem) if format == Format::Json => problem.text.clone(),
+        CliError::Advised { failure, .. } if format == Format::Json => {
+            return report(format, failure);
+        }
         _ => None,
     };
     let text = text.unwrap_or_else(|| format!("tombolo: {}", with_causes(failure)));

@@ -12,10 +12,10 @@ use anyhow::{Context as _, bail};
 use tombolo_storage::disk::RealDisk;
 use tombolo_topology::places::PLACES;
 
-use self::plan::Plan;
-use self::regions::Regions;
-use crate::cli::{Demo, misused};
-use crate::logging::say;
+use self::plan::DemoPlan;
+use self::regions::DemoProcesses;
+use crate::cli::{Demo, exit_with_usage_error};
+use crate::logging::print_line;
 use crate::open_files;
 use crate::signals::Signals;
 
@@ -23,14 +23,14 @@ pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
     if arguments.list {
         return list();
     }
-    let plan = Plan::new(arguments).unwrap_or_else(|error| misused(&error));
+    let plan = DemoPlan::new(arguments).unwrap_or_else(|error| exit_with_usage_error(&error));
     // The relay needs two sockets per connection. Each region raises its own limit.
     open_files::raise_limit();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(demo(&plan))
 }
 
-async fn demo(plan: &Plan) -> anyhow::Result<()> {
+async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot catch signals")?;
     // Lock the folder first: a demo that already runs there needs its settings files for restarts.
     let _folder = RealDisk::open(plan.data_dir())?;
@@ -45,7 +45,7 @@ async fn demo(plan: &Plan) -> anyhow::Result<()> {
         fs::write(&file, settings.to_toml())
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
-    let mut regions = Regions::start(plan)?;
+    let mut regions = DemoProcesses::start(plan)?;
     let ended = tokio::select! {
         () = signals.next() => Ok(()),
         ended = regions.watch() => ended,
@@ -56,7 +56,7 @@ async fn demo(plan: &Plan) -> anyhow::Result<()> {
 
 fn list() -> anyhow::Result<()> {
     for place in &PLACES {
-        say(&format!("{:20} {:16} {}", place.name, place.aws, place.city))?;
+        print_line(&format!("{:20} {:16} {}", place.name, place.aws, place.city))?;
     }
     Ok(())
 }

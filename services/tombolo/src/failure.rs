@@ -4,16 +4,16 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use tombolo_actors::{NotRecovered, NotRestored};
+use tombolo_actors::{ForkRecoveryError, RegionRestoreError};
 use tombolo_storage::backup::RestoreError;
 use tombolo_topology::settings::SettingsError;
 
-use crate::client::Problem;
-use crate::files::{FileError, Position};
+use crate::client::ProblemReply;
+use crate::files::{FileError, TextPosition};
 
 /// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
+pub(crate) enum CliError {
     /// The arguments conflict, or one is invalid.
     #[error("{detail}")]
     Usage {
@@ -28,7 +28,7 @@ pub(crate) enum Failure {
     },
     /// The region refused the request.
     #[error("{0}")]
-    Refused(Problem),
+    Refused(ProblemReply),
     /// A failure, and what to do about it.
     #[error("{failure}\n{advice}")]
     Advised {
@@ -57,7 +57,7 @@ pub(crate) enum Failure {
     },
     /// The response violates the REST contract.
     #[error("the answer of {url} is not understood: {detail}")]
-    Answer {
+    BadResponse {
         /// The request's URL.
         url: String,
         /// The explanation.
@@ -81,7 +81,7 @@ pub(crate) enum Failure {
     },
     /// Not all entries of a file were written.
     #[error("{failed} of {seen} entries were not written")]
-    Partly {
+    PartialLoad {
         /// The number of entries not written.
         failed: u64,
         /// The number of entries read.
@@ -96,7 +96,7 @@ pub(crate) enum Failure {
     )]
     Stopped {
         /// The first entry that was not written for this reason.
-        at: Position,
+        at: TextPosition,
         /// The largest exit code of the failures.
         code: u8,
     },
@@ -110,7 +110,7 @@ pub(crate) enum Failure {
     },
     /// At least one region failed, and the failure is already reported.
     #[error("not every region answered")]
-    Some {
+    Reported {
         /// Its exit code.
         code: u8,
     },
@@ -125,21 +125,21 @@ pub(crate) enum Failure {
     Settings(#[source] SettingsError),
     /// A data directory was not restored.
     #[error("{0}")]
-    Restore(#[from] NotRestored),
+    Restore(#[from] RegionRestoreError),
     /// The runtime for contacting peers cannot start.
     #[error("peers cannot be asked: {0}")]
     Runtime(#[source] io::Error),
     /// Fork recovery failed.
     #[error("{0}")]
-    Recover(#[from] NotRecovered),
+    Recover(#[from] ForkRecoveryError),
     /// The answer cannot be written to standard output.
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
 }
 
-impl Failure {
+impl CliError {
     /// Classifies a transport error by whether the request may have been sent.
-    pub(crate) fn of_transport(url: &str, is_read: bool, error: ureq::Error) -> Self {
+    pub(crate) fn from_transport(url: &str, is_read: bool, error: ureq::Error) -> Self {
         use ureq::{Error, Timeout};
         let unconnected = match &error {
             Error::HostNotFound | Error::ConnectionFailed => true,
@@ -167,27 +167,31 @@ impl Failure {
     pub(crate) fn code(&self) -> u8 {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
-            Self::Refused(Problem { status: 404, .. }) => 3,
-            Self::Refused(Problem { status: 400..=499, .. }) | Self::Different => 4,
+            Self::Refused(ProblemReply { status: 404, .. }) => 3,
+            Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } => 5,
-            Self::Restore(NotRestored::Restore(error)) => match error {
+            Self::Restore(RegionRestoreError::Restore(error)) => match error {
                 RestoreError::NoBackup { .. } => 3,
                 RestoreError::NotEmpty { .. } | RestoreError::Foreign { .. } => 4,
                 _ => 1,
             },
             Self::Recover(error) => match error {
-                NotRecovered::Unanswered { .. } => 5,
-                NotRecovered::Io { .. } | NotRecovered::Start(_) | NotRecovered::Storage(_) => 1,
+                ForkRecoveryError::Unanswered { .. } => 5,
+                ForkRecoveryError::Io { .. }
+                | ForkRecoveryError::Start(_)
+                | ForkRecoveryError::Storage(_) => 1,
                 _ => 4,
             },
-            Self::Partly { code, .. } | Self::Stopped { code, .. } | Self::Some { code } => *code,
+            Self::PartialLoad { code, .. }
+            | Self::Stopped { code, .. }
+            | Self::Reported { code } => *code,
             _ => 1,
         }
     }
 
     /// Returns true if the reader of the output has closed the pipe.
-    pub(crate) fn is_nobody_listening(&self) -> bool {
+    pub(crate) fn is_broken_pipe(&self) -> bool {
         matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }
 }
@@ -197,8 +201,8 @@ fn is_unresolved(error: &io::Error) -> bool {
     error.to_string().starts_with("failed to lookup address information")
 }
 
-impl From<&Failure> for ExitCode {
-    fn from(failure: &Failure) -> Self {
+impl From<&CliError> for ExitCode {
+    fn from(failure: &CliError) -> Self {
         failure.code().into()
     }
 }
@@ -210,7 +214,7 @@ mod tests {
     use super::*;
 
     fn refused(status: u16) -> u8 {
-        Failure::Refused(Problem::read(status, Vec::new())).code()
+        CliError::Refused(ProblemReply::read(status, Vec::new())).code()
     }
 
     #[test]
@@ -225,8 +229,8 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_not_connected_is_unreachable() {
-        let code = |error| Failure::of_transport("http://a:1/", false, error).code();
+    fn only_a_failed_connection_counts_as_unreachable() {
+        let code = |error| CliError::from_transport("http://a:1/", false, error).code();
         let io = |kind: io::ErrorKind| ureq::Error::Io(kind.into());
         assert_eq!(code(io(io::ErrorKind::ConnectionRefused)), 5);
         assert_eq!(code(ureq::Error::HostNotFound), 5);

@@ -1,6 +1,6 @@
 //! Reads and writes files of items: JSON in any layout, tables, and saved answers of a region.
 //!
-//! A [`Source`] can be read several times, so a load checks the whole file before it writes. Memory is
+//! A [`ItemFile`] can be read several times, so a load checks the whole file before it writes. Memory is
 //! bounded by the longest entry, not by the length of the file.
 
 mod cell;
@@ -19,10 +19,10 @@ mod table;
 mod text;
 
 pub(crate) use self::columns::Columns;
-pub(crate) use self::fault::{Fault, FileError};
-pub(crate) use self::item::{Content, Item};
-pub(crate) use self::position::Position;
+pub(crate) use self::fault::{FileError, FileFault};
+pub(crate) use self::item::{FileItem, ItemContent};
+pub(crate) use self::position::TextPosition;
 pub(crate) use self::seen_keys::SeenKeys;
-pub(crate) use self::source::{ReadOptions, Source};
+pub(crate) use self::source::{ItemFile, ReadOptions};
 pub(crate) use self::table::Cells;
 pub(crate) use self::text::{Detection, Text};

@@ -21,13 +21,13 @@ pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
 }
 
 /// Prints an error with its causes.
-pub(crate) fn complain(error: &anyhow::Error) {
+pub(crate) fn print_error(error: &anyhow::Error) {
     // A failed write to standard error cannot be reported.
     writeln!(io::stderr(), "tombolo: {}", with_causes(&**error)).ok();
 }
 
 /// Prints and flushes a line on standard output.
-pub(crate) fn say(line: &str) -> io::Result<()> {
+pub(crate) fn print_line(line: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "{line}")?;
     out.flush()

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, CliCommand};
 
 /// Serving threads allocate values and writing threads free them. This allocator handles that well.
 #[global_allocator]
@@ -27,16 +27,16 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let Cli { command, asking } = Cli::parse();
     let done = match command {
-        Command::Serve(arguments) => serve::run(&arguments),
-        Command::Demo(arguments) => demo::run(&arguments),
-        Command::Simulate(arguments) => return simulate::run(&arguments),
-        Command::Completions { shell } => cli::completions(shell),
-        asks => return commands::run(&asking, &asks),
+        CliCommand::Serve(arguments) => serve::run(&arguments),
+        CliCommand::Demo(arguments) => demo::run(&arguments),
+        CliCommand::Simulate(arguments) => return simulate::run(&arguments),
+        CliCommand::Completions { shell } => cli::completions(shell),
+        other => return commands::run(&asking, &other),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            logging::complain(&error);
+            logging::print_error(&error);
             ExitCode::FAILURE
         }
     }

@@ -23,8 +23,8 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
     logging::start(&settings.log)?;
     open_files::raise_limit();
     // The HTTP listeners leave only this share of descriptors for unauthenticated connections.
-    let strangers = &mut settings.replication.unauthenticated_connections_max;
-    *strangers = open_files::share(UNAUTHENTICATED_DIVISOR).min(*strangers);
+    let unauthenticated = &mut settings.replication.unauthenticated_connections_max;
+    *unauthenticated = open_files::share(UNAUTHENTICATED_DIVISOR).min(*unauthenticated);
     if arguments.end_with_parent {
         let parent = getppid();
         set_parent_process_death_signal(Some(Signal::TERM)).context("cannot follow the parent")?;
@@ -38,7 +38,7 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
 /// Adds the data directory and any standard advice to a startup error.
 ///
 /// The advice never suggests removing the directory: other regions may lack some of its data.
-fn explained(error: StartError, directory: &Path) -> anyhow::Error {
+fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     let advice = match &error {
         // These errors explain themselves.
         StartError::Storage(StorageError::Foreign { .. } | StorageError::HalfRestored) => None,
@@ -77,7 +77,7 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
     };
     let (api, admin) = (listeners.api.local_addr()?, listeners.admin.local_addr()?);
     let directory = settings.region.data_dir.clone();
-    let waiting = tombolo_api::open(&settings, listeners)?;
+    let gate = tombolo_api::open(&settings, listeners)?;
     let started = tokio::select! {
         started = Region::start(settings) => Some(started),
         () = signals.next() => None,
@@ -86,15 +86,15 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         Some(Ok(region)) => region,
         ended => {
             // Stop the listeners first, so that the error is the last line printed.
-            waiting.stop().await;
+            gate.stop().await;
             return match ended {
-                Some(Err(error)) => Err(explained(error, &directory)),
+                Some(Err(error)) => Err(with_advice(error, &directory)),
                 _ => Ok(()),
             };
         }
     };
-    let server = waiting.serve(region.clone())?;
-    logging::say(&format!(
+    let server = gate.serve(region.clone())?;
+    logging::print_line(&format!(
         "{} {READY} api=http://{api} admin=http://{admin} replication={} pid={}",
         region.name(),
         region.replication_address(),
@@ -104,7 +104,7 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         () = signals.next() => false,
         () = region.failed() => true,
     };
-    region.give_up_waiting();
+    region.stop_waiting_for_space();
     server.stop().await?;
     region.stop().await;
     if failed {
@@ -120,10 +120,10 @@ async fn witness(
     mut signals: Signals,
 ) -> anyhow::Result<()> {
     let (name, directory) = (settings.region.name, settings.region.data_dir.clone());
-    let witness = Witness::start(settings).await.map_err(|error| explained(error, &directory))?;
+    let witness = Witness::start(settings).await.map_err(|error| with_advice(error, &directory))?;
     let admin = listener.local_addr()?;
     let server = tombolo_api::serve_witness(witness.clone(), listener)?;
-    logging::say(&format!(
+    logging::print_line(&format!(
         "{name} {READY} witness admin=http://{admin} replication={} pid={}",
         witness.replication_address(),
         std::process::id(),

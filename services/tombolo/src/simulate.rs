@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use tombolo_simulation::{
-    Caught, Failed, FaultKind, Mutant, PathKind, Plan, Tally, campaign, hunt_mutant, known_seeds,
-    run as run_world, shrink,
+    CampaignSummary, FailedWorld, FaultKind, HuntResult, Mutant, PathKind, WorldPlan, campaign,
+    hunt_mutant, known_seeds, run as run_world, shrink,
 };
 
 use crate::cli::Simulate;
@@ -22,7 +22,7 @@ use crate::logging;
 use crate::output::{Grid, progress};
 
 /// The number of failing worlds that are reported in full.
-const TOLD: usize = 3;
+const FAILURES_REPORTED_MAX: usize = 3;
 
 /// The number of lines printed from the end of a failing world's history.
 const HISTORY_LINES: usize = 60;
@@ -34,7 +34,7 @@ const COMPLETE_FROM: u64 = 1_000;
 const STRATEGIES_COMPLETE_FROM: u64 = 100;
 
 /// A planted bug must be found within this many worlds.
-const HUNTED: u64 = 500;
+const MUTANT_WORLDS_MAX: u64 = 500;
 
 pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     // Silence panics. A world reports them as violations, and catches those of a database that opens on a
@@ -44,7 +44,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         Ok(without) => without,
         Err(unknown) => {
             let names: Vec<_> = FaultKind::ALL.iter().map(|fault| fault.name()).collect();
-            logging::complain(&anyhow::anyhow!(
+            logging::print_error(&anyhow::anyhow!(
                 "nothing is called {unknown:?}; what can go wrong: {}",
                 names.join(", ")
             ));
@@ -53,18 +53,18 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     };
     let plan = |seed| {
         let mut plan = if arguments.swarm {
-            Plan::swarm(seed)
+            WorldPlan::swarm(seed)
         } else if arguments.strategies {
-            Plan::strategies(seed)
+            WorldPlan::strategies(seed)
         } else {
-            Plan::single(seed, arguments.minutes)
+            WorldPlan::single(seed, arguments.minutes)
         };
         plan.run_ms = arguments.run_ms.unwrap_or(plan.run_ms);
         without.iter().fold(plan, |plan, fault| plan.without(*fault))
     };
-    let count = arguments.seeds.unwrap_or(if arguments.mutants { HUNTED } else { 0 });
+    let count = arguments.seeds.unwrap_or(if arguments.mutants { MUTANT_WORLDS_MAX } else { 0 });
     let Some(end) = arguments.seed.checked_add(count) else {
-        logging::complain(&anyhow::anyhow!(
+        logging::print_error(&anyhow::anyhow!(
             "there are no {count} seeds from {} on: they end before {}",
             arguments.seed,
             u64::MAX
@@ -72,20 +72,20 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         return ExitCode::from(2);
     };
     let seeds = arguments.seed..end;
-    let told = if arguments.mutants {
+    let report = if arguments.mutants {
         mutants(arguments, &seeds)
     } else if arguments.seeds.is_some() {
         many(arguments, seeds, &plan)
     } else {
         one(arguments, &plan(arguments.seed))
     };
-    match told {
+    match report {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         // The reader closed the pipe before it got the verdict.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
         Err(error) => {
-            logging::complain(
+            logging::print_error(
                 &anyhow::Error::new(error).context("cannot write to standard output"),
             );
             ExitCode::FAILURE
@@ -98,10 +98,10 @@ fn faults(names: &[String]) -> Result<Vec<FaultKind>, &str> {
     names.iter().map(|name| find(name).ok_or(name.as_str())).collect()
 }
 
-fn one(arguments: &Simulate, plan: &Plan) -> io::Result<bool> {
+fn one(arguments: &Simulate, plan: &WorldPlan) -> io::Result<bool> {
     let mut out = io::stdout().lock();
     let mut plan = plan.clone();
-    plan.tells = arguments.tell;
+    plan.logs_events = arguments.tell;
     let outcome = run_world(&plan);
     for line in &outcome.history {
         writeln!(out, "{line}")?;
@@ -110,7 +110,7 @@ fn one(arguments: &Simulate, plan: &Plan) -> io::Result<bool> {
         out,
         "{} regions, {} simulated, {} requests answered, {} changes, {} events",
         plan.regions,
-        span(Duration::from_millis(outcome.simulated_ms)),
+        format_duration(Duration::from_millis(outcome.simulated_ms)),
         outcome.answered,
         outcome.changes,
         outcome.events
@@ -126,20 +126,20 @@ fn one(arguments: &Simulate, plan: &Plan) -> io::Result<bool> {
 fn many(
     arguments: &Simulate,
     seeds: Range<u64>,
-    plan: &(dyn Fn(u64) -> Plan + Sync),
+    plan: &(dyn Fn(u64) -> WorldPlan + Sync),
 ) -> io::Result<bool> {
     let count = seeds.end - seeds.start;
-    let bar = counting(count, "worlds, {eta} left, {msg}");
+    let bar = count_bar(count, "worlds, {eta} left, {msg}");
     let began = Instant::now();
     let stop = AtomicBool::new(false);
-    let mut tally = Tally::default();
+    let mut tally = CampaignSummary::default();
     let jobs = arguments.jobs.map_or_else(cores, usize::from);
     if arguments.swarm {
         bar.set_message("first those that once broke something");
         tally.merge(campaign(known_seeds().into_iter(), jobs, plan, &stop, &|_| {}));
     }
     let last = Mutex::new((Instant::now(), 0));
-    let told = |tally: &Tally| {
+    let report = |tally: &CampaignSummary| {
         let Ok(mut last) = last.lock() else { return };
         // Report failures at once, so that the user can follow a long run and stop it.
         for failed in &tally.failed[last.1..] {
@@ -154,22 +154,22 @@ fn many(
             bar.set_message(format!("{} broken", tally.failed.len()));
         }
     };
-    tally.merge(campaign(seeds, jobs, plan, &stop, &told));
+    tally.merge(campaign(seeds, jobs, plan, &stop, &report));
     bar.finish_and_clear();
-    tell(&tally, began.elapsed())?;
+    print_summary(&tally, began.elapsed())?;
     let missing = missing(arguments, &tally, count);
     let complete = missing.is_empty();
     if !complete {
         writeln!(io::stdout().lock(), "never in {count} worlds: {}", missing.join(", "))?;
     }
-    for failed in tally.failed.iter().take(TOLD) {
+    for failed in tally.failed.iter().take(FAILURES_REPORTED_MAX) {
         explain(arguments, &plan(failed.seed), failed)?;
     }
     Ok(tally.failed.is_empty() && complete)
 }
 
 /// Creates a progress bar up to `count` on standard error, if that is a terminal.
-fn counting(count: u64, what: &str) -> ProgressBar {
+fn count_bar(count: u64, what: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {what}"));
     progress(Some(count)).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }
@@ -179,11 +179,11 @@ fn cores() -> usize {
 }
 
 /// The faults and paths that `count` worlds should have met, and did not.
-fn missing(arguments: &Simulate, tally: &Tally, count: u64) -> Vec<&'static str> {
+fn missing(arguments: &Simulate, tally: &CampaignSummary, count: u64) -> Vec<&'static str> {
     let faults = tally.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f.name());
     let paths = tally.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
     let paths =
-        paths.filter(|path| path.is_of_strategies() == arguments.strategies).map(PathKind::name);
+        paths.filter(|path| path.is_strategies_only() == arguments.strategies).map(PathKind::name);
     match count {
         COMPLETE_FROM.. if arguments.swarm => faults.chain(paths).collect(),
         STRATEGIES_COMPLETE_FROM.. if arguments.strategies => paths.collect(),
@@ -191,7 +191,7 @@ fn missing(arguments: &Simulate, tally: &Tally, count: u64) -> Vec<&'static str>
     }
 }
 
-fn tell(tally: &Tally, took: Duration) -> io::Result<()> {
+fn print_summary(tally: &CampaignSummary, took: Duration) -> io::Result<()> {
     let mut out = io::stdout().lock();
     let mut grid = Grid::new(["WHAT WENT WRONG", "TIMES"]);
     tally.coverage.faults().for_each(|(fault, n)| grid.row([fault.name().into(), n.to_string()]));
@@ -206,7 +206,7 @@ fn tell(tally: &Tally, took: Duration) -> io::Result<()> {
         "\n{} worlds, {} broken; {hours:.1} simulated hours in {}, {:.0} a minute; {} changes, {} events",
         tally.worlds,
         tally.failed.len(),
-        span(took),
+        format_duration(took),
         hours / (took.as_secs_f64() / 60.0),
         tally.changes,
         tally.events
@@ -214,7 +214,7 @@ fn tell(tally: &Tally, took: Duration) -> io::Result<()> {
 }
 
 /// Shrinks a failing world, and prints its history and the command that reproduces it.
-fn explain(arguments: &Simulate, plan: &Plan, failed: &Failed) -> io::Result<()> {
+fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::Result<()> {
     let bar = progress(None);
     bar.set_message(format!("looks for the smallest world in which seed {} breaks", failed.seed));
     bar.enable_steady_tick(Duration::from_millis(100));
@@ -251,7 +251,7 @@ fn explain(arguments: &Simulate, plan: &Plan, failed: &Failed) -> io::Result<()>
 fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
     let mut grid = Grid::new(["PLANTED", "WORLDS", "FOUND BY", "HOW"]);
     let mut all = true;
-    for (mutant, caught) in &hunted(arguments, seeds) {
+    for (mutant, caught) in &find_mutants(arguments, seeds) {
         let (by, how) = if let Some(failed) = &caught.by {
             (format!("{:?}", failed.violation.invariant), brief(&failed.violation.detail))
         } else {
@@ -267,8 +267,8 @@ fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
 }
 
 /// Searches for all planted bugs in parallel.
-fn hunted(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, Caught)> {
-    let bar = counting(Mutant::ALL.len() as u64, "planted bugs found");
+fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntResult)> {
+    let bar = count_bar(Mutant::ALL.len() as u64, "planted bugs found");
     let next = AtomicUsize::new(0);
     let caught = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
@@ -296,7 +296,7 @@ fn brief(text: &str) -> String {
     text.chars().take(CHARS).chain(['…']).collect()
 }
 
-fn span(time: Duration) -> String {
+fn format_duration(time: Duration) -> String {
     let s = time.as_secs();
     match s {
         0..60 => format!("{s}.{:03} s", time.subsec_millis()),

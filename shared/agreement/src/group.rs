@@ -10,16 +10,16 @@ use std::sync::Arc;
 use raft::eraftpb::{self as pb, ConfChange, ConfChangeType, HardState, MessageType};
 use raft::{Config, INVALID_ID, RawNode, SnapshotStatus, StateRole};
 
-use self::store::Store;
+use self::store::RaftStore;
 use crate::limits::{CHANGE_BYTES_MAX, UNCOMMITTED_MAX};
 use crate::packet::{Message, MessageKind};
-use crate::state::{Command, Entry, Log, Role, Snapshot, VoterId};
-use crate::{Fault, Options};
+use crate::state::{RaftCommand, RaftEntry, RaftLog, RaftSnapshot, Role, VoterId};
+use crate::{AgreementError, Options};
 
 /// One node's Raft instance in one group.
-pub(crate) struct Group {
+pub(crate) struct RaftGroup {
     id: VoterId,
-    node: RawNode<Store>,
+    node: RawNode<RaftStore>,
 }
 
 /// The effects accumulated since the last poll.
@@ -32,15 +32,15 @@ pub(crate) struct Effects {
     pub(crate) reads: Vec<(Vec<u8>, u64)>,
 }
 
-impl core::fmt::Debug for Group {
+impl core::fmt::Debug for RaftGroup {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Group").field("snapshot", self.snapshot()).finish_non_exhaustive()
     }
 }
 
-impl Group {
-    pub(crate) fn open(log: Log, term: u64, options: &Options) -> Result<Self, Fault> {
-        let Log { id, vote, snapshot, entries } = log;
+impl RaftGroup {
+    pub(crate) fn open(log: RaftLog, term: u64, options: &Options) -> Result<Self, AgreementError> {
+        let RaftLog { id, vote, snapshot, entries } = log;
         let config = Config {
             id: id.0.get(),
             election_tick: options.election_ticks,
@@ -53,7 +53,7 @@ impl Group {
             ..Config::default()
         };
         let vote = vote.map_or(INVALID_ID, |vote| vote.0.get());
-        let store = Store {
+        let store = RaftStore {
             initial: HardState { term, vote, commit: snapshot.index, ..HardState::default() },
             entries: mapping::raft_entries(snapshot.index, &entries)?,
             snapshot: Arc::new(snapshot),
@@ -69,17 +69,17 @@ impl Group {
         self.node.raft.bcast_append();
     }
 
-    pub(crate) fn log(&self) -> Result<Log, Fault> {
+    pub(crate) fn log(&self) -> Result<RaftLog, AgreementError> {
         let entries = self.node.store().entries.iter().map(mapping::entry);
-        Ok(Log {
+        Ok(RaftLog {
             id: self.id,
             vote: mapping::voter(self.node.raft.vote),
-            snapshot: Snapshot::clone(self.snapshot()),
+            snapshot: RaftSnapshot::clone(self.snapshot()),
             entries: entries.collect::<Result<_, _>>()?,
         })
     }
 
-    pub(crate) fn snapshot(&self) -> &Arc<Snapshot> {
+    pub(crate) fn snapshot(&self) -> &Arc<RaftSnapshot> {
         &self.node.store().snapshot
     }
 
@@ -91,13 +91,13 @@ impl Group {
         mapping::voter(self.node.raft.leader_id)
     }
 
-    pub(crate) fn leads(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.node.raft.state == StateRole::Leader
     }
 
     /// True if this node leads, has applied its whole log, and is not transferring leadership.
     pub(crate) fn is_idle_leader(&self) -> bool {
-        self.leads()
+        self.is_leader()
             && self.last_index() == self.snapshot().index
             && self.node.raft.lead_transferee.is_none()
     }
@@ -119,7 +119,7 @@ impl Group {
     }
 
     /// Requests pre-votes now if this voter knows no leader.
-    pub(crate) fn campaign(&mut self) -> Result<(), Fault> {
+    pub(crate) fn campaign(&mut self) -> Result<(), AgreementError> {
         let is_free = matches!(self.node.raft.state, StateRole::Follower | StateRole::PreCandidate);
         if is_free && self.leader().is_none() && self.snapshot().is_voter(self.id) {
             self.node.campaign()?;
@@ -136,11 +136,11 @@ impl Group {
     }
 
     /// Sends heartbeats now if this node leads.
-    pub(crate) fn ping(&mut self) {
+    pub(crate) fn send_heartbeats(&mut self) {
         self.node.ping();
     }
 
-    pub(crate) fn transfer(&mut self, to: VoterId) {
+    pub(crate) fn transfer_leadership(&mut self, to: VoterId) {
         self.node.transfer_leader(to.0.get());
     }
 
@@ -149,11 +149,11 @@ impl Group {
     }
 
     /// Appends a command if this node leads and has capacity. Proposers retry dropped commands.
-    pub(crate) fn append(&mut self, command: Command) -> Result<(), Fault> {
-        if !self.leads() || self.last_index() - self.snapshot().index >= UNCOMMITTED_MAX {
+    pub(crate) fn append(&mut self, command: RaftCommand) -> Result<(), AgreementError> {
+        if !self.is_leader() || self.last_index() - self.snapshot().index >= UNCOMMITTED_MAX {
             return Ok(());
         }
-        let entries = vec![mapping::raft_entry(0, &Entry { term: 0, command })?].into();
+        let entries = vec![mapping::raft_entry(0, &RaftEntry { term: 0, command })?].into();
         let (msg_type, from) = (MessageType::MsgPropose, self.id.0.get());
         self.step_raft(pb::Message { msg_type, from, entries, ..pb::Message::default() })
     }
@@ -167,31 +167,33 @@ impl Group {
                 MessageKind::Append(_) => {
                     message.index == applied.index && message.log_term != applied.term
                 }
-                MessageKind::Appended => {
-                    self.leads() && message.term == self.term() && message.index > self.last_index()
+                MessageKind::AppendResponse => {
+                    self.is_leader()
+                        && message.term == self.term()
+                        && message.index > self.last_index()
                 }
                 _ => false,
             }
     }
 
     /// True if the applied state of a peer in `term` proves that this log has lost entries.
-    pub(crate) fn contradicts(&self, theirs: &Snapshot, term: u64) -> bool {
+    pub(crate) fn contradicts(&self, theirs: &RaftSnapshot, term: u64) -> bool {
         let ours = self.snapshot();
         let differs = theirs.index == ours.index
             && (theirs.term != ours.term || theirs.frontier != ours.frontier);
-        let is_behind = self.leads() && term <= self.term() && theirs.index > self.last_index();
+        let is_behind = self.is_leader() && term <= self.term() && theirs.index > self.last_index();
         theirs.group == ours.group && (differs || is_behind)
     }
 
-    pub(crate) fn step(&mut self, from: VoterId, message: Message) -> Result<(), Fault> {
+    pub(crate) fn step(&mut self, from: VoterId, message: Message) -> Result<(), AgreementError> {
         // A forwarded read would lose its origin.
-        if message.kind == MessageKind::ReadIndex && !self.leads() {
+        if message.kind == MessageKind::ReadIndex && !self.is_leader() {
             return Ok(());
         }
         self.step_raft(mapping::raft_message(from, message)?)
     }
 
-    fn step_raft(&mut self, message: pb::Message) -> Result<(), Fault> {
+    fn step_raft(&mut self, message: pb::Message) -> Result<(), AgreementError> {
         match self.node.step(message) {
             // Both count as lost messages, which their senders retry.
             Err(raft::Error::ProposalDropped | raft::Error::StepPeerNotFound) => Ok(()),
@@ -200,7 +202,7 @@ impl Group {
     }
 
     /// Stores and applies everything that Raft has ready.
-    pub(crate) fn advance(&mut self, effects: &mut Effects) -> Result<(), Fault> {
+    pub(crate) fn advance(&mut self, effects: &mut Effects) -> Result<(), AgreementError> {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
             effects.must_sync |= ready.must_sync();
@@ -233,16 +235,16 @@ impl Group {
         Ok(())
     }
 
-    fn apply(&mut self, entry: &pb::Entry, effects: &mut Effects) -> Result<(), Fault> {
+    fn apply(&mut self, entry: &pb::Entry, effects: &mut Effects) -> Result<(), AgreementError> {
         let store = self.node.mut_store();
         store.entries.retain(|kept| kept.index > entry.index);
         let snapshot = Arc::make_mut(&mut store.snapshot);
         (snapshot.index, snapshot.term) = (entry.index, entry.term);
         match mapping::entry(entry)?.command {
-            Command::Nothing => {}
-            Command::Change(proposal) => snapshot.agree(proposal),
-            Command::Seat(id, seat) => {
-                if snapshot.reseat(id, seat) {
+            RaftCommand::Noop => {}
+            RaftCommand::Change(proposal) => snapshot.apply_proposal(proposal),
+            RaftCommand::Seat(id, seat) => {
+                if snapshot.apply_seat(id, seat) {
                     effects.must_sync = true;
                     self.reconfigure(id, seat.map(|seat| seat.role))?;
                 }
@@ -251,7 +253,7 @@ impl Group {
         Ok(())
     }
 
-    fn reconfigure(&mut self, id: VoterId, role: Option<Role>) -> Result<(), Fault> {
+    fn reconfigure(&mut self, id: VoterId, role: Option<Role>) -> Result<(), AgreementError> {
         let change_type = match role {
             Some(Role::Voter) => ConfChangeType::AddNode,
             Some(Role::Learner) => ConfChangeType::AddLearnerNode,
@@ -260,9 +262,9 @@ impl Group {
         let change = ConfChange { change_type, node_id: id.0.get(), ..ConfChange::default() };
         self.node.apply_conf_change(&change)?;
         // A new node gets its snapshot when it answers a heartbeat.
-        self.ping();
+        self.send_heartbeats();
         // The library would keep a leader that has lost its vote, and panic later.
-        if self.leads() && !self.snapshot().is_voter(self.id) {
+        if self.is_leader() && !self.snapshot().is_voter(self.id) {
             let term = self.term();
             self.node.raft.become_follower(term, INVALID_ID);
         }

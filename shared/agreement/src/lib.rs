@@ -19,14 +19,17 @@ mod status;
 mod vector;
 
 pub use limits::{CHANGE_BYTES_MAX, PACKET_BYTES_MAX, REGIONS_MAX};
-pub use node::{Facts, Node, Options, Step};
-pub use packet::{Message, MessageKind, Packet, Report, Sender};
-pub use state::{Command, Entry, GroupId, Log, Proposal, Role, Seat, Snapshot, Stored, VoterId};
-pub use status::{Confirmed, Leadership, Status};
+pub use node::{Node, NodeStep, Options, RegionFacts};
+pub use packet::{Message, MessageKind, NodeReport, Packet, PacketOrigin};
+pub use state::{
+    GroupId, Proposal, RaftCommand, RaftEntry, RaftLog, RaftSnapshot, Role, Seat, VoterId,
+    VoterRecord,
+};
+pub use status::{ConfirmedRead, Leadership, Status};
 
 /// A broken invariant. The region must stop.
 #[derive(Debug, thiserror::Error)]
-pub enum Fault {
+pub enum AgreementError {
     /// Raft rejected a configuration.
     #[error("the agreement cannot go on: {0}")]
     Raft(#[from] raft::Error),

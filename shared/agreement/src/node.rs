@@ -3,12 +3,12 @@
 //! The caller feeds it any number of inputs, then calls [`Node::poll`]. The node releases a packet or status
 //! only after the record behind it is durable.
 
-mod founding;
+mod bootstrap;
+mod inbound;
+mod outbound;
 mod peers;
 mod reads;
-mod receiving;
-mod seating;
-mod sending;
+mod reconfiguration;
 
 use core::num::NonZeroU64;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,12 +16,12 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-use self::peers::Peer;
-use self::reads::Reads;
-use crate::Fault;
-use crate::group::{Effects, Group};
-use crate::packet::{Packet, Report, Sender};
-use crate::state::{Proposal, Snapshot, Stored, VoterId};
+use self::peers::PeerNode;
+use self::reads::ReadTracker;
+use crate::AgreementError;
+use crate::group::{Effects, RaftGroup};
+use crate::packet::{NodeReport, Packet, PacketOrigin};
+use crate::state::{Proposal, RaftSnapshot, VoterId, VoterRecord};
 use crate::status::{Leadership, Status};
 
 /// Settings that are fixed for one process.
@@ -45,11 +45,11 @@ pub struct Options {
 
 /// The state of the region that hosts the node. A witness knows only its connections.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Facts {
+pub struct RegionFacts {
     /// The members in order, each with the change that added it.
     pub members: Vec<(RegionId, Option<Dot>)>,
     /// All changes that the region has applied.
-    pub shown: VersionVector,
+    pub applied: VersionVector,
     /// The applied catalog changes.
     pub catalog: VersionVector,
     /// A digest of the catalog.
@@ -62,9 +62,9 @@ pub struct Facts {
 
 /// The caller's next task.
 #[derive(Debug)]
-pub enum Step {
+pub enum NodeStep {
     /// Make this durable, call [`Node::synced`] before any other input, and poll again.
-    Persist(Box<Stored>),
+    Persist(Box<VoterRecord>),
     /// Send each packet on the connection with its region, and publish the status.
     Proceed(Vec<(RegionId, Packet)>, Box<Status>),
 }
@@ -73,24 +73,24 @@ pub enum Step {
 #[derive(Debug)]
 pub struct Node {
     options: Options,
-    facts: Facts,
-    own: Sender,
-    group: Option<Group>,
+    facts: RegionFacts,
+    own: PacketOrigin,
+    group: Option<RaftGroup>,
     /// The highest term outside the current group.
     term_floor: u64,
     ticks: usize,
-    peers: BTreeMap<RegionId, Peer>,
+    peers: BTreeMap<RegionId, PeerNode>,
     lost: BTreeSet<RegionId>,
     has_heard_all: bool,
     last_leader: Option<RegionId>,
     /// The tick since which the group has been beyond repair.
     defunct_since: Option<usize>,
-    reads: Reads,
+    reads: ReadTracker,
     effects: Effects,
     /// A proposal to forward to the leader.
     proposal: Option<Proposal>,
     relayed: Vec<(RegionId, Packet)>,
-    last_report: Option<Report>,
+    last_report: Option<NodeReport>,
     /// The regions that were sent `last_report` since the last heartbeat.
     informed: BTreeSet<RegionId>,
 }
@@ -101,27 +101,27 @@ impl Options {
     }
 }
 
-fn voter_of(nonce: u64) -> VoterId {
+fn voter_id(nonce: u64) -> VoterId {
     VoterId(NonZeroU64::new(nonce).unwrap_or(NonZeroU64::MIN))
 }
 
 impl Node {
     /// Starts from a valid record. If the record has no log, the node takes a new id.
-    pub fn new(options: Options, stored: Stored) -> Result<Self, Fault> {
-        let Stored { revision, term, log } = stored;
-        let own = Sender {
+    pub fn new(options: Options, stored: VoterRecord) -> Result<Self, AgreementError> {
+        let VoterRecord { revision, term, log } = stored;
+        let own = PacketOrigin {
             region: options.region,
-            id: log.as_ref().map_or(voter_of(options.nonce), |log| log.id),
+            id: log.as_ref().map_or(voter_id(options.nonce), |log| log.id),
             process: options.nonce,
             sequence: 0,
             first_revision: revision,
             revision,
         };
         Ok(Self {
-            group: log.map(|log| Group::open(log, term, &options)).transpose()?,
+            group: log.map(|log| RaftGroup::open(log, term, &options)).transpose()?,
             has_heard_all: options.is_confirmed,
             options,
-            facts: Facts::default(),
+            facts: RegionFacts::default(),
             own,
             term_floor: term,
             ticks: 0,
@@ -129,7 +129,7 @@ impl Node {
             lost: BTreeSet::new(),
             last_leader: None,
             defunct_since: None,
-            reads: Reads::default(),
+            reads: ReadTracker::default(),
             effects: Effects::default(),
             proposal: None,
             relayed: Vec::new(),
@@ -142,10 +142,10 @@ impl Node {
     fn retire(&mut self) {
         self.replace_group(None);
         self.own.process = self.own.process.wrapping_add(1);
-        self.own.id = voter_of(self.own.process);
+        self.own.id = voter_id(self.own.process);
     }
 
-    fn replace_group(&mut self, group: Option<Group>) {
+    fn replace_group(&mut self, group: Option<RaftGroup>) {
         self.term_floor = self.term();
         self.group = group;
         self.effects = Effects { must_sync: true, ..Effects::default() };
@@ -154,7 +154,7 @@ impl Node {
     }
 
     /// Records the region's current state.
-    pub fn observe(&mut self, facts: Facts) {
+    pub fn observe(&mut self, facts: RegionFacts) {
         self.facts = facts;
     }
 
@@ -163,7 +163,7 @@ impl Node {
         self.ticks += 1;
         if self.ticks.is_multiple_of(self.options.heartbeat_ticks()) {
             self.informed.clear();
-            self.reads.repeat();
+            self.reads.retry();
         }
         let timeout_ticks = self.timeout_ticks();
         if let Some(group) = &mut self.group {
@@ -181,48 +181,48 @@ impl Node {
 
     /// Returns this node's position among the members. Witnesses come last.
     fn rank(&self) -> usize {
-        let place = self.participants().position(|it| it == self.own.region).unwrap_or_default();
+        let position = self.participants().position(|it| it == self.own.region).unwrap_or_default();
         let voters = self.snapshot().map_or(0, |snapshot| snapshot.voters().count());
-        if self.is_witness() { voters + place } else { place }
+        if self.is_witness() { voters + position } else { position }
     }
 
     /// Proposes a change, which may be dropped. The status lists it once it is agreed.
-    pub fn propose(&mut self, proposal: Proposal) -> Result<(), Fault> {
-        if self.group.as_ref().is_some_and(Group::leads) {
+    pub fn propose(&mut self, proposal: Proposal) -> Result<(), AgreementError> {
+        if self.group.as_ref().is_some_and(RaftGroup::is_leader) {
             return self.append(proposal);
         }
         self.proposal = Some(proposal).filter(Proposal::is_valid);
         Ok(())
     }
 
-    /// Reports that the record of the last [`Step::Persist`] is durable.
+    /// Reports that the record of the last [`NodeStep::Persist`] is durable.
     pub fn synced(&mut self) {
         self.own.revision += 1;
         self.effects.must_sync = false;
     }
 
     /// Processes all inputs so far.
-    pub fn poll(&mut self) -> Result<Step, Fault> {
+    pub fn poll(&mut self) -> Result<NodeStep, AgreementError> {
         self.review_peers();
         self.advance()?;
-        self.found()?;
+        self.bootstrap()?;
         if let Some(group) = self.group.as_mut().filter(|it| it.snapshot().voters().count() == 1) {
             group.campaign()?;
         }
         self.advance()?;
-        self.reseat()?;
+        self.reconfigure()?;
         self.request_read();
         self.advance()?;
         if self.effects.must_sync {
-            let log = self.group.as_ref().map(Group::log).transpose()?;
-            let stored = Stored { revision: self.own.revision + 1, term: self.term(), log };
-            return Ok(Step::Persist(Box::new(stored)));
+            let log = self.group.as_ref().map(RaftGroup::log).transpose()?;
+            let stored = VoterRecord { revision: self.own.revision + 1, term: self.term(), log };
+            return Ok(NodeStep::Persist(Box::new(stored)));
         }
         self.last_leader = self.leadership().map(|it| it.leader).or(self.last_leader);
-        Ok(Step::Proceed(self.packets(), Box::new(self.status())))
+        Ok(NodeStep::Proceed(self.packets(), Box::new(self.status())))
     }
 
-    fn advance(&mut self) -> Result<(), Fault> {
+    fn advance(&mut self) -> Result<(), AgreementError> {
         if let Some(group) = &mut self.group {
             group.advance(&mut self.effects)?;
         }
@@ -231,17 +231,17 @@ impl Node {
     }
 
     fn status(&self) -> Status {
-        let is_silent = |region: &RegionId| !self.hears(*region) && !self.is_lost(*region);
+        let is_silent = |region: &RegionId| !self.is_reachable(*region) && !self.is_lost(*region);
         Status {
             term: self.highest_term(),
             snapshot: self.snapshot().cloned(),
             leadership: self.leadership(),
-            stream: self.leaders_stream().filter(|_| !self.awaits_members()),
+            stream: self.leader_stream().filter(|_| !self.awaits_members()),
             last_leader: self.last_leader,
             silent: self.participants().filter(is_silent).collect(),
             has_heard_all: self.has_heard_all,
             confirmed: self.reads.confirmed.clone(),
-            due: self.due().filter(|_| self.facts.is_ready).cloned(),
+            next_to_apply: self.next_to_apply().filter(|_| self.facts.is_ready).cloned(),
         }
     }
 
@@ -250,7 +250,7 @@ impl Node {
     }
 
     fn term(&self) -> u64 {
-        self.group.as_ref().map_or(self.term_floor, Group::term)
+        self.group.as_ref().map_or(self.term_floor, RaftGroup::term)
     }
 
     fn highest_term(&self) -> u64 {
@@ -258,11 +258,11 @@ impl Node {
         reports.map(|report| report.term).fold(self.term(), u64::max)
     }
 
-    fn snapshot(&self) -> Option<&Arc<Snapshot>> {
-        self.group.as_ref().map(Group::snapshot)
+    fn snapshot(&self) -> Option<&Arc<RaftSnapshot>> {
+        self.group.as_ref().map(RaftGroup::snapshot)
     }
 
-    fn leaders_stream(&self) -> Option<ReplicaId> {
+    fn leader_stream(&self) -> Option<ReplicaId> {
         let leader = self.group.as_ref()?.leader()?;
         if leader == self.own.id {
             return self.options.stream;
@@ -274,27 +274,27 @@ impl Node {
 
     fn leadership(&self) -> Option<Leadership> {
         let term = u32::try_from(self.term()).ok()?;
-        Some(Leadership { leader: self.leaders_stream()?.region, term })
+        Some(Leadership { leader: self.leader_stream()?.region, term })
     }
 
     /// True if this node is the sole voter and must hear from all members before its first change. It has no
     /// majority to expose a stale record or a promotion in its absence.
     fn awaits_members(&self) -> bool {
-        let is_alone = |it: &Arc<Snapshot>| it.voters().all(|(id, _)| id == self.own.id);
+        let is_alone = |it: &Arc<RaftSnapshot>| it.voters().all(|(id, _)| id == self.own.id);
         !self.has_heard_all && self.snapshot().is_some_and(is_alone)
     }
 
     /// Returns the next agreed change that the region can apply. A joining region needs a state transfer
     /// first.
-    fn due(&self) -> Option<&Proposal> {
-        let (snapshot, shown) = (self.snapshot()?, &self.facts.shown);
+    fn next_to_apply(&self) -> Option<&Proposal> {
+        let (snapshot, shown) = (self.snapshot()?, &self.facts.applied);
         let seat = snapshot.seats.get(&self.own.id)?;
         let next = snapshot.recent.iter().find(|proposal| !shown.contains(&proposal.dot))?;
         let has_joined = seat.since.is_none_or(|since| shown.contains(&since));
         (has_joined && shown.descends(&next.basis)).then_some(next)
     }
 
-    fn is_settled(&self) -> bool {
-        self.facts.is_ready && self.due().is_none()
+    fn is_up_to_date(&self) -> bool {
+        self.facts.is_ready && self.next_to_apply().is_none()
     }
 }

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
 use crate::limits::{PACKET_MESSAGES_MAX, REGIONS_MAX, is_in_range};
-use crate::state::{Entry, GroupId, Proposal, Snapshot, VoterId, are_valid};
+use crate::state::{GroupId, Proposal, RaftEntry, RaftSnapshot, VoterId, are_valid};
 
 /// A packet from one node to another. A third region may relay it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Packet {
     /// The origin.
-    pub from: Sender,
+    pub from: PacketOrigin,
     /// The destination.
     pub to: RegionId,
     /// The destination's process, if it started from a stale copy of its record.
@@ -22,7 +22,7 @@ pub struct Packet {
     /// The sender's group, to which the messages and the proposal belong.
     pub group: Option<GroupId>,
     /// The sender's state, sent when it changes and with every heartbeat.
-    pub report: Option<Report>,
+    pub report: Option<NodeReport>,
     /// Raft's messages.
     pub messages: Vec<Message>,
     /// A change for the leader to append.
@@ -31,7 +31,7 @@ pub struct Packet {
 
 /// The origin of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sender {
+pub struct PacketOrigin {
     /// The sender's region.
     pub region: RegionId,
     /// The sender's voter id.
@@ -48,11 +48,11 @@ pub struct Sender {
 
 /// The state that a node reports to its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Report {
+pub struct NodeReport {
     /// The highest term seen.
     pub term: u64,
     /// The applied state, without the recent changes.
-    pub snapshot: Option<Snapshot>,
+    pub snapshot: Option<RaftSnapshot>,
     /// The stream that issues dots while the node leads. `None` for a witness.
     pub stream: Option<ReplicaId>,
     /// The applied catalog changes.
@@ -61,7 +61,7 @@ pub struct Report {
     /// A digest of the catalog.
     pub digest: u64,
     /// True if the region accepts writes and has applied every agreed change that it can.
-    pub is_settled: bool,
+    pub is_up_to_date: bool,
     /// The regions to which the node can relay packets.
     pub connected: BTreeSet<RegionId>,
     /// The regions that an operator has declared lost at this node.
@@ -95,29 +95,29 @@ pub struct Message {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageKind {
     /// The entries after the message's index.
-    Append(Vec<Entry>),
+    Append(Vec<RaftEntry>),
     /// The response to an append.
-    Appended,
+    AppendResponse,
     /// Asks whether an election could be won.
     PreVote,
     /// The response to a pre-vote request.
-    PreVoted,
+    PreVoteResponse,
     /// Requests a vote.
     Vote,
     /// The response to a vote request.
-    Voted,
+    VoteResponse,
     /// The leader is alive.
     Heartbeat,
     /// The response to a heartbeat.
-    Heard,
+    HeartbeatResponse,
     /// Replaces a log that is too far behind.
-    Snapshot(Box<Snapshot>),
+    Snapshot(Box<RaftSnapshot>),
     /// Transfers leadership.
     TimeoutNow,
     /// Requests a confirmed commit index.
     ReadIndex,
     /// The response to a read index request.
-    ReadIndexed,
+    ReadIndexResponse,
 }
 
 /// The size of a read's context: three numbers.
@@ -128,12 +128,12 @@ impl Packet {
     pub fn is_valid(&self) -> bool {
         self.messages.len() <= PACKET_MESSAGES_MAX
             && self.messages.iter().all(|message| message.is_valid(self.group))
-            && self.report.as_ref().is_none_or(Report::is_valid)
+            && self.report.as_ref().is_none_or(NodeReport::is_valid)
             && self.proposal.as_ref().is_none_or(Proposal::is_valid)
     }
 }
 
-impl Report {
+impl NodeReport {
     fn is_valid(&self) -> bool {
         is_in_range(self.term, 0)
             && self.connected.len().max(self.lost.len()) <= REGIONS_MAX

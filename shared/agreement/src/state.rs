@@ -63,9 +63,9 @@ pub struct Proposal {
 
 /// The content of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Command {
+pub enum RaftCommand {
     /// A new leader's first entry.
-    Nothing,
+    Noop,
     /// A catalog change.
     Change(Proposal),
     /// Adds, changes or removes a seat.
@@ -74,16 +74,16 @@ pub enum Command {
 
 /// A log entry. Its position implies its index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct RaftEntry {
     /// The term in which it was appended.
     pub term: u64,
     /// The command to apply.
-    pub command: Command,
+    pub command: RaftCommand,
 }
 
 /// The result of all entries up to an index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Snapshot {
+pub struct RaftSnapshot {
     /// The group.
     pub group: GroupId,
     /// The index of the last entry.
@@ -103,26 +103,26 @@ pub struct Snapshot {
 
 /// A node's durable state within one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Log {
+pub struct RaftLog {
     /// The node's voter id.
     pub id: VoterId,
     /// The node's vote in the current term.
     pub vote: Option<VoterId>,
     /// The applied entries.
-    pub snapshot: Snapshot,
+    pub snapshot: RaftSnapshot,
     /// The entries after the snapshot.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<RaftEntry>,
 }
 
 /// Everything that a node keeps on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Stored {
+pub struct VoterRecord {
     /// Increases with every write, so that peers can detect a stale copy.
     pub revision: u64,
     /// The highest term seen, in any group.
     pub term: u64,
     /// `None` until the node joins a group, and after it retires its id.
-    pub log: Option<Log>,
+    pub log: Option<RaftLog>,
 }
 
 impl Proposal {
@@ -133,14 +133,14 @@ impl Proposal {
 }
 
 /// True if the terms ascend from `first` to at most `last`, and all proposals are valid.
-pub(crate) fn are_valid(entries: &[Entry], first: u64, last: u64) -> bool {
+pub(crate) fn are_valid(entries: &[RaftEntry], first: u64, last: u64) -> bool {
     let terms = entries.iter().map(|entry| entry.term);
     let is_invalid =
-        |entry: &Entry| matches!(&entry.command, Command::Change(it) if !it.is_valid());
+        |entry: &RaftEntry| matches!(&entry.command, RaftCommand::Change(it) if !it.is_valid());
     [1, first].into_iter().chain(terms).chain([last]).is_sorted() && !entries.iter().any(is_invalid)
 }
 
-impl Snapshot {
+impl RaftSnapshot {
     /// Returns the seats that vote.
     pub fn voters(&self) -> impl Iterator<Item = (VoterId, RegionId)> + '_ {
         let voters = self.seats.iter().filter(|(_, seat)| seat.role == Role::Voter);
@@ -158,7 +158,7 @@ impl Snapshot {
     }
 
     /// Applies a committed proposal, unless another change came first.
-    pub(crate) fn agree(&mut self, proposal: Proposal) {
+    pub(crate) fn apply_proposal(&mut self, proposal: Proposal) {
         if !proposal.basis.descends(&self.frontier) {
             return;
         }
@@ -175,11 +175,11 @@ impl Snapshot {
     }
 
     /// Applies a seat change. Returns false if it would leave no voter or too many seats.
-    pub(crate) fn reseat(&mut self, id: VoterId, seat: Option<Seat>) -> bool {
+    pub(crate) fn apply_seat(&mut self, id: VoterId, seat: Option<Seat>) -> bool {
         let leaves_a_voter = seat.is_some_and(|seat| seat.role == Role::Voter)
             || self.voters().any(|(voter, _)| voter != id);
-        let has_room = self.seats.len() < REGIONS_MAX || self.seats.contains_key(&id);
-        if !(leaves_a_voter && has_room) {
+        let has_capacity = self.seats.len() < REGIONS_MAX || self.seats.contains_key(&id);
+        if !(leaves_a_voter && has_capacity) {
             return false;
         }
         match seat {
@@ -201,11 +201,11 @@ impl Snapshot {
     }
 }
 
-impl Stored {
+impl VoterRecord {
     /// True if a node can start from this record.
     pub fn is_valid(&self) -> bool {
         is_in_range(self.term, self.revision)
-            && self.log.as_ref().is_none_or(|Log { snapshot, entries, .. }| {
+            && self.log.as_ref().is_none_or(|RaftLog { snapshot, entries, .. }| {
                 snapshot.is_valid(self.term) && are_valid(entries, snapshot.term, self.term)
             })
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-use crate::state::{Proposal, Role, Snapshot};
+use crate::state::{Proposal, RaftSnapshot, Role};
 
 /// The leader of the agreement, and its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Leadership {
 
 /// A majority's confirmation of the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Confirmed {
+pub struct ConfirmedRead {
     /// All reads up to this one began before the confirmation.
     pub read: u64,
     /// The leader.
@@ -32,7 +32,7 @@ pub struct Status {
     /// The highest term known here; 0 until agreement has begun.
     pub term: u64,
     /// The applied state, once this node is in a group.
-    pub snapshot: Option<Arc<Snapshot>>,
+    pub snapshot: Option<Arc<RaftSnapshot>>,
     /// The leader known to this node. It may have been deposed.
     pub leadership: Option<Leadership>,
     /// The stream that issues the next dot, while a leader accepts proposals.
@@ -44,19 +44,19 @@ pub struct Status {
     /// True once every member has reported to this process or been declared lost.
     pub has_heard_all: bool,
     /// The latest confirmed read.
-    pub confirmed: Option<Confirmed>,
+    pub confirmed: Option<ConfirmedRead>,
     /// The agreed change that the region must apply next.
-    pub due: Option<Proposal>,
+    pub next_to_apply: Option<Proposal>,
 }
 
 impl Status {
     /// Returns the voting regions, sorted by name.
     pub fn voters(&self) -> Vec<RegionId> {
-        self.seated_as(Role::Voter)
+        self.regions_with_role(Role::Voter)
     }
 
     /// Returns the regions with `role`, sorted by name.
-    pub fn seated_as(&self, role: Role) -> Vec<RegionId> {
+    pub fn regions_with_role(&self, role: Role) -> Vec<RegionId> {
         let seats = self.snapshot.iter().flat_map(|snapshot| snapshot.seats.values());
         let mut regions: Vec<_> = seats.filter(|it| it.role == role).map(|it| it.region).collect();
         regions.sort_unstable();

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_counter_runs_over_into_the_milliseconds() {
+    fn a_full_counter_carries_into_the_milliseconds() {
         let mut clock = HybridClock::resume(HybridTimestamp::new(7, u16::MAX));
         assert_eq!(clock.stamp(7, None), HybridTimestamp::new(8, 0));
     }
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stamp_exceeds_what_its_item_has_seen_and_the_clock_does_not_follow() {
+    fn a_stamp_exceeds_its_items_stamp_without_advancing_the_clock() {
         let mut clock = HybridClock::resume(HybridTimestamp::ZERO);
         let seen = HybridTimestamp::new(9_000_000, 3);
         assert_eq!(clock.stamp(1_000, Some(seen)), HybridTimestamp::new(9_000_000, 4));

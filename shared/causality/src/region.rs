@@ -33,15 +33,15 @@ impl RegionId {
 
     /// Validates `name`.
     pub fn new(name: &str) -> Result<Self, RegionIdError> {
-        Self::of_bytes(name.as_bytes())
+        Self::from_bytes(name.as_bytes())
     }
 
-    fn of_bytes(bytes: &[u8]) -> Result<Self, RegionIdError> {
+    fn from_bytes(bytes: &[u8]) -> Result<Self, RegionIdError> {
         if bytes.is_empty() || bytes.len() > Self::BYTES_MAX {
             return Err(RegionIdError::Length { actual: bytes.len() });
         }
-        let letters = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-';
-        if !bytes[0].is_ascii_lowercase() || !bytes.iter().all(letters) {
+        let is_allowed = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-';
+        if !bytes[0].is_ascii_lowercase() || !bytes.iter().all(is_allowed) {
             return Err(RegionIdError::Alphabet);
         }
         let mut padded = [0; Self::BYTES_MAX];
@@ -135,7 +135,7 @@ impl<'de> Deserialize<'de> for RegionId {
             }
 
             fn visit_bytes<E: serde::de::Error>(self, name: &[u8]) -> Result<RegionId, E> {
-                RegionId::of_bytes(name).map_err(E::custom)
+                RegionId::from_bytes(name).map_err(E::custom)
             }
         }
         if deserializer.is_human_readable() {
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_comes_back_as_it_was_given() {
+    fn a_name_round_trips() {
         for name in ["a", "us-east", "us-west-california", "abcdefghijklmnopqrstuvwx"] {
             assert_eq!(RegionId::new(name).unwrap().as_str(), name);
         }
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_ordered_as_their_text_is() {
+    fn ids_sort_like_their_text() {
         let ids = ["ab", "a", "a-b", "b"].map(|n| RegionId::new(n).unwrap());
         let mut sorted = ids;
         sorted.sort();

@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_and_replica_are_each_others_inverse() {
+    fn a_replica_round_trips_through_text() {
         let replica = ReplicaId::new(RegionId::new("eu-west").unwrap(), Incarnation(0xa1));
         assert_eq!(replica.to_string(), "eu-west:00000000000000a1:0");
         assert_eq!(replica.to_string().parse(), Ok(replica));

@@ -25,7 +25,7 @@ impl Session {
     }
 
     /// Creates a session from its two vectors.
-    pub fn of(written: VersionVector, read: VersionVector) -> Self {
+    pub fn from_parts(written: VersionVector, read: VersionVector) -> Self {
         Self { written, read }
     }
 
@@ -45,12 +45,12 @@ impl Session {
     }
 
     /// Records the write of `dot`.
-    pub fn wrote(&mut self, dot: Dot) {
+    pub fn record_write(&mut self, dot: Dot) {
         self.written.learn(dot);
     }
 
     /// Records a read of `context`, which belongs to an item or a whole view.
-    pub fn saw(&mut self, context: &VersionVector) {
+    pub fn record_read(&mut self, context: &VersionVector) {
         if self.read.is_empty() {
             self.read.clone_from(context);
         } else {
@@ -65,7 +65,7 @@ impl Session {
     }
 
     /// Drops the entries that `everywhere` covers, since no region can fall behind them.
-    pub fn forget(&mut self, everywhere: &VersionVector) {
+    pub fn prune(&mut self, everywhere: &VersionVector) {
         for vector in [&mut self.written, &mut self.read] {
             let left = vector.iter().filter(|(replica, seq)| *seq > everywhere.get(replica));
             *vector = left.collect();
@@ -74,13 +74,13 @@ impl Session {
 
     /// Truncates the session to `ends`, the final sequences of ended streams. Returns how many streams it
     /// shortened.
-    pub fn end_at(&mut self, ends: &BTreeMap<ReplicaId, u64>) -> usize {
+    pub fn truncate(&mut self, ends: &BTreeMap<ReplicaId, u64>) -> usize {
         let knows_more = |(replica, end): &(&ReplicaId, &u64)| {
             self.written.get(replica).max(self.read.get(replica)) > **end
         };
         let lost = ends.iter().filter(knows_more).count();
-        self.written.end_at(ends);
-        self.read.end_at(ends);
+        self.written.truncate(ends);
+        self.read.truncate(ends);
         lost
     }
 }
@@ -99,38 +99,45 @@ mod tests {
     }
 
     #[test]
-    fn a_write_is_written_and_what_it_met_is_read() {
+    fn writes_and_reads_are_recorded_separately() {
         let mut session = Session::new();
         assert!(session.is_empty());
-        session.wrote(Dot::new(replica("a"), 7));
-        session.saw(&vector(&[("a", 7), ("b", 3)]));
-        session.saw(&vector(&[("a", 2), ("c", 1)]));
+        session.record_write(Dot::new(replica("a"), 7));
+        session.record_read(&vector(&[("a", 7), ("b", 3)]));
+        session.record_read(&vector(&[("a", 2), ("c", 1)]));
         assert_eq!(*session.written(), vector(&[("a", 7)]));
         assert_eq!(*session.read(), vector(&[("a", 7), ("b", 3), ("c", 1)]));
     }
 
     #[test]
-    fn merged_it_demands_the_same_of_a_read() {
-        let mut session = Session::of(vector(&[("a", 7), ("b", 1)]), vector(&[("b", 3)]));
+    fn merging_folds_writes_into_reads() {
+        let mut session = Session::from_parts(vector(&[("a", 7), ("b", 1)]), vector(&[("b", 3)]));
         session.merge();
-        assert_eq!(session, Session::of(VersionVector::new(), vector(&[("a", 7), ("b", 3)])));
+        assert_eq!(
+            session,
+            Session::from_parts(VersionVector::new(), vector(&[("a", 7), ("b", 3)]))
+        );
     }
 
     #[test]
-    fn what_every_region_holds_is_forgotten_and_nothing_else() {
-        let mut session = Session::of(vector(&[("a", 7)]), vector(&[("a", 7), ("b", 3)]));
-        session.forget(&vector(&[("a", 6), ("b", 3), ("c", 9)]));
-        assert_eq!(session, Session::of(vector(&[("a", 7)]), vector(&[("a", 7)])));
-        session.forget(&vector(&[("a", 7)]));
+    fn pruning_drops_only_changes_held_everywhere() {
+        let mut session = Session::from_parts(vector(&[("a", 7)]), vector(&[("a", 7), ("b", 3)]));
+        session.prune(&vector(&[("a", 6), ("b", 3), ("c", 9)]));
+        assert_eq!(session, Session::from_parts(vector(&[("a", 7)]), vector(&[("a", 7)])));
+        session.prune(&vector(&[("a", 7)]));
         assert!(session.is_empty());
     }
 
     #[test]
-    fn what_lies_beyond_the_end_of_a_stream_is_forgotten_and_counted() {
-        let mut session = Session::of(vector(&[("a", 7), ("b", 2)]), vector(&[("a", 9), ("c", 1)]));
+    fn truncation_counts_the_shortened_streams() {
+        let mut session =
+            Session::from_parts(vector(&[("a", 7), ("b", 2)]), vector(&[("a", 9), ("c", 1)]));
         let ends = [("a", 8), ("b", 2), ("c", 0), ("d", 0)].map(|(name, end)| (replica(name), end));
-        assert_eq!(session.end_at(&ends.into()), 2);
-        assert_eq!(session, Session::of(vector(&[("a", 7), ("b", 2)]), vector(&[("a", 8)])));
-        assert_eq!(session.end_at(&ends.into()), 0);
+        assert_eq!(session.truncate(&ends.into()), 2);
+        assert_eq!(
+            session,
+            Session::from_parts(vector(&[("a", 7), ("b", 2)]), vector(&[("a", 8)]))
+        );
+        assert_eq!(session.truncate(&ends.into()), 0);
     }
 }

@@ -64,11 +64,11 @@ impl VersionVector {
         // Both vectors are sorted, so one pass merges them.
         let mut at = 0;
         for (replica, seq) in other.iter() {
-            while self.0.get(at).is_some_and(|(here, _)| *here < replica) {
+            while self.0.get(at).is_some_and(|(ours, _)| *ours < replica) {
                 at += 1;
             }
             match self.0.get_mut(at) {
-                Some((here, known)) if *here == replica => *known = seq.max(*known),
+                Some((ours, known)) if *ours == replica => *known = seq.max(*known),
                 _ => self.0.insert(at, (replica, seq)),
             }
         }
@@ -76,10 +76,10 @@ impl VersionVector {
 
     /// True if this vector covers all of `other`. Equal vectors descend each other.
     pub fn descends(&self, other: &Self) -> bool {
-        let mut here = self.0.iter();
+        let mut ours = self.0.iter();
         other.iter().all(|(replica, seq)| {
-            let known = here.find(|(here, _)| *here >= replica);
-            known.is_some_and(|(here, known)| *here == replica && seq <= *known)
+            let known = ours.find(|(ours, _)| *ours >= replica);
+            known.is_some_and(|(ours, known)| *ours == replica && seq <= *known)
         })
     }
 
@@ -92,7 +92,7 @@ impl VersionVector {
     }
 
     /// Caps each stream listed in `ends` at its final sequence.
-    pub fn end_at(&mut self, ends: &BTreeMap<ReplicaId, u64>) {
+    pub fn truncate(&mut self, ends: &BTreeMap<ReplicaId, u64>) {
         self.0.retain_mut(|(replica, seq)| {
             *seq = ends.get(replica).map_or(*seq, |end| (*seq).min(*end));
             *seq > 0
@@ -204,7 +204,7 @@ mod tests {
         }
 
         #[test]
-        fn equal_knowledge_is_equal_whatever_the_order(mut entries in
+        fn insertion_order_does_not_affect_equality(mut entries in
             prop::collection::vec((0..4_u64, 0..4_u64), 0..6)) {
             let build = |entries: &[(u64, u64)]| -> VersionVector {
                 entries.iter().map(|(r, s)| (replica(*r), *s)).collect()

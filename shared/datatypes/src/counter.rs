@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{ReplicaId, VersionVector};
 
-use crate::delta::Incoming;
+use crate::delta::DeltaHeader;
 use crate::{DataType, Live, Operation, OperationError};
 
 /// One replica's increments and decrements since the tally last restarted.
@@ -24,7 +24,7 @@ pub struct Tally {
     /// The sum of its decrements.
     pub down: u128,
     /// The sequence of the replica's change that restarted the tally; 0 if none has.
-    pub begun: u64,
+    pub restarted_at: u64,
 }
 
 /// A counter's totals and reset bases per replica, and the changes that keep it alive.
@@ -44,14 +44,14 @@ pub enum CounterDelta {
     /// The author's new total.
     Adjusted(Tally),
     /// The author's total, restarted by this change.
-    Begun(Tally),
+    Restarted(Tally),
     /// A DELETE, with the tallies that it observed.
     Reset(BTreeMap<ReplicaId, Tally>),
 }
 
 impl Tally {
     fn join(&mut self, other: Self) {
-        match self.begun.cmp(&other.begun) {
+        match self.restarted_at.cmp(&other.restarted_at) {
             Ordering::Less => *self = other,
             Ordering::Equal => {
                 self.up = self.up.max(other.up);
@@ -62,7 +62,7 @@ impl Tally {
     }
 
     /// True if both totals are zero.
-    pub fn is_nothing(self) -> bool {
+    pub fn is_zero(self) -> bool {
         (self.up, self.down) == (0, 0)
     }
 
@@ -75,14 +75,14 @@ impl Tally {
     /// Returns the part of the tally beyond `base`, or all of it if `base` predates its restart.
     #[must_use]
     pub fn since(self, base: Self) -> Self {
-        match base.begun.cmp(&self.begun) {
+        match base.restarted_at.cmp(&self.restarted_at) {
             Ordering::Less => self,
             Ordering::Equal => Self {
                 up: self.up.saturating_sub(base.up),
                 down: self.down.saturating_sub(base.down),
-                begun: self.begun,
+                restarted_at: self.restarted_at,
             },
-            Ordering::Greater => Self { begun: self.begun, ..Self::default() },
+            Ordering::Greater => Self { restarted_at: self.restarted_at, ..Self::default() },
         }
     }
 }
@@ -93,12 +93,12 @@ impl CounterState {
 
     /// Returns the exact sum.
     pub fn sum(&self) -> i128 {
-        let parts = self.totals.keys().map(|replica| self.left(replica).net());
+        let parts = self.totals.keys().map(|replica| self.remaining(replica).net());
         parts.fold(0, i128::saturating_add)
     }
 
     /// Returns the part of `replica`'s tally that no DELETE has observed.
-    pub(crate) fn left(&self, replica: &ReplicaId) -> Tally {
+    pub(crate) fn remaining(&self, replica: &ReplicaId) -> Tally {
         let total = self.totals.get(replica).copied().unwrap_or_default();
         total.since(self.bases.get(replica).copied().unwrap_or_default())
     }
@@ -123,21 +123,21 @@ impl CounterState {
             Operation::Increment(by) => {
                 let (before, after) = (self.sum(), self.sum().saturating_add(i128::from(by)));
                 // If merging has pushed the sum out of range, accept a step back towards it.
-                let is_back = before.signum() == after.signum()
+                let moves_towards_zero = before.signum() == after.signum()
                     && after.unsigned_abs() <= before.unsigned_abs();
                 let max = u128::from(Self::VALUE_MAX.unsigned_abs());
-                if after.unsigned_abs() > max && !is_back {
+                if after.unsigned_abs() > max && !moves_towards_zero {
                     return Err(OperationError::CounterOverflow { value: self.value(), by });
                 }
                 let before = self.totals.get(&author).copied().unwrap_or_default();
-                let begins_anew = !before.is_nothing() && self.left(&author).is_nothing();
-                let mut total = if begins_anew { Tally::default() } else { before };
+                let restarts = !before.is_zero() && self.remaining(&author).is_zero();
+                let mut total = if restarts { Tally::default() } else { before };
                 let side = if by >= 0 { &mut total.up } else { &mut total.down };
                 *side = side
                     .checked_add(u128::from(by.unsigned_abs()))
                     .ok_or(OperationError::CounterOverflow { value: self.value(), by })?;
-                Ok(if begins_anew {
-                    CounterDelta::Begun(total)
+                Ok(if restarts {
+                    CounterDelta::Restarted(total)
                 } else {
                     CounterDelta::Adjusted(total)
                 })
@@ -146,40 +146,40 @@ impl CounterState {
             Operation::Delete => {
                 // Omit fully reset tallies: causal delivery applies the earlier DELETE first.
                 let seen =
-                    self.totals.iter().filter(|(replica, _)| !self.left(replica).is_nothing());
+                    self.totals.iter().filter(|(replica, _)| !self.remaining(replica).is_zero());
                 Ok(CounterDelta::Reset(seen.map(|(replica, total)| (*replica, *total)).collect()))
             }
-            _ => Err(operation.not_of(DataType::Counter)),
+            _ => Err(operation.unsupported_by(DataType::Counter)),
         }
     }
 
-    pub(crate) fn apply(&mut self, incoming: &Incoming<'_>, delta: &CounterDelta) {
+    pub(crate) fn apply(&mut self, incoming: &DeltaHeader<'_>, delta: &CounterDelta) {
         self.live.remove(incoming.ctx);
         let total = match delta {
             CounterDelta::Adjusted(total) => *total,
-            CounterDelta::Begun(total) => Tally { begun: incoming.dot.seq, ..*total },
+            CounterDelta::Restarted(total) => Tally { restarted_at: incoming.dot.seq, ..*total },
             CounterDelta::Reset(seen) => {
                 join_tallies(&mut self.bases, seen);
-                return self.drop_earlier_bases();
+                return self.drop_stale_bases();
             }
         };
         join_tallies(&mut self.totals, [(&incoming.dot.replica, &total)]);
-        self.drop_earlier_bases();
+        self.drop_stale_bases();
         self.live.insert(incoming.entry(()));
     }
 
     pub(crate) fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
         join_tallies(&mut self.totals, &other.totals);
         join_tallies(&mut self.bases, &other.bases);
-        self.drop_earlier_bases();
+        self.drop_stale_bases();
         self.live.join(seen, &other.live, other_seen);
     }
 
     /// Drops the bases of tallies that have since restarted.
-    fn drop_earlier_bases(&mut self) {
+    fn drop_stale_bases(&mut self) {
         let totals = &self.totals;
         self.bases.retain(|replica, base| {
-            totals.get(replica).is_none_or(|total| total.begun <= base.begun)
+            totals.get(replica).is_none_or(|total| total.restarted_at <= base.restarted_at)
         });
     }
 }
@@ -189,7 +189,7 @@ fn join_tallies<'a>(
     into: &mut BTreeMap<ReplicaId, Tally>,
     from: impl IntoIterator<Item = (&'a ReplicaId, &'a Tally)>,
 ) {
-    for (replica, tally) in from.into_iter().filter(|(_, tally)| !tally.is_nothing()) {
+    for (replica, tally) in from.into_iter().filter(|(_, tally)| !tally.is_zero()) {
         into.entry(*replica).or_default().join(*tally);
     }
 }

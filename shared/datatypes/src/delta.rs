@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
 use crate::{
-    CounterDelta, DataType, Element, Entry, FlagDelta, Outcome, Presence, RegisterDelta, SetDelta,
-    Settling, Written,
+    ConflictDecisions, CounterDelta, DataType, Element, Entry, FlagDelta, Outcome, Presence,
+    RegisterDelta, SetDelta, WriteId,
 };
 
 /// The largest encoded size of a replaced dot.
@@ -20,7 +20,7 @@ pub struct Delta {
     /// The effect, by data type.
     pub body: DeltaBody,
     /// The decisions about lost writes, if the delta settles a conflict.
-    pub settling: Option<Box<Settling>>,
+    pub decisions: Option<Box<ConflictDecisions>>,
 }
 
 /// A delta's effect, by data type.
@@ -40,9 +40,9 @@ impl Delta {
     /// The most writes that a delta may replace or settle, per item or set element.
     pub const REPLACED_MAX: usize = 4096;
 
-    /// Creates a delta that writes nothing, to be filled by [`Self::end`]. Returns `None` for a counter,
+    /// Creates a delta that writes nothing, to be filled by [`Self::supersede`]. Returns `None` for a counter,
     /// whose writes never lose.
-    pub fn ending(data_type: DataType) -> Option<Self> {
+    pub fn empty(data_type: DataType) -> Option<Self> {
         let body = match data_type {
             DataType::Register => DeltaBody::Register(RegisterDelta(None)),
             DataType::Set => DeltaBody::Set(SetDelta::default()),
@@ -54,11 +54,11 @@ impl Delta {
 
     /// Creates a delta that settles no conflict.
     pub fn new(ctx: Vec<Dot>, body: DeltaBody) -> Self {
-        Self { ctx, body, settling: None }
+        Self { ctx, body, decisions: None }
     }
 
     /// Marks the write `dot` as replaced, in the item or in a set element.
-    pub fn end(&mut self, element: Option<&Element>, dot: Dot) {
+    pub fn supersede(&mut self, element: Option<&Element>, dot: Dot) {
         let replaced = match (element, &mut self.body) {
             (Some(element), DeltaBody::Set(delta)) => {
                 &mut delta.touched.entry(element.clone()).or_default().replaced
@@ -72,7 +72,7 @@ impl Delta {
 
     /// True if `has_seen` holds for every referenced write: replaced and settled writes, the deletion that
     /// opened the generation, and the start of each reset tally.
-    pub fn names_only(&self, has_seen: impl Fn(&Dot) -> bool) -> bool {
+    pub fn references_only(&self, has_seen: impl Fn(&Dot) -> bool) -> bool {
         let in_body = match &self.body {
             DeltaBody::Register(RegisterDelta(write)) => {
                 let generation = write.as_ref().and_then(|write| write.generation.as_ref());
@@ -80,19 +80,19 @@ impl Delta {
             }
             DeltaBody::Counter(CounterDelta::Reset(tallies)) => tallies
                 .iter()
-                .all(|(replica, tally)| has_seen(&Dot::new(*replica, tally.begun.max(1)))),
+                .all(|(replica, tally)| has_seen(&Dot::new(*replica, tally.restarted_at.max(1)))),
             DeltaBody::Set(delta) => {
                 delta.touched.values().flat_map(|touch| &touch.replaced).all(&has_seen)
             }
-            DeltaBody::Counter(CounterDelta::Adjusted(_) | CounterDelta::Begun(_))
+            DeltaBody::Counter(CounterDelta::Adjusted(_) | CounterDelta::Restarted(_))
             | DeltaBody::Flag(_) => true,
         };
-        let settled = self.settling.iter().flat_map(|settling| settling.outcomes.keys());
+        let settled = self.decisions.iter().flat_map(|decisions| decisions.outcomes.keys());
         in_body && self.ctx.iter().chain(settled).all(has_seen)
     }
 
     /// Returns the dots that the delta replaces in the item or in a set element.
-    pub fn ended(&self, element: Option<&Element>) -> &[Dot] {
+    pub fn superseded(&self, element: Option<&Element>) -> &[Dot] {
         match (element, &self.body) {
             (Some(element), DeltaBody::Set(delta)) => {
                 delta.touched.get(element).map_or(&[], |touch| &*touch.replaced)
@@ -112,19 +112,20 @@ impl Delta {
             }
             _ => self.ctx.retain(|replaced| *replaced != dot),
         }
-        let nothing = || Settling { element: element.cloned(), outcomes: BTreeMap::new() };
-        let settling = self.settling.get_or_insert_with(|| Box::new(nothing()));
-        settling.outcomes.insert(dot, outcome);
+        let undecided =
+            || ConflictDecisions { element: element.cloned(), outcomes: BTreeMap::new() };
+        let decisions = self.decisions.get_or_insert_with(|| Box::new(undecided()));
+        decisions.outcomes.insert(dot, outcome);
     }
 
     /// Returns the length of the longest list of replaced or settled writes.
-    pub fn most_named(&self) -> usize {
+    pub fn longest_dot_list(&self) -> usize {
         let touched = match &self.body {
             DeltaBody::Set(set) => Some(set.touched.values()),
             _ => None,
         };
         let replaced = touched.into_iter().flatten().map(|touch| touch.replaced.len());
-        let settled = self.settling.iter().map(|settling| settling.outcomes.len());
+        let settled = self.decisions.iter().map(|decisions| decisions.outcomes.len());
         replaced.chain(settled).fold(self.ctx.len(), usize::max)
     }
 
@@ -138,16 +139,16 @@ impl Delta {
             DeltaBody::Set(delta) => delta.bytes(),
             DeltaBody::Counter(_) | DeltaBody::Flag(_) => 0,
         };
-        let settling = self.settling.as_deref().map_or(0, |settling| {
-            let element = settling.element.as_ref().map_or(0, crate::set::weight);
-            element + (DOT_BYTES + 1) * settling.outcomes.len()
+        let decisions = self.decisions.as_deref().map_or(0, |decisions| {
+            let element = decisions.element.as_ref().map_or(0, crate::set::element_bytes);
+            element + (DOT_BYTES + 1) * decisions.outcomes.len()
         });
-        body + settling + DOT_BYTES * self.ctx.len()
+        body + decisions + DOT_BYTES * self.ctx.len()
     }
 
-    /// Returns the most bytes that [`Self::end`] adds.
-    pub fn end_bytes(element: Option<&Element>) -> usize {
-        DOT_BYTES + element.map_or(0, crate::set::weight)
+    /// Returns the most bytes that [`Self::supersede`] adds.
+    pub fn supersede_bytes(element: Option<&Element>) -> usize {
+        DOT_BYTES + element.map_or(0, crate::set::element_bytes)
     }
 }
 
@@ -169,9 +170,9 @@ pub struct Basis {
     /// The dots that a write replaces, sorted.
     pub ctx: Vec<Dot>,
     /// True if the item has a visible value.
-    pub is_shown: bool,
+    pub is_visible: bool,
     /// The deletion that opened the current generation, if the resolver uses generations.
-    pub generation: Option<Written>,
+    pub generation: Option<WriteId>,
     /// The side that wins in a set.
     pub wins: Presence,
     /// The client's version, if given. In each touched set element the operation replaces all writes within
@@ -181,16 +182,16 @@ pub struct Basis {
 
 /// The dot, stamp and `ctx` of a delta being applied.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Incoming<'a> {
+pub(crate) struct DeltaHeader<'a> {
     pub(crate) dot: Dot,
     pub(crate) stamp: HybridTimestamp,
     pub(crate) ctx: &'a [Dot],
 }
 
-impl Incoming<'_> {
+impl DeltaHeader<'_> {
     /// Wraps `value` in a live entry of this change.
     pub(crate) fn entry<T>(&self, value: T) -> Entry<T> {
-        Entry::new(Written { stamp: self.stamp, dot: self.dot }, value)
+        Entry::new(WriteId { stamp: self.stamp, dot: self.dot }, value)
     }
 }
 
@@ -201,7 +202,7 @@ mod tests {
     use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
     use super::*;
-    use crate::set::Touch;
+    use crate::set::ElementDelta;
     use crate::{JsonText, Tally, Write};
 
     fn dot(seq: u64) -> Dot {
@@ -209,13 +210,13 @@ mod tests {
     }
 
     #[test]
-    fn whatever_it_names_is_looked_at() {
+    fn every_referenced_dot_is_checked() {
         let named = dot(7);
         let delta = |ctx: &[Dot], body| Delta::new(ctx.to_vec(), body);
         let flag = || DeltaBody::Flag(FlagDelta(Some(true)));
-        let generation = Some(Box::new(Written { dot: named, stamp: HybridTimestamp::ZERO }));
+        let generation = Some(Box::new(WriteId { dot: named, stamp: HybridTimestamp::ZERO }));
         let write = Write { value: Some(JsonText::from(1)), generation };
-        let touch = Touch { replaced: vec![named], presence: None };
+        let touch = ElementDelta { replaced: vec![named], presence: None };
         let element = Element::new(&JsonText::from(1)).unwrap();
         let touched = BTreeMap::from([(element, touch)]);
         let tallies = BTreeMap::from([(named.replica, Tally { up: 1, ..Tally::default() })]);
@@ -229,8 +230,11 @@ mod tests {
             (delta(&[], DeltaBody::Counter(CounterDelta::Reset(tallies))), 1),
             (settles, 7),
         ] {
-            assert!(delta.names_only(seen(seq)) && !delta.names_only(seen(seq - 1)), "{delta:?}");
+            assert!(
+                delta.references_only(seen(seq)) && !delta.references_only(seen(seq - 1)),
+                "{delta:?}"
+            );
         }
-        assert!(delta(&[], flag()).names_only(seen(0)));
+        assert!(delta(&[], flag()).references_only(seen(0)));
     }
 }

@@ -5,7 +5,7 @@
 
 use tombolo_causality::VersionVector;
 
-use crate::delta::{Basis, Incoming};
+use crate::delta::{Basis, DeltaHeader};
 use crate::{DataType, Delta, DeltaBody, Live, Operation, OperationError};
 
 /// A flag's live writes.
@@ -22,14 +22,14 @@ pub struct FlagDelta(pub Option<bool>);
 impl FlagState {
     /// Returns the value given that `wins` wins conflicts, or `None` if the flag does not exist.
     pub fn value(&self, wins: bool) -> Option<bool> {
-        let is_there = self.live.iter().any(|entry| entry.value == wins);
-        let value = if is_there { wins } else { !wins };
+        let has_winner = self.live.iter().any(|entry| entry.value == wins);
+        let value = if has_winner { wins } else { !wins };
         (!self.live.is_empty()).then_some(value)
     }
 
     /// True if both values are live, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
-        if self.live.has_aside() {
+        if self.live.has_settled() {
             return true;
         }
         let mut values = self.live.iter().map(|entry| entry.value);
@@ -55,12 +55,12 @@ impl FlagState {
                 ctx.sort_unstable();
                 return Ok(Delta::new(ctx, body));
             }
-            other => return Err(other.not_of(DataType::Flag)),
+            other => return Err(other.unsupported_by(DataType::Flag)),
         };
         Ok(Delta::new(basis.ctx, DeltaBody::Flag(FlagDelta(Some(to)))))
     }
 
-    pub(crate) fn apply(&mut self, incoming: &Incoming<'_>, delta: &FlagDelta) {
+    pub(crate) fn apply(&mut self, incoming: &DeltaHeader<'_>, delta: &FlagDelta) {
         self.live.remove(incoming.ctx);
         if let Some(to) = delta.0 {
             self.live.insert(incoming.entry(to));

@@ -5,10 +5,11 @@ use core::str::FromStr;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
-use crate::delta::Incoming;
+use crate::delta::DeltaHeader;
 use crate::{
-    Basis, CounterState, Delta, DeltaBody, Element, FlagState, ItemLimits, Mark, Noted, Operation,
-    OperationError, Outcome, RegisterState, SetState, Settled, Write, Written,
+    Basis, ConflictDecision, CounterState, DecidedWrite, Delta, DeltaBody, Element, FlagState,
+    ItemLimits, Operation, OperationError, Outcome, RegisterState, SetState, StoredDecision, Write,
+    WriteId,
 };
 
 /// The data type of a table's items.
@@ -39,7 +40,7 @@ impl DataType {
     }
 
     /// Describes the accepted values, for error messages.
-    pub(crate) fn holds(self) -> &'static str {
+    pub(crate) fn accepted_values(self) -> &'static str {
         match self {
             Self::Register => "any JSON",
             Self::Counter => "an integer",
@@ -165,7 +166,7 @@ impl ItemState {
         if self.context.contains(&dot) {
             return false;
         }
-        let incoming = Incoming { dot, stamp, ctx: &delta.ctx };
+        let incoming = DeltaHeader { dot, stamp, ctx: &delta.ctx };
         match (&mut self.value, &delta.body) {
             (TypeState::Register(state), DeltaBody::Register(body)) => state.apply(&incoming, body),
             (TypeState::Counter(state), DeltaBody::Counter(body)) => state.apply(&incoming, body),
@@ -173,10 +174,10 @@ impl ItemState {
             (TypeState::Flag(state), DeltaBody::Flag(body)) => state.apply(&incoming, body),
             _ => return false,
         }
-        if let Some(settling) = &delta.settling {
-            for (write, outcome) in &settling.outcomes {
-                let settled = Settled { by: Written { stamp, dot }, outcome: *outcome };
-                self.settle(settling.element.as_ref(), write, settled);
+        if let Some(decisions) = &delta.decisions {
+            for (write, outcome) in &decisions.outcomes {
+                let settled = ConflictDecision { by: WriteId { stamp, dot }, outcome: *outcome };
+                self.settle(decisions.element.as_ref(), write, settled);
             }
         }
         self.context.learn(dot);
@@ -184,41 +185,46 @@ impl ItemState {
     }
 
     /// Returns the decisions about live writes, by element and then earliest first.
-    pub fn marks(&self) -> Vec<Mark<'_>> {
+    pub fn decisions(&self) -> Vec<DecidedWrite<'_>> {
         match &self.value {
             TypeState::Register(register) => {
                 let bytes = |write: &Write| write.value.as_ref().map_or(0, |v| v.as_str().len());
-                register.live.marks(None, bytes).collect()
+                register.live.decisions(None, bytes).collect()
             }
             TypeState::Counter(_) => Vec::new(),
             TypeState::Set(set) => {
                 let elements = set.elements.iter();
-                elements.flat_map(|(element, live)| live.marks(Some(element), |_| 0)).collect()
+                elements.flat_map(|(element, live)| live.decisions(Some(element), |_| 0)).collect()
             }
-            TypeState::Flag(flag) => flag.live.marks(None, |_| 0).collect(),
+            TypeState::Flag(flag) => flag.live.decisions(None, |_| 0).collect(),
         }
     }
 
-    /// Loads the output of [`Self::marks`] into a state with the same writes and no decisions. Returns false
+    /// Loads the output of [`Self::decisions`] into a state with the same writes and no decisions. Returns false
     /// if a decision is out of order or its write is missing.
-    pub fn note(&mut self, marks: impl IntoIterator<Item = Noted>) -> bool {
-        let mut marks = marks.into_iter().peekable();
+    pub fn load_decisions(&mut self, decisions: impl IntoIterator<Item = StoredDecision>) -> bool {
+        let mut decisions = decisions.into_iter().peekable();
         match &mut self.value {
-            TypeState::Register(register) => register.live.note(None, &mut marks),
+            TypeState::Register(register) => register.live.load_decisions(None, &mut decisions),
             TypeState::Counter(_) => {}
             TypeState::Set(set) => {
                 for (element, live) in &mut set.elements {
-                    live.note(Some(element), &mut marks);
+                    live.load_decisions(Some(element), &mut decisions);
                 }
             }
-            TypeState::Flag(flag) => flag.live.note(None, &mut marks),
+            TypeState::Flag(flag) => flag.live.load_decisions(None, &mut decisions),
         }
-        marks.next().is_none()
+        decisions.next().is_none()
     }
 
     /// Records a decision about the write `dot`, unless a later one is known. Returns true if the write
     /// exists.
-    pub fn settle(&mut self, element: Option<&Element>, dot: &Dot, settled: Settled) -> bool {
+    pub fn settle(
+        &mut self,
+        element: Option<&Element>,
+        dot: &Dot,
+        settled: ConflictDecision,
+    ) -> bool {
         match (&mut self.value, element) {
             (TypeState::Register(register), None) => register.live.settle(dot, settled),
             (TypeState::Flag(flag), None) => flag.live.settle(dot, settled),

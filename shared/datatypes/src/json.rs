@@ -100,8 +100,8 @@ impl JsonText {
 
     /// True if both texts denote the same value. Numbers compare exactly, strings by their characters, and
     /// objects regardless of member order.
-    pub fn means(&self, other: &Self) -> bool {
-        order::compare_meanings(&self.0, &other.0).is_eq()
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        order::compare_values(&self.0, &other.0).is_eq()
     }
 
     /// True if the value is a number.
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_name_may_stand_once_however_it_is_written() {
+    fn duplicate_member_names_are_refused_however_escaped() {
         let twice = JsonFault::DuplicateName { name: "a".into() };
         assert_eq!(fault(r#"{"a":1,"b":2,"a":3}"#), twice);
         assert_eq!(fault(r#"{"a":1,"\u0061":2}"#), twice);
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn depth_64_is_taken_and_65_refused() {
+    fn depth_64_is_accepted_and_65_refused() {
         let nested = |depth: usize| "[".repeat(depth) + &"]".repeat(depth);
         assert_eq!(parsed(&nested(64)), nested(64));
         assert_eq!(fault(&nested(65)), JsonFault::TooDeep);
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_the_value_is_refused() {
+    fn trailing_truncated_and_unexpected_input_is_refused() {
         assert_eq!(fault("1 2"), JsonFault::Trailing);
         assert_eq!(fault("{}]"), JsonFault::Trailing);
         for text in ["", " ", "[1,", "{\"a\":", "tru"] {
@@ -227,7 +227,7 @@ mod tests {
     proptest! {
         /// `serde_json` is the oracle for both validity and meaning.
         #[test]
-        fn any_text_is_judged_as_an_established_parser_does(
+        fn validation_agrees_with_serde_json(
             text in r#"[\[\]{},:"0-9eE+\-. a\\un]{0,12}"#
         ) {
             let ours = JsonText::parse(text.as_bytes());

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use crate::{Element, Mark, Noted, Outcome, Settled};
+use crate::{ConflictDecision, DecidedWrite, Element, Outcome, StoredDecision};
 
 /// A write's stamp and dot. It sorts by stamp, then by dot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Written {
+pub struct WriteId {
     /// The author's hybrid time.
     pub stamp: HybridTimestamp,
     /// The change.
@@ -29,19 +29,19 @@ pub struct Entry<T> {
     /// The written value.
     pub value: T,
     /// The latest conflict decision about the write, if any.
-    pub settled: Option<Box<Settled>>,
+    pub settled: Option<Box<ConflictDecision>>,
 }
 
 impl<T> Entry<T> {
     /// Creates an entry with no decision.
-    pub fn new(written: Written, value: T) -> Self {
-        let Written { stamp, dot } = written;
+    pub fn new(written: WriteId, value: T) -> Self {
+        let WriteId { stamp, dot } = written;
         Self { dot, stamp, value, settled: None }
     }
 
     /// Returns the write's stamp and dot.
-    pub fn written(&self) -> Written {
-        Written { stamp: self.stamp, dot: self.dot }
+    pub fn written(&self) -> WriteId {
+        WriteId { stamp: self.stamp, dot: self.dot }
     }
 
     /// Returns the outcome of the latest decision.
@@ -54,7 +54,7 @@ impl<T> Entry<T> {
         self.outcome() == Outcome::Open
     }
 
-    fn learn(&mut self, settled: Settled) {
+    fn record_decision(&mut self, settled: ConflictDecision) {
         if self.settled.as_ref().is_none_or(|known| known.by < settled.by) {
             self.settled = Some(Box::new(settled));
         }
@@ -109,7 +109,7 @@ impl<T> Live<T> {
     }
 
     /// True if any entry is out of effect.
-    pub fn has_aside(&self) -> bool {
+    pub fn has_settled(&self) -> bool {
         self.0.iter().any(|entry| !entry.is_in_effect())
     }
 
@@ -123,41 +123,42 @@ impl<T> Live<T> {
     }
 
     /// Returns the entries that have a decision, labeled with `element` and sized by `bytes`.
-    pub(crate) fn marks<'a>(
+    pub(crate) fn decisions<'a>(
         &'a self,
         element: Option<&'a Element>,
         bytes: impl Fn(&T) -> usize,
-    ) -> impl Iterator<Item = Mark<'a>> {
+    ) -> impl Iterator<Item = DecidedWrite<'a>> {
         self.0.iter().filter_map(move |entry| {
             let (written, settled) = (entry.written(), **entry.settled.as_ref()?);
-            Some(Mark { element, written, value_bytes: bytes(&entry.value), settled })
+            Some(DecidedWrite { element, written, value_bytes: bytes(&entry.value), settled })
         })
     }
 
     /// Consumes the leading `marks` that match these entries in order.
-    pub(crate) fn note(
+    pub(crate) fn load_decisions(
         &mut self,
         element: Option<&Element>,
-        marks: &mut Peekable<impl Iterator<Item = Noted>>,
+        decisions: &mut Peekable<impl Iterator<Item = StoredDecision>>,
     ) {
         for entry in &mut self.0 {
-            let is_about = |(at, dot, _): &Noted| at.as_ref() == element && *dot == entry.dot;
-            if let Some((_, _, settled)) = marks.next_if(is_about) {
+            let is_about =
+                |(at, dot, _): &StoredDecision| at.as_ref() == element && *dot == entry.dot;
+            if let Some((_, _, settled)) = decisions.next_if(is_about) {
                 entry.settled = Some(Box::new(settled));
             }
         }
     }
 
     /// Records a decision about the entry of `dot`. Returns true if the entry exists.
-    pub(crate) fn settle(&mut self, dot: &Dot, settled: Settled) -> bool {
+    pub(crate) fn settle(&mut self, dot: &Dot, settled: ConflictDecision) -> bool {
         let entry = self.0.iter_mut().find(|entry| entry.dot == *dot);
-        entry.map(|entry| entry.learn(settled)).is_some()
+        entry.map(|entry| entry.record_decision(settled)).is_some()
     }
 
     /// Returns the sorted dots of the matching entries in effect: a `ctx` that replaces them.
-    pub fn dots(&self, are_meant: impl Fn(&T) -> bool) -> Vec<Dot> {
-        let meant = self.iter().filter(|entry| are_meant(&entry.value));
-        let mut dots: Vec<_> = meant.map(|entry| entry.dot).collect();
+    pub fn dots(&self, predicate: impl Fn(&T) -> bool) -> Vec<Dot> {
+        let matching = self.iter().filter(|entry| predicate(&entry.value));
+        let mut dots: Vec<_> = matching.map(|entry| entry.dot).collect();
         dots.sort_unstable();
         dots
     }
@@ -187,7 +188,7 @@ impl<T: Clone> Live<T> {
         let theirs: BTreeMap<_, _> = other.all().map(|entry| (entry.dot, entry)).collect();
         self.0.retain_mut(|entry| match theirs.get(&entry.dot) {
             Some(theirs) => {
-                theirs.settled.iter().for_each(|settled| entry.learn(**settled));
+                theirs.settled.iter().for_each(|settled| entry.record_decision(**settled));
                 true
             }
             None => !other_seen.contains(&entry.dot),

@@ -34,12 +34,12 @@ pub struct Settlement {
     /// The change that lost.
     pub dot: Dot,
     /// The action to take.
-    pub verdict: Verdict,
+    pub action: SettleAction,
 }
 
 /// An action on a lost write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SettleAction {
     /// Write it again, on top of the winning write.
     Restore,
     /// Accept the loss.
@@ -92,8 +92,8 @@ impl Operation {
         }
     }
 
-    pub(crate) fn not_of(&self, data_type: DataType) -> OperationError {
-        OperationError::NotOfThisType { data_type, operation: self.name() }
+    pub(crate) fn unsupported_by(&self, data_type: DataType) -> OperationError {
+        OperationError::Unsupported { data_type, operation: self.name() }
     }
 }
 
@@ -103,14 +103,14 @@ impl Operation {
 pub enum OperationError {
     /// The data type has no such operation.
     #[error("a {data_type} takes no {operation}")]
-    NotOfThisType {
+    Unsupported {
         /// The table's data type.
         data_type: DataType,
         /// The operation's name.
         operation: &'static str,
     },
     /// The value is valid JSON of the wrong kind for the data type.
-    #[error("a {data_type} holds {holds}", holds = data_type.holds())]
+    #[error("a {data_type} holds {holds}", holds = data_type.accepted_values())]
     WrongValue {
         /// The table's data type.
         data_type: DataType,

@@ -6,8 +6,8 @@
 
 use tombolo_causality::VersionVector;
 
-use crate::delta::{Basis, Incoming};
-use crate::{DataType, Entry, JsonText, Live, Operation, OperationError, Written};
+use crate::delta::{Basis, DeltaHeader};
+use crate::{DataType, Entry, JsonText, Live, Operation, OperationError, WriteId};
 
 /// The content of one register write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub struct Write {
     /// The value, or `None` for a deletion, which is a write like any other.
     pub value: Option<JsonText>,
     /// The deletion that opened the write's generation, if the resolver uses generations.
-    pub generation: Option<Box<Written>>,
+    pub generation: Option<Box<WriteId>>,
 }
 
 /// A register's live writes, and its winner if that is no longer live.
@@ -39,7 +39,7 @@ impl From<Option<JsonText>> for Write {
 
 impl Entry<Write> {
     /// Returns the write's generation, if the resolver uses them. A deletion opens its own.
-    pub fn generation(&self) -> Option<Written> {
+    pub fn generation(&self) -> Option<WriteId> {
         match self.value.value {
             Some(_) => self.value.generation.as_deref().copied(),
             None => Some(self.written()),
@@ -59,15 +59,15 @@ impl RegisterState {
     }
 
     /// Keeps `standing`, unless it is live and in effect.
-    pub fn keep(&mut self, standing: Option<Entry<Write>>) {
-        let kept = standing.filter(|write| !self.live.holds(&write.dot));
+    pub fn keep(&mut self, winner: Option<Entry<Write>>) {
+        let kept = winner.filter(|write| !self.live.holds(&write.dot));
         // Drop the decision: only some regions record one for a replaced write.
         self.kept = kept.map(|write| Box::new(Entry { settled: None, ..write }));
     }
 
     /// True if the register holds several writes, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
-        self.live.len() > usize::from(self.kept.is_none()) || self.live.has_aside()
+        self.live.len() > usize::from(self.kept.is_none()) || self.live.has_settled()
     }
 
     pub(crate) fn operate(
@@ -76,16 +76,16 @@ impl RegisterState {
     ) -> Result<RegisterDelta, OperationError> {
         let value = match operation {
             Operation::Put(value) => Some(value),
-            Operation::Delete if basis.is_shown => None,
+            Operation::Delete if basis.is_visible => None,
             Operation::Delete => return Err(OperationError::NoSuchItem),
-            other => return Err(other.not_of(DataType::Register)),
+            other => return Err(other.unsupported_by(DataType::Register)),
         };
         // A deletion opens a generation of its own.
         let generation = basis.generation.filter(|_| value.is_some()).map(Box::new);
         Ok(RegisterDelta(Some(Write { value, generation })))
     }
 
-    pub(crate) fn apply(&mut self, incoming: &Incoming<'_>, delta: &RegisterDelta) {
+    pub(crate) fn apply(&mut self, incoming: &DeltaHeader<'_>, delta: &RegisterDelta) {
         self.live.remove(incoming.ctx);
         if let Some(write) = &delta.0 {
             self.live.insert(incoming.entry(write.clone()));

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::Dot;
 
-use crate::{Element, Entry, ItemState, Live, Outcome, Presence, TypeState, Write, Written};
+use crate::{Element, Entry, ItemState, Live, Outcome, Presence, TypeState, Write, WriteId};
 
 /// A lost write and the write that restored its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,9 +16,9 @@ pub struct Restoration<'a> {
     /// The set element written, or `None` for the item itself.
     pub element: Option<&'a Element>,
     /// The lost write.
-    pub lost: Written,
+    pub lost: WriteId,
     /// The restoring write. It may have been replaced since.
-    pub by: Written,
+    pub by: WriteId,
 }
 
 /// The content of a write.
@@ -64,9 +64,9 @@ impl<T: Restorable> Live<T> {
         &'a self,
         element: Option<&'a Element>,
     ) -> impl Iterator<Item = Restoration<'a>> {
-        let told = self.settled_as(Outcome::Restored);
+        let recorded = self.settled_as(Outcome::Restored);
         let outdated = self.outdated_restorations().map(|(lost, by)| (lost, by.written()));
-        told.chain(outdated).map(move |(lost, by)| Restoration {
+        recorded.chain(outdated).map(move |(lost, by)| Restoration {
             element,
             lost: lost.written(),
             by,
@@ -74,7 +74,7 @@ impl<T: Restorable> Live<T> {
     }
 
     /// Returns the entries with `outcome`, each with the deciding change.
-    fn settled_as(&self, outcome: Outcome) -> impl Iterator<Item = (&Entry<T>, Written)> {
+    fn settled_as(&self, outcome: Outcome) -> impl Iterator<Item = (&Entry<T>, WriteId)> {
         self.all().filter_map(move |entry| {
             let settled = entry.settled.as_ref().filter(|settled| settled.outcome == outcome)?;
             Some((entry, settled.by))
@@ -84,7 +84,7 @@ impl<T: Restorable> Live<T> {
     /// Returns the restored writes whose decision was later overwritten, each with its restoring write.
     fn outdated_restorations(&self) -> impl Iterator<Item = (&Entry<T>, &Entry<T>)> {
         let deciding =
-            |outcome| -> BTreeSet<Written> { self.settled_as(outcome).map(|(_, by)| by).collect() };
+            |outcome| -> BTreeSet<WriteId> { self.settled_as(outcome).map(|(_, by)| by).collect() };
         let outdated = &deciding(Outcome::Covered) - &deciding(Outcome::Restored);
         outdated.into_iter().filter_map(|by| {
             let by = self.all().find(|entry| entry.written() == by)?;

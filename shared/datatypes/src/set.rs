@@ -9,18 +9,18 @@
 //! These are the add-wins and remove-wins sets of "A comprehensive study of Convergent and Commutative
 //! Replicated Data Types" (Shapiro et al., 2011), section 3.3.5, with dots as the unique tags.
 
-mod digits;
 mod element;
 mod operate;
+mod spelling;
 
 use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, VersionVector};
 
 pub use self::element::Element;
-pub(crate) use self::operate::weight;
+pub(crate) use self::operate::element_bytes;
 use crate::Live;
-use crate::delta::Incoming;
+use crate::delta::DeltaHeader;
 
 /// The value that a change wrote for an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +42,7 @@ pub struct SetState {
 
 /// One change's effect on one element.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Touch {
+pub struct ElementDelta {
     /// The replaced dots, sorted.
     pub replaced: Vec<Dot>,
     /// The new presence, or `None` if the change only replaces.
@@ -53,7 +53,7 @@ pub struct Touch {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct SetDelta {
     /// The effect on each touched element.
-    pub touched: BTreeMap<Element, Touch>,
+    pub touched: BTreeMap<Element, ElementDelta>,
     /// True if this change keeps the set alive.
     pub exists: bool,
 }
@@ -68,18 +68,18 @@ impl SetState {
     /// Returns the elements that would be present if the set existed, in order. A deleted set can have some
     /// if a settlement was undone concurrently.
     fn added(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
-        let added = move |live| standing(live, wins) == Some(Presence::Added);
+        let added = move |live| winning_presence(live, wins) == Some(Presence::Added);
         self.elements.iter().filter(move |(_, live)| added(live)).map(|(element, _)| element)
     }
 
     /// True if an element has both adds and removals, or a conflict was settled.
     pub(crate) fn is_contested(&self) -> bool {
         self.elements.values().any(|live| {
-            live.has_aside() || live.iter().any(|entry| Some(entry.value) != first(live))
+            live.has_settled() || live.iter().any(|entry| Some(entry.value) != first(live))
         })
     }
 
-    pub(crate) fn apply(&mut self, incoming: &Incoming<'_>, delta: &SetDelta) {
+    pub(crate) fn apply(&mut self, incoming: &DeltaHeader<'_>, delta: &SetDelta) {
         for (element, touch) in &delta.touched {
             let live = self.elements.entry(element.clone()).or_default();
             live.remove(&touch.replaced);
@@ -96,12 +96,12 @@ impl SetState {
     }
 
     pub(crate) fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        let nothing = Live::default();
+        let empty = Live::default();
         // Join each element exactly once: afterwards `seen` no longer describes it.
         let only_theirs = other.elements.iter().filter(|(e, _)| !self.elements.contains_key(*e));
         let new: Vec<_> = only_theirs.map(|(e, theirs)| (e.clone(), theirs)).collect();
         for (element, live) in &mut self.elements {
-            live.join(seen, other.elements.get(element).unwrap_or(&nothing), other_seen);
+            live.join(seen, other.elements.get(element).unwrap_or(&empty), other_seen);
         }
         self.elements.extend(new.into_iter().map(|(element, theirs)| {
             let mut live = Live::default();
@@ -114,9 +114,9 @@ impl SetState {
 }
 
 /// Resolves an element: `wins` if that side is live, otherwise the other side, or `None` if neither is.
-pub fn standing(live: &Live<Presence>, wins: Presence) -> Option<Presence> {
-    let is_there = live.iter().any(|entry| entry.value == wins);
-    if is_there { Some(wins) } else { first(live) }
+pub fn winning_presence(live: &Live<Presence>, wins: Presence) -> Option<Presence> {
+    let has_winner = live.iter().any(|entry| entry.value == wins);
+    if has_winner { Some(wins) } else { first(live) }
 }
 
 fn first(live: &Live<Presence>) -> Option<Presence> {

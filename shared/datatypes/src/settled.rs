@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::Dot;
 
-use crate::{Element, Written};
+use crate::{Element, WriteId};
 
 /// The outcome of a decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,32 +40,32 @@ impl Outcome {
 
 /// The latest decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Settled {
+pub struct ConflictDecision {
     /// The deciding change.
-    pub by: Written,
+    pub by: WriteId,
     /// The decided outcome.
     pub outcome: Outcome,
 }
 
 /// A write that has a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark<'a> {
+pub struct DecidedWrite<'a> {
     /// The set element written, or `None` for the item itself.
     pub element: Option<&'a Element>,
     /// The write.
-    pub written: Written,
+    pub written: WriteId,
     /// The length of a register write's JSON; 0 for other types.
     pub value_bytes: usize,
     /// The decision.
-    pub settled: Settled,
+    pub settled: ConflictDecision,
 }
 
 /// A decision as stored, after the element and the dot of its write.
-pub type Noted = (Option<Element>, Dot, Settled);
+pub type StoredDecision = (Option<Element>, Dot, ConflictDecision);
 
 /// One change's decisions about the writes of an item or set element.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settling {
+pub struct ConflictDecisions {
     /// The set element written, or `None` for the item itself.
     pub element: Option<Element>,
     /// The outcome of each write, by its dot.

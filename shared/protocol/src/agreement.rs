@@ -4,10 +4,10 @@
 //! record: version u8 │ postcard │ crc32c u32 le
 //! ```
 
-use tombolo_agreement::{Packet, Stored};
+use tombolo_agreement::{Packet, VoterRecord};
 
-use crate::envelope::{append, versioned, whole};
-use crate::rules::holds;
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::rules::require;
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -15,29 +15,29 @@ const RECORD: &str = "voter's record";
 const PACKET: &str = "agreement packet";
 
 /// Encodes a voter's record.
-pub fn encode_voter_record(stored: &Stored) -> Result<Vec<u8>, EncodeError> {
-    holds(RECORD, stored.is_valid())?;
+pub fn encode_voter_record(stored: &VoterRecord) -> Result<Vec<u8>, EncodeError> {
+    require(RECORD, stored.is_valid())?;
     let mut out = append(RECORD, vec![VERSION], stored)?;
     out.extend(crc32c::crc32c(&out).to_le_bytes());
     Ok(out)
 }
 
 /// Decodes a voter's record.
-pub fn decode_voter_record(bytes: &[u8]) -> Result<Stored, DecodeError> {
+pub fn decode_voter_record(bytes: &[u8]) -> Result<VoterRecord, DecodeError> {
     let (content, checksum) = bytes.split_last_chunk().ok_or(DecodeError::EndsEarly)?;
-    holds(RECORD, crc32c::crc32c(content) == u32::from_le_bytes(*checksum))?;
-    let stored: Stored = whole(RECORD, versioned(RECORD, VERSION, content)?)?;
-    holds(RECORD, stored.is_valid())?;
+    require(RECORD, crc32c::crc32c(content) == u32::from_le_bytes(*checksum))?;
+    let stored: VoterRecord = decode_exact(RECORD, strip_version(RECORD, VERSION, content)?)?;
+    require(RECORD, stored.is_valid())?;
     Ok(stored)
 }
 
 pub(crate) fn encode_packet(out: Vec<u8>, packet: &Packet) -> Result<Vec<u8>, EncodeError> {
-    holds(PACKET, packet.is_valid())?;
+    require(PACKET, packet.is_valid())?;
     append(PACKET, out, packet)
 }
 
 pub(crate) fn decode_packet(bytes: &[u8]) -> Result<Box<Packet>, DecodeError> {
-    let packet: Packet = whole(PACKET, bytes)?;
-    holds(PACKET, packet.is_valid())?;
+    let packet: Packet = decode_exact(PACKET, bytes)?;
+    require(PACKET, packet.is_valid())?;
     Ok(Box::new(packet))
 }

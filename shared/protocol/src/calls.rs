@@ -5,7 +5,7 @@
 
 use core::mem::discriminant;
 
-use tombolo_replication::leader::{Refusal, TableCommand, TableOperation};
+use tombolo_replication::leader::{TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::{MemberAddress, MemberCommand, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
@@ -22,34 +22,34 @@ pub const MEMBERSHIP_PENDING: &str = "membership_pending";
 pub const SETTINGS_DIFFER: &str = "settings_differ";
 
 /// The refusals of a call, by code.
-const REFUSALS: [(&str, Refusal); 10] = [
-    ("table_exists", Refusal::TableExists),
-    ("too_many_tables", Refusal::TooManyTables),
-    ("no_such_table", Refusal::NoSuchTable),
-    ("version_mismatch", Refusal::VersionMismatch),
-    ("idempotency_key_reused", Refusal::RequestNameReused),
-    ("too_many_idempotency_keys", Refusal::TooManyNamedRequests { room_in_ms: 0 }),
-    ("member_exists", Refusal::MemberExists),
-    ("no_such_member", Refusal::NoSuchMember),
-    ("too_many_members", Refusal::TooManyMembers),
-    ("last_member", Refusal::LastMember),
+const REFUSALS: [(&str, WriteRefusal); 10] = [
+    ("table_exists", WriteRefusal::TableExists),
+    ("too_many_tables", WriteRefusal::TooManyTables),
+    ("no_such_table", WriteRefusal::NoSuchTable),
+    ("version_mismatch", WriteRefusal::VersionMismatch),
+    ("idempotency_key_reused", WriteRefusal::IdempotencyKeyReused),
+    ("too_many_idempotency_keys", WriteRefusal::TooManyIdempotencyKeys { retry_after_ms: 0 }),
+    ("member_exists", WriteRefusal::MemberExists),
+    ("no_such_member", WriteRefusal::NoSuchMember),
+    ("too_many_members", WriteRefusal::TooManyMembers),
+    ("last_member", WriteRefusal::LastMember),
 ];
 
 /// Returns the code of a refusal.
-pub fn code_of(refusal: &Refusal) -> &'static str {
+pub fn refusal_code(refusal: &WriteRefusal) -> &'static str {
     let found = REFUSALS.iter().find(|(_, known)| discriminant(known) == discriminant(refusal));
     found.map_or(UNAVAILABLE, |(code, _)| code)
 }
 
 /// Returns the refusal for `code`, or `None` if the code reports no definite decision.
-pub fn refusal_of(code: &str) -> Option<Refusal> {
+pub fn refusal_from_code(code: &str) -> Option<WriteRefusal> {
     let found = REFUSALS.iter().find(|(known, _)| *known == code);
     found.map(|(_, refusal)| refusal.clone())
 }
 
 impl TableRequest {
     /// Converts `command`. Returns `None` if a sequencer cannot decide it.
-    pub fn of(command: TableCommand) -> Option<Self> {
+    pub fn from_command(command: TableCommand) -> Option<Self> {
         let TableCommand { name, operation, condition, request } = command;
         let action = match operation {
             TableOperation::Reconfigure(_) => return None,
@@ -64,17 +64,17 @@ impl TableRequest {
             },
             TableOperation::Drop => TableAction::Drop,
         };
-        let named = request.map(|identity| identity.request);
-        Some(Self { name: name.as_str().to_owned(), action, condition, named })
+        let idempotency = request.map(|identity| identity.request);
+        Some(Self { name: name.as_str().to_owned(), action, condition, idempotency })
     }
 
     /// Converts a forwarded request. Returns `None` if it is invalid in this release.
     pub fn into_command(self) -> Option<TableCommand> {
-        let Self { name, action, condition, named } = self;
+        let Self { name, action, condition, idempotency } = self;
         let operation = match action {
             TableAction::Define { data_type, resolver, consistency } => {
                 let (data_type, resolver) = (data_type.parse().ok()?, resolver.parse().ok()?);
-                if !ResolverKind::of(data_type).contains(&resolver) {
+                if !ResolverKind::for_type(data_type).contains(&resolver) {
                     return None;
                 }
                 let (strategy, consistency) = (Strategy::MultiLeader, consistency.parse().ok()?);
@@ -87,7 +87,7 @@ impl TableRequest {
             TableAction::Drop => TableOperation::Drop,
         };
         let name = TableName::new(&name).ok()?;
-        let request = named.map(Into::into);
+        let request = idempotency.map(Into::into);
         (!operation.needs_upgrade()).then_some(TableCommand { name, operation, condition, request })
     }
 }
@@ -121,7 +121,7 @@ impl MemberAction {
 mod tests {
     use tombolo_datatypes::DataType;
     use tombolo_replication::Consistency;
-    use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
+    use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
     use tombolo_replication::leader::Condition;
 
     use super::*;
@@ -141,8 +141,9 @@ mod tests {
     }
 
     #[test]
-    fn a_call_is_the_same_on_the_other_side() {
-        let request = NamedRequest { name: RequestName([1; 16]), hash: RequestHash([2; 16]) };
+    fn a_table_command_round_trips() {
+        let request =
+            IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([2; 16]) };
         let operations = [
             register(),
             TableOperation::Alter(None),
@@ -155,7 +156,7 @@ mod tests {
             let named = TableCommand { condition, request: Some(request.into()), ..plain.clone() };
             for command in [plain, named] {
                 assert_eq!(
-                    TableRequest::of(command.clone()).unwrap().into_command(),
+                    TableRequest::from_command(command.clone()).unwrap().into_command(),
                     Some(command)
                 );
             }
@@ -163,15 +164,15 @@ mod tests {
     }
 
     #[test]
-    fn words_that_mean_nothing_here_are_no_call() {
-        let asked = TableRequest::of(command(register())).unwrap();
-        let no_name = TableRequest { name: "Users".to_owned(), ..asked.clone() };
+    fn unknown_names_yield_no_command() {
+        let request = TableRequest::from_command(command(register())).unwrap();
+        let no_name = TableRequest { name: "Users".to_owned(), ..request.clone() };
         assert_eq!(no_name.into_command(), None);
         let defining = |data_type: &str, resolver: &str, consistency: &str| {
             let [data_type, resolver, consistency] =
                 [data_type, resolver, consistency].map(str::to_owned);
             let action = TableAction::Define { data_type, resolver, consistency };
-            TableRequest { action, ..asked.clone() }.into_command()
+            TableRequest { action, ..request.clone() }.into_command()
         };
         assert!(defining("register", "max", "session").is_some());
         assert_eq!(defining("registry", "max", "session"), None);
@@ -182,12 +183,12 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_is_the_same_on_the_other_side() {
+    fn a_refusal_round_trips() {
         for (code, refusal) in REFUSALS {
-            assert_eq!(code_of(&refusal), code);
-            assert_eq!(refusal_of(code), Some(refusal));
+            assert_eq!(refusal_code(&refusal), code);
+            assert_eq!(refusal_from_code(code), Some(refusal));
         }
-        assert_eq!(refusal_of(UNAVAILABLE), None);
+        assert_eq!(refusal_from_code(UNAVAILABLE), None);
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 mod body;
 pub(crate) mod delta;
-mod given_record;
 pub(crate) mod idempotency;
+mod recorded_conflict;
 
 pub(crate) use self::delta::{decode_element, decode_json};
 
@@ -13,11 +13,11 @@ use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::{Delta, DeltaBody};
 use tombolo_replication::{Body, Change, SealedChange, SpanContext, TableId};
 
-use crate::envelope::{ROOM_BYTES, append, take, versioned, whole};
+use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
-use crate::replica_table::{ReplicaTable, Replicas};
-use crate::rules::{Flaw, ascending, at_most, distinct, holds};
-use crate::settled::check_settling;
+use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::rules::{FormatViolation, ascending, at_most, distinct, require};
+use crate::settled::check_decisions;
 use crate::wire::ChangeV1;
 use crate::{DecodeError, EncodeError};
 
@@ -32,7 +32,7 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
     let mut replicas = ReplicaTable::default();
     replicas.index(change.dot.replica)?;
     let deps = replicas.vector(&change.deps)?;
-    let cut = replicas.vector(&change.cut)?;
+    let horizon = replicas.vector(&change.horizon)?;
     let (body_kind, body) = body::encode(&change.body, &mut replicas)?;
     let idempotency = change.idempotency.as_ref();
     let idempotency = idempotency.map(|record| idempotency::encode(record, &mut replicas));
@@ -41,13 +41,13 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
         replicas: replicas.into_replicas(),
         stamp: change.stamp.to_wide_bits(),
         deps,
-        cut,
+        horizon,
         body_kind,
         body: &body,
         idempotency: idempotency.transpose()?,
         span: change.span.map(|SpanContext { trace, span }| (trace, span)),
     };
-    let mut out = Vec::with_capacity(body.len() + ROOM_BYTES);
+    let mut out = Vec::with_capacity(body.len() + INITIAL_CAPACITY);
     out.push(VERSION);
     let bytes = append(WHAT, out, &wire)?.into();
     Ok(SealedChange { change, bytes })
@@ -55,14 +55,14 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
 
 /// Decodes a change that any region encoded with [`seal`].
 pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
-    let wire: ChangeV1<'_> = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
-    let replicas = Replicas::new(&wire.replicas)?;
+    let wire: ChangeV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+    let replicas = ReplicaLookup::new(&wire.replicas)?;
     let dot = replicas.dot((0, wire.seq))?;
     let change = Change {
         dot,
         stamp: HybridTimestamp::from_wide_bits(wire.stamp),
         deps: Arc::new(replicas.vector(&wire.deps)?),
-        cut: Arc::new(replicas.vector(&wire.cut)?),
+        horizon: Arc::new(replicas.vector(&wire.horizon)?),
         body: body::decode(wire.body_kind, wire.body, dot, replicas)?,
         idempotency: wire
             .idempotency
@@ -76,36 +76,36 @@ pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
 
 /// Decodes only the dot of a change.
 pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
-    let (seq, rest) = take::<u64>(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+    let (seq, rest) = take::<u64>(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
     let (replicas, rest) = take::<u64>(WHAT, rest)?;
-    holds(WHAT, seq > 0 && replicas > 0)?;
+    require(WHAT, seq > 0 && replicas > 0)?;
     let (author, _) = take::<ReplicaId>(WHAT, rest)?;
     Ok(Dot::new(author, seq))
 }
 
 /// Checks the invariants that the types do not enforce. The replica table checks dots and vectors.
-fn check(change: &Change) -> Result<(), Flaw> {
+fn check(change: &Change) -> Result<(), FormatViolation> {
     match &change.body {
         Body::Items(items) => {
             at_most("items of a change", items.len(), ITEMS_MAX)?;
             distinct("items of a change", items.iter().map(|item| (item.table, &item.key)))?;
             items.iter().try_for_each(|item| {
                 check_replaced(&item.delta)?;
-                check_settling(&item.delta)
+                check_decisions(&item.delta)
             })
         }
         Body::Define(definition) => {
-            let is_its_own = definition.id == TableId(change.dot) && definition.altered.is_none();
-            holds("definition", is_its_own)
+            let is_original = definition.id == TableId(change.dot) && definition.altered.is_none();
+            require("definition", is_original)
         }
-        Body::Redefine(definition) => holds("definition", definition.altered == Some(change.dot)),
-        Body::Collect(cut) => holds("cut", !cut.is_empty()),
+        Body::Redefine(definition) => require("definition", definition.altered == Some(change.dot)),
+        Body::Collect(horizon) => require("cut", !horizon.is_empty()),
         Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),
     }
 }
 
-fn check_replaced(delta: &Delta) -> Result<(), Flaw> {
+fn check_replaced(delta: &Delta) -> Result<(), FormatViolation> {
     let touched = match &delta.body {
         DeltaBody::Set(set) => Some(set.touched.values()),
         _ => None,

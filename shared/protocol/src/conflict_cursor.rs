@@ -4,12 +4,12 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, HybridTimestamp};
-use tombolo_datatypes::Written;
+use tombolo_datatypes::WriteId;
 use tombolo_replication::{ConflictId, ItemKey, Key, TableId};
 
-use crate::envelope::{append, versioned, whole};
-use crate::rules::holds;
-use crate::wire::Stamp;
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::rules::require;
+use crate::wire::WireStamp;
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -24,20 +24,20 @@ pub struct ConflictCursor {
     /// The item.
     pub item: ItemKey,
     /// The item's last listed record, if any.
-    pub after: Option<(Written, ConflictId)>,
+    pub after: Option<(WriteId, ConflictId)>,
 }
 
 #[derive(Serialize, Deserialize)]
 struct CursorV1<'a> {
     table: Dot,
     key: &'a str,
-    after: Option<(Stamp, Dot, [u8; 16])>,
+    after: Option<(WireStamp, Dot, [u8; 16])>,
 }
 
 /// Encodes a cursor as URL-safe text.
 pub fn encode_conflict_cursor(cursor: &ConflictCursor) -> Result<String, EncodeError> {
     let ConflictCursor { item: ItemKey { table, key }, after } = cursor;
-    let after = after.map(|(Written { stamp, dot }, id)| (stamp.to_wide_bits(), dot, id.0));
+    let after = after.map(|(WriteId { stamp, dot }, id)| (stamp.to_wide_bits(), dot, id.0));
     let wire = CursorV1 { table: table.0, key: key.as_str(), after };
     let mut bytes = append(WHAT, vec![VERSION], &wire)?;
     bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
@@ -53,10 +53,10 @@ pub fn decode_conflict_cursor(text: &str) -> Result<ConflictCursor, DecodeError>
     let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| malformed.clone())?;
     let (bytes, checksum) =
         bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(DecodeError::EndsEarly)?;
-    holds(WHAT, crc32c::crc32c(bytes).to_le_bytes() == *checksum)?;
-    let CursorV1 { table, key, after } = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+    require(WHAT, crc32c::crc32c(bytes).to_le_bytes() == *checksum)?;
+    let CursorV1 { table, key, after } = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
     let after = after.map(|(stamp, dot, id)| {
-        (Written { stamp: HybridTimestamp::from_wide_bits(stamp), dot }, ConflictId(id))
+        (WriteId { stamp: HybridTimestamp::from_wide_bits(stamp), dot }, ConflictId(id))
     });
     let key = Key::new(key).map_err(|_| malformed)?;
     Ok(ConflictCursor { item: ItemKey { table: TableId(table), key }, after })
@@ -71,13 +71,13 @@ mod tests {
     fn cursor(key: &str) -> ConflictCursor {
         let replica = ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(u64::MAX));
         let dot = Dot::new(replica, u64::MAX);
-        let written = Written { stamp: HybridTimestamp::from_bits(u64::MAX), dot };
+        let written = WriteId { stamp: HybridTimestamp::from_bits(u64::MAX), dot };
         let item = ItemKey { table: TableId(dot), key: Key::new(key).unwrap() };
         ConflictCursor { item, after: Some((written, ConflictId([255; 16]))) }
     }
 
     #[test]
-    fn a_cursor_comes_back_and_fits_in_an_address() {
+    fn a_cursor_round_trips_and_fits_in_a_url() {
         for cursor in
             [cursor("k"), cursor(&"é".repeat(256)), ConflictCursor { after: None, ..cursor("k") }]
         {

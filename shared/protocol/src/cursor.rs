@@ -16,53 +16,53 @@ const WHAT: &str = "cursor";
 /// The version that holds only a position.
 const PLAIN: u8 = 1;
 /// The version that holds a table tag and a position.
-const BESIDE: u8 = 2;
+const WITH_TAG: u8 = 2;
 /// The hex digits of a table tag. Two tables collide with probability 2^-48.
-const MARK_BYTES: usize = 12;
+const TAG_BYTES: usize = 12;
 /// The delimiters of an embedded tag. They sort before almost any key suffix, and real keys are unlikely to
 /// end in them.
-const AROUND_MARK: [&str; 2] = ["\0\0\u{2}", "\u{3}"];
+const TAG_DELIMITERS: [&str; 2] = ["\0\0\u{2}", "\u{3}"];
 
 /// The position at which a table's scan resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanCursor {
-    place: Key,
+    position: Key,
     /// The table tag, if the position does not embed it.
-    beside: Option<[u8; MARK_BYTES]>,
+    separate_tag: Option<[u8; TAG_BYTES]>,
 }
 
 impl ScanCursor {
     /// Creates a cursor in `table` between the `last` scanned key and the `next` one.
     pub fn between(table: &TableId, last: &Key, next: &Key) -> Self {
-        let mark = mark_of(table);
-        let digits: String = mark.iter().copied().map(char::from).collect();
-        let [begin, end] = AROUND_MARK;
+        let tag = table_tag(table);
+        let digits: String = tag.iter().copied().map(char::from).collect();
+        let [begin, end] = TAG_DELIMITERS;
         match Key::new(&[last.as_str(), begin, &digits, end].concat()) {
-            Ok(place) if place < *next => Self { place, beside: None },
-            _ => Self { place: last.clone(), beside: Some(mark) },
+            Ok(position) if position < *next => Self { position, separate_tag: None },
+            _ => Self { position: last.clone(), separate_tag: Some(tag) },
         }
     }
 
     /// True if the cursor is valid for `table`. Untagged cursors of earlier releases match any table.
-    pub fn is_of(&self, table: &TableId) -> bool {
-        let mark = self.beside.as_ref().map(<[u8; MARK_BYTES]>::as_slice);
-        mark.or_else(|| mark_in(&self.place)).is_none_or(|mark| mark == mark_of(table))
+    pub fn belongs_to(&self, table: &TableId) -> bool {
+        let tag = self.separate_tag.as_ref().map(<[u8; TAG_BYTES]>::as_slice);
+        tag.or_else(|| embedded_tag(&self.position)).is_none_or(|tag| tag == table_tag(table))
     }
 
     /// Returns the position after which the scan resumes.
-    pub fn into_place(self) -> Key {
-        self.place
+    pub fn into_position(self) -> Key {
+        self.position
     }
 }
 
 /// Encodes a cursor as URL-safe text.
 pub fn encode_cursor(cursor: &ScanCursor) -> String {
-    let place = cursor.place.as_str().as_bytes();
-    let (version, beside) = match &cursor.beside {
+    let position = cursor.position.as_str().as_bytes();
+    let (version, separate_tag) = match &cursor.separate_tag {
         None => (PLAIN, &[][..]),
-        Some(mark) => (BESIDE, &mark[..]),
+        Some(tag) => (WITH_TAG, &tag[..]),
     };
-    let content = [beside, place].concat();
+    let content = [separate_tag, position].concat();
     let checksum = crc32c::crc32c(&content).to_le_bytes();
     URL_SAFE_NO_PAD.encode([&[version], &checksum[..], &content].concat())
 }
@@ -70,7 +70,7 @@ pub fn encode_cursor(cursor: &ScanCursor) -> String {
 /// Validates untrusted text: the inverse of [`encode_cursor`].
 pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     // Reject oversized text before decoding it. Four characters carry three bytes.
-    const CHARS_MAX: usize = (5 + MARK_BYTES + Key::BYTES_MAX).div_ceil(3) * 4;
+    const CHARS_MAX: usize = (5 + TAG_BYTES + Key::BYTES_MAX).div_ceil(3) * 4;
     if text.len() > CHARS_MAX {
         return Err(DecodeError::TooLarge { what: WHAT, actual: text.len(), max: CHARS_MAX });
     }
@@ -78,35 +78,35 @@ pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| malformed.clone())?;
     let (version, checked) = bytes.split_first().ok_or(DecodeError::EndsEarly)?;
     let (checksum, content) = checked.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
-    let (beside, place) = match *version {
+    let (separate_tag, position) = match *version {
         PLAIN => (None, content),
-        BESIDE => {
-            let (mark, place) = content.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
-            (Some(*mark), place)
+        WITH_TAG => {
+            let (tag, position) = content.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
+            (Some(*tag), position)
         }
         version => return Err(DecodeError::UnknownVersion { what: WHAT, version }),
     };
     if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
         return Err(malformed);
     }
-    let place = core::str::from_utf8(place).ok().and_then(|place| Key::new(place).ok());
-    Ok(ScanCursor { place: place.ok_or(malformed)?, beside })
+    let position = core::str::from_utf8(position).ok().and_then(|position| Key::new(position).ok());
+    Ok(ScanCursor { position: position.ok_or(malformed)?, separate_tag })
 }
 
 /// Derives a table's tag from its id, so that all regions agree on it.
-fn mark_of(table: &TableId) -> [u8; MARK_BYTES] {
+fn table_tag(table: &TableId) -> [u8; TAG_BYTES] {
     let hash = blake3::hash(table.to_string().as_bytes()).to_hex();
-    let mut mark = [0; MARK_BYTES];
-    mark.copy_from_slice(&hash.as_bytes()[..MARK_BYTES]);
-    mark
+    let mut tag = [0; TAG_BYTES];
+    tag.copy_from_slice(&hash.as_bytes()[..TAG_BYTES]);
+    tag
 }
 
 /// Returns the tag at the end of a position, if any.
-fn mark_in(place: &Key) -> Option<&[u8]> {
-    let [begin, end] = AROUND_MARK.map(str::as_bytes);
-    let marked = place.as_str().as_bytes().strip_suffix(end)?;
-    let (rest, mark) = marked.split_at_checked(marked.len().checked_sub(MARK_BYTES)?)?;
-    rest.ends_with(begin).then_some(mark)
+fn embedded_tag(position: &Key) -> Option<&[u8]> {
+    let [begin, end] = TAG_DELIMITERS.map(str::as_bytes);
+    let tagged = position.as_str().as_bytes().strip_suffix(end)?;
+    let (rest, tag) = tagged.split_at_checked(tagged.len().checked_sub(TAG_BYTES)?)?;
+    rest.ends_with(begin).then_some(tag)
 }
 
 #[cfg(test)]
@@ -124,34 +124,34 @@ mod tests {
     }
 
     #[test]
-    fn a_cursor_is_a_place_between_two_keys_of_its_table() {
+    fn a_cursor_lies_between_two_keys_of_its_table() {
         let long = "k".repeat(Key::BYTES_MAX);
         for (last, next, version) in [
             ("a", "b", PLAIN),
             ("user", "user\0order", PLAIN),
             ("é\0😀", "ê", PLAIN),
             (&long[16..], &long, PLAIN),
-            (&long[15..], &long, BESIDE),
-            ("a", "a\0", BESIDE),
+            (&long[15..], &long, WITH_TAG),
+            ("a", "a\0", WITH_TAG),
         ] {
             let cursor = ScanCursor::between(&table(1), &key(last), &key(next));
             let text = encode_cursor(&cursor);
             let bytes = URL_SAFE_NO_PAD.decode(&text).unwrap();
             assert_eq!(bytes[0], version, "{last:?}");
             assert_eq!(decode_cursor(&text), Ok(cursor.clone()));
-            assert!(cursor.is_of(&table(1)) && !cursor.is_of(&table(2)), "{last:?}");
-            let place = cursor.into_place();
-            assert!(key(last) <= place && place < key(next), "{last:?}");
+            assert!(cursor.belongs_to(&table(1)) && !cursor.belongs_to(&table(2)), "{last:?}");
+            let position = cursor.into_position();
+            assert!(key(last) <= position && position < key(next), "{last:?}");
         }
     }
 
     #[test]
-    fn a_cursor_of_an_earlier_release_is_of_any_table() {
-        for place in ["alice", "a\0\0\u{2}12345678901\u{3}", "\u{3}"] {
-            let plain = ScanCursor { place: key(place), beside: None };
+    fn an_untagged_cursor_matches_any_table() {
+        for position in ["alice", "a\0\0\u{2}12345678901\u{3}", "\u{3}"] {
+            let plain = ScanCursor { position: key(position), separate_tag: None };
             let cursor = decode_cursor(&encode_cursor(&plain)).unwrap();
-            assert!(cursor.is_of(&table(1)) && cursor.is_of(&table(2)), "{place:?}");
-            assert_eq!(cursor.into_place(), key(place));
+            assert!(cursor.belongs_to(&table(1)) && cursor.belongs_to(&table(2)), "{position:?}");
+            assert_eq!(cursor.into_position(), key(position));
         }
     }
 
@@ -170,19 +170,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_cursor_is_refused_whatever_it_is() {
+    fn malformed_cursors_are_refused() {
         let sealed = |version: u8, content: &[u8]| {
             let checksum = crc32c::crc32c(content).to_le_bytes();
             URL_SAFE_NO_PAD.encode([&[version][..], &checksum, content].concat())
         };
         let long = "A".repeat(1 << 16);
         for text in
-            ["", "A", "AQ", "null", &long, &sealed(3, b"a"), &sealed(BESIDE, b"123456789012")]
+            ["", "A", "AQ", "null", &long, &sealed(3, b"a"), &sealed(WITH_TAG, b"123456789012")]
         {
             assert!(decode_cursor(text).is_err(), "{text}");
         }
-        for place in [&b""[..], b"..", b"\xff"] {
-            assert!(decode_cursor(&sealed(PLAIN, place)).is_err(), "{place:?}");
+        for position in [&b""[..], b"..", b"\xff"] {
+            assert!(decode_cursor(&sealed(PLAIN, position)).is_err(), "{position:?}");
         }
     }
 }

@@ -9,8 +9,8 @@ use tombolo_replication::{Consistency, TableDefinition, TableId, TableName, Tabl
 use tombolo_resolvers::ResolverKind;
 
 use crate::envelope::{append, take};
-use crate::replica_table::{ReplicaTable, Replicas, WireDot};
-use crate::rules::{Flaw, holds};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::{FormatViolation, require};
 use crate::wire::DefinitionV1;
 use crate::{DecodeError, EncodeError};
 
@@ -65,7 +65,7 @@ pub(crate) fn encode_table(
 /// The inverse of [`encode_table`].
 pub(crate) fn decode_table(
     (id, altered, definition): &TableV1<impl AsRef<[u8]>>,
-    replicas: Replicas<'_>,
+    replicas: ReplicaLookup<'_>,
 ) -> Result<TableDefinition, DecodeError> {
     let altered = altered.map(|dot| replicas.dot(dot)).transpose()?;
     let defined = decode_definition(definition.as_ref(), replicas.dot(*id)?)?;
@@ -79,6 +79,6 @@ pub(crate) fn decode_consistency(name: &str) -> Result<Consistency, DecodeError>
 }
 
 /// Rejects a resolver of another data type, which would hide every write.
-fn check(shape: &TableShape) -> Result<(), Flaw> {
-    holds(WHAT, ResolverKind::of(shape.data_type).contains(&shape.resolver))
+fn check(shape: &TableShape) -> Result<(), FormatViolation> {
+    require(WHAT, ResolverKind::for_type(shape.data_type).contains(&shape.resolver))
 }

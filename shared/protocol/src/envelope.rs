@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{DecodeError, EncodeError};
 
 /// A buffer size that fits one small value and its metadata.
-pub(crate) const ROOM_BYTES: usize = 256;
+pub(crate) const INITIAL_CAPACITY: usize = 256;
 
 /// Appends the encoding of `value` to `out`.
 pub(crate) fn append<T: Serialize + ?Sized>(
@@ -14,14 +14,14 @@ pub(crate) fn append<T: Serialize + ?Sized>(
     value: &T,
 ) -> Result<Vec<u8>, EncodeError> {
     // Most encodings on the write path fit, and so never reallocate.
-    if out.capacity() < ROOM_BYTES {
-        out.reserve(ROOM_BYTES);
+    if out.capacity() < INITIAL_CAPACITY {
+        out.reserve(INITIAL_CAPACITY);
     }
     postcard::to_extend(value, out).map_err(|_| EncodeError::Unencodable { what })
 }
 
 /// Decodes a `T` that must use all of `bytes`.
-pub(crate) fn whole<'a, T: Deserialize<'a>>(
+pub(crate) fn decode_exact<'a, T: Deserialize<'a>>(
     what: &'static str,
     bytes: &'a [u8],
 ) -> Result<T, DecodeError> {
@@ -46,16 +46,18 @@ pub(crate) fn take<'a, T: Deserialize<'a>>(
 
 /// Collects the values, or returns the first error. Allocates the exact capacity: `collect` would start at
 /// four, and most lists in a change have one or two entries.
-pub(crate) fn all<T, E>(results: impl ExactSizeIterator<Item = Result<T, E>>) -> Result<Vec<T>, E> {
-    let mut taken = Vec::with_capacity(results.len());
+pub(crate) fn collect_exact<T, E>(
+    results: impl ExactSizeIterator<Item = Result<T, E>>,
+) -> Result<Vec<T>, E> {
+    let mut values = Vec::with_capacity(results.len());
     for result in results {
-        taken.push(result?);
+        values.push(result?);
     }
-    Ok(taken)
+    Ok(values)
 }
 
 /// Checks and strips the version byte.
-pub(crate) fn versioned<'a>(
+pub(crate) fn strip_version<'a>(
     what: &'static str,
     version: u8,
     bytes: &'a [u8],
@@ -69,12 +71,12 @@ pub(crate) fn versioned<'a>(
 
 /// Converts a length to its 32-bit wire form.
 pub(crate) fn length(what: &'static str, bytes: usize) -> Result<u32, EncodeError> {
-    let max = bytes_of(u32::MAX);
+    let max = to_usize(u32::MAX);
     u32::try_from(bytes).map_err(|_| EncodeError::TooLarge { what, actual: bytes, max })
 }
 
 /// Converts a wire length. Saturating is safe, because no input can be that long.
-pub(crate) fn bytes_of(length: u32) -> usize {
+pub(crate) fn to_usize(length: u32) -> usize {
     usize::try_from(length).unwrap_or(usize::MAX)
 }
 
@@ -92,7 +94,7 @@ pub(crate) fn append_prefixed(
 /// The inverse of [`append_prefixed`]. Returns the bytes and the rest.
 pub(crate) fn take_prefixed(bytes: &[u8]) -> Result<(&[u8], &[u8]), DecodeError> {
     let (length, rest) = bytes.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
-    let length = bytes_of(u32::from_le_bytes(*length));
+    let length = to_usize(u32::from_le_bytes(*length));
     rest.split_at_checked(length).ok_or(DecodeError::EndsEarly)
 }
 
@@ -101,26 +103,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_length_beyond_32_bits_is_an_error_and_never_another_length() {
-        let max = bytes_of(u32::MAX);
+    fn a_length_beyond_32_bits_is_refused() {
+        let max = to_usize(u32::MAX);
         assert_eq!(length("it", max), Ok(u32::MAX));
         let refused = EncodeError::TooLarge { what: "it", actual: max + 1, max };
         assert_eq!(length("it", max + 1), Err(refused));
     }
 
     #[test]
-    fn what_follows_is_an_error_and_so_is_what_is_missing() {
-        assert_eq!(whole::<u8>("it", &[7]), Ok(7));
+    fn trailing_and_missing_bytes_are_errors() {
+        assert_eq!(decode_exact::<u8>("it", &[7]), Ok(7));
         assert_eq!(
-            whole::<u8>("it", &[7, 8, 9]),
+            decode_exact::<u8>("it", &[7, 8, 9]),
             Err(DecodeError::Trailing { what: "it", bytes: 2 })
         );
-        assert_eq!(whole::<u8>("it", &[]), Err(DecodeError::EndsEarly));
-        assert_eq!(whole::<bool>("it", &[2]), Err(DecodeError::Malformed { what: "it" }));
+        assert_eq!(decode_exact::<u8>("it", &[]), Err(DecodeError::EndsEarly));
+        assert_eq!(decode_exact::<bool>("it", &[2]), Err(DecodeError::Malformed { what: "it" }));
     }
 
     #[test]
-    fn a_prefix_that_claims_more_than_there_is_is_an_error() {
+    fn a_length_prefix_beyond_the_input_is_an_error() {
         let mut out = Vec::new();
         append_prefixed("it", &mut out, b"abc").unwrap();
         assert_eq!(out, [3, 0, 0, 0, b'a', b'b', b'c']);

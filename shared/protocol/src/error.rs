@@ -3,7 +3,7 @@
 //! Both directions enforce the same rules. Anything that encodes without an [`EncodeError`] also decodes, so
 //! durable data is never unreadable.
 
-use crate::rules::Flaw;
+use crate::rules::FormatViolation;
 
 /// An invalid or unsupported encoding.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -93,20 +93,20 @@ pub enum EncodeError {
     Compression,
 }
 
-impl From<Flaw> for DecodeError {
-    fn from(flaw: Flaw) -> Self {
-        match flaw {
-            Flaw::Malformed { what } => Self::Malformed { what },
-            Flaw::TooLarge { what, actual, max } => Self::TooLarge { what, actual, max },
+impl From<FormatViolation> for DecodeError {
+    fn from(violation: FormatViolation) -> Self {
+        match violation {
+            FormatViolation::Malformed { what } => Self::Malformed { what },
+            FormatViolation::TooLarge { what, actual, max } => Self::TooLarge { what, actual, max },
         }
     }
 }
 
-impl From<Flaw> for EncodeError {
-    fn from(flaw: Flaw) -> Self {
-        match flaw {
-            Flaw::Malformed { what } => Self::Malformed { what },
-            Flaw::TooLarge { what, actual, max } => Self::TooLarge { what, actual, max },
+impl From<FormatViolation> for EncodeError {
+    fn from(violation: FormatViolation) -> Self {
+        match violation {
+            FormatViolation::Malformed { what } => Self::Malformed { what },
+            FormatViolation::TooLarge { what, actual, max } => Self::TooLarge { what, actual, max },
         }
     }
 }

@@ -1,10 +1,10 @@
 //! This module encodes a region's quarantined changes, for its state file and for peers.
 
 use tombolo_causality::{Dot, ReplicaId};
-use tombolo_replication::{Exceptions, SetAside};
+use tombolo_replication::{Exceptions, QuarantineReason};
 
-use crate::envelope::{append, versioned, whole};
-use crate::replica_table::{ReplicaTable, Replicas, WireDot};
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, at_most};
 use crate::{DecodeError, EncodeError};
 
@@ -23,9 +23,9 @@ pub fn encode_exceptions(exceptions: &Exceptions) -> Result<Vec<u8>, EncodeError
     let mut replicas = ReplicaTable::default();
     let entries = exceptions.iter().map(|(dot, reason)| {
         let reason = match reason {
-            SetAside::WrongType => reason::WRONG_TYPE,
-            SetAside::TooManyTables => reason::TOO_MANY_TABLES,
-            SetAside::Unseen => reason::UNSEEN,
+            QuarantineReason::WrongType => reason::WRONG_TYPE,
+            QuarantineReason::TooManyTables => reason::TOO_MANY_TABLES,
+            QuarantineReason::Unseen => reason::UNSEEN,
             _ => return Err(EncodeError::Unencodable { what: WHAT }),
         };
         Ok((replicas.dot(dot)?, reason))
@@ -37,14 +37,14 @@ pub fn encode_exceptions(exceptions: &Exceptions) -> Result<Vec<u8>, EncodeError
 /// The inverse of [`encode_exceptions`].
 pub fn decode_exceptions(bytes: &[u8]) -> Result<Exceptions, DecodeError> {
     let (replicas, entries): (Vec<ReplicaId>, Vec<(WireDot, u8)>) =
-        whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+        decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
     at_most(WHAT, entries.len(), Exceptions::CHANGES_MAX)?;
-    let replicas = Replicas::new(&replicas)?;
+    let replicas = ReplicaLookup::new(&replicas)?;
     let entries = entries.iter().map(|(dot, kind)| {
         let reason = match *kind {
-            reason::WRONG_TYPE => SetAside::WrongType,
-            reason::TOO_MANY_TABLES => SetAside::TooManyTables,
-            reason::UNSEEN => SetAside::Unseen,
+            reason::WRONG_TYPE => QuarantineReason::WrongType,
+            reason::TOO_MANY_TABLES => QuarantineReason::TooManyTables,
+            reason::UNSEEN => QuarantineReason::Unseen,
             kind => return Err(DecodeError::UnknownKind { what: WHAT, kind }),
         };
         Ok((replicas.dot(*dot)?, reason))
@@ -68,7 +68,7 @@ pub(crate) fn encode_dots(dots: &[Dot]) -> Result<DotsV1, EncodeError> {
 
 pub(crate) fn decode_dots((replicas, wire): &DotsV1) -> Result<Vec<Dot>, DecodeError> {
     at_most(WHAT, wire.len(), Exceptions::CHANGES_MAX)?;
-    let dots = Replicas::new(replicas)?.dots(wire)?;
+    let dots = ReplicaLookup::new(replicas)?.dots(wire)?;
     ascending(WHAT, &dots)?;
     Ok(dots)
 }

@@ -19,8 +19,8 @@ mod tables;
 use serde::{Deserialize, Serialize};
 use tombolo_agreement::Packet;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_replication::catch_up::{Pull, Pulled};
 use tombolo_replication::reconciler::{Compare, Compared, Offer, Offered};
+use tombolo_replication::state_transfer::{Pull, Pulled};
 use tombolo_replication::{RunningHash, StreamPosition};
 
 pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
@@ -46,7 +46,7 @@ pub enum Frame {
     /// Consecutive changes of one stream.
     Batch(BatchFrame),
     /// A request for a missing range of changes.
-    Ask {
+    RequestChanges {
         /// The stream.
         origin: ReplicaId,
         /// The last sequence that the sender holds.
@@ -65,8 +65,8 @@ pub enum Frame {
         others: Vec<(ReplicaId, VersionVector)>,
     },
     /// The sequencer according to the sender's settings, which apply until the member list changes. A shipper
-    /// sends this first, since [`Protocols::WITH_ORDERER`](crate::Protocols::WITH_ORDERER).
-    Orderer {
+    /// sends this first, since [`Protocols::WITH_SEQUENCER`](crate::Protocols::WITH_SEQUENCER).
+    Sequencer {
         /// The first region in the sender's settings.
         region: RegionId,
     },
@@ -130,12 +130,12 @@ pub enum Frame {
     },
     /// The sender's quarantined changes. This frame precedes the first acknowledgement or heartbeat whose
     /// vector covers one of them.
-    SetAside {
+    Quarantined {
         /// All quarantined dots, in ascending order.
         dots: Vec<Dot>,
     },
     /// A request for a stream's running hash, used to locate a fork.
-    AskHistory {
+    RequestHistory {
         /// The stream.
         origin: ReplicaId,
         /// The last sequence to hash.
@@ -209,11 +209,11 @@ pub struct Welcome {
     /// The changes that the listener holds durably.
     pub vector: VersionVector,
     /// The listener's collection horizon.
-    pub cut: VersionVector,
+    pub horizon: VersionVector,
     /// The listener's position in the dialer's stream, with its running hash.
-    pub yours: StreamPosition,
+    pub dialer_position: StreamPosition,
     /// True if the listener knows a member that the dialer does not. That member may hold more changes.
-    pub knows_others: bool,
+    pub knows_more_members: bool,
 }
 
 /// The reason for closing a connection.

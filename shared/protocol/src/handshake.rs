@@ -5,7 +5,7 @@
 //! module does no I/O and ends with the handshake.
 
 use tombolo_causality::RegionId;
-use tombolo_replication::incarnation::Testimony;
+use tombolo_replication::incarnation::PeerEvidence;
 use tombolo_replication::{Admission, Membership};
 
 use crate::{Hello, Purpose, RefusalCode, Welcome};
@@ -20,11 +20,11 @@ pub struct Protocols {
 }
 
 /// A refusal's code and human-readable detail.
-pub type NotAdmitted = (RefusalCode, String);
+pub type HandshakeRefusal = (RefusalCode, String);
 
 /// The facts against which a listener checks a hello.
 #[derive(Clone, Copy, Debug)]
-pub struct Door<'a> {
+pub struct HandshakePolicy<'a> {
     /// The listener's cluster.
     pub cluster: &'a str,
     /// The listener's region.
@@ -37,16 +37,16 @@ pub struct Door<'a> {
 
 impl Protocols {
     /// The protocols of this release.
-    pub const SPOKEN: Self = Self { min: 1, max: Self::WITH_AGREEMENT };
+    pub const SUPPORTED: Self = Self { min: 1, max: Self::WITH_AGREEMENT };
 
-    /// The first protocol in which a shipper announces [its configured sequencer](crate::Frame::Orderer).
-    pub const WITH_ORDERER: u8 = 2;
+    /// The first protocol in which a shipper announces [its configured sequencer](crate::Frame::Sequencer).
+    pub const WITH_SEQUENCER: u8 = 2;
 
     /// The first protocol with [agreement](crate::Frame::Agreement).
     pub const WITH_AGREEMENT: u8 = 3;
 
     /// Refuses a region that cannot read agreed changes.
-    pub fn require_agreement(region: RegionId, protocol: u8) -> Result<(), NotAdmitted> {
+    pub fn require_agreement(region: RegionId, protocol: u8) -> Result<(), HandshakeRefusal> {
         if protocol >= Self::WITH_AGREEMENT {
             return Ok(());
         }
@@ -57,7 +57,7 @@ impl Protocols {
     }
 
     /// Checks the hello of an agreement connection. Returns the negotiated protocol.
-    pub fn admit_voter(self, cluster: &str, hello: &Hello) -> Result<u8, NotAdmitted> {
+    pub fn admit_voter(self, cluster: &str, hello: &Hello) -> Result<u8, HandshakeRefusal> {
         if hello.cluster != cluster {
             return Err((RefusalCode::WrongCluster, format!("this is cluster {cluster:?}")));
         }
@@ -65,10 +65,10 @@ impl Protocols {
             let detail = "this is a witness: list it in cluster.witnesses".to_owned();
             return Err((RefusalCode::Unavailable, detail));
         }
-        self.choose(hello)
+        self.negotiate(hello)
     }
 
-    fn choose(self, hello: &Hello) -> Result<u8, NotAdmitted> {
+    fn negotiate(self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
         let theirs = Self { min: hello.protocol_min, max: hello.protocol_max };
         self.common(theirs).ok_or_else(|| {
             (RefusalCode::Protocol, format!("protocol {self} is spoken here, {theirs} there"))
@@ -82,7 +82,7 @@ impl Protocols {
     }
 
     /// Checks that the listener is `expected` and chose a supported protocol.
-    pub fn check(self, welcome: &Welcome, expected: RegionId) -> Result<(), NotAdmitted> {
+    pub fn check(self, welcome: &Welcome, expected: RegionId) -> Result<(), HandshakeRefusal> {
         let Welcome { replica, protocol, .. } = welcome;
         if replica.region != expected {
             let detail = format!("{} answers where {expected} should", replica.region);
@@ -103,7 +103,7 @@ impl core::fmt::Display for Protocols {
     }
 }
 
-impl Door<'_> {
+impl HandshakePolicy<'_> {
     /// Admits the sender of `hello`, unless a check fails or an operator has paused its `link`. Returns the
     /// link and the negotiated protocol.
     pub fn admit<L>(
@@ -111,7 +111,7 @@ impl Door<'_> {
         hello: &Hello,
         link: Option<L>,
         is_paused: impl FnOnce(&L) -> bool,
-    ) -> Result<(L, u8), NotAdmitted> {
+    ) -> Result<(L, u8), HandshakeRefusal> {
         if hello.cluster != self.cluster {
             let detail = format!("this is cluster {:?}", self.cluster);
             return Err((RefusalCode::WrongCluster, detail));
@@ -123,19 +123,19 @@ impl Door<'_> {
         self.check_member(hello)?;
         // A member that was just added has no link yet, and will redial.
         let link = link.ok_or_else(|| self.unknown(hello.region))?;
-        let protocol = self.protocols.choose(hello)?;
+        let protocol = self.protocols.negotiate(hello)?;
         if is_paused(&link) {
             return Err((RefusalCode::Paused, format!("{} has paused the link", self.region)));
         }
         Ok((link, protocol))
     }
 
-    fn unknown(&self, region: RegionId) -> NotAdmitted {
+    fn unknown(&self, region: RegionId) -> HandshakeRefusal {
         let detail = format!("{region} is not a member, as far as {} has heard", self.region);
         (RefusalCode::UnknownRegion, detail)
     }
 
-    fn check_member(&self, hello: &Hello) -> Result<(), NotAdmitted> {
+    fn check_member(&self, hello: &Hello) -> Result<(), HandshakeRefusal> {
         let Hello { region, purpose, .. } = hello;
         match (self.members.admission(*region, &hello.vector), purpose) {
             (Admission::Unknown, _) => Err(self.unknown(*region)),
@@ -145,27 +145,27 @@ impl Door<'_> {
                 );
                 Err((RefusalCode::Removed, detail))
             }
-            (Admission::Newcomer, Purpose::Identify) => {
+            (Admission::Joining, Purpose::Identify) => {
                 let detail = format!("{region} is to take first what the others show");
                 Err((RefusalCode::Newcomer, detail))
             }
-            (Admission::Newcomer, Purpose::Verify) => {
+            (Admission::Joining, Purpose::Verify) => {
                 let detail = format!("{region} has not yet taken what the others show");
                 Err((RefusalCode::Unavailable, detail))
             }
-            (Admission::Newcomer | Admission::Member, _) => Ok(()),
+            (Admission::Joining | Admission::Member, _) => Ok(()),
         }
     }
 }
 
 /// Converts a peer's refusal into evidence about the starting region.
-pub fn testimony_of_refusal(code: RefusalCode) -> Testimony {
+pub fn evidence_from_refusal(code: RefusalCode) -> PeerEvidence {
     match code {
-        RefusalCode::Removed => Testimony::Removed,
-        RefusalCode::Running => Testimony::Running,
+        RefusalCode::Removed => PeerEvidence::Removed,
+        RefusalCode::Running => PeerEvidence::Running,
         // Even being refused as a joining region proves nothing. The directory may be a stale copy of an
         // incarnation that went on to join and write.
-        _ => Testimony::Silent,
+        _ => PeerEvidence::Silent,
     }
 }
 
@@ -173,14 +173,14 @@ pub fn testimony_of_refusal(code: RefusalCode) -> Testimony {
 /// joining or unknown, which makes it a founding member.
 ///
 /// Prefers a peer that knows of the region's addition, because that peer can transfer its state at once.
-pub fn met_by(refusals: &[(RegionId, RefusalCode)]) -> Option<RegionId> {
-    newcomer_to(refusals).or_else(|| refused_as(refusals, RefusalCode::UnknownRegion))
+pub fn initial_donor(refusals: &[(RegionId, RefusalCode)]) -> Option<RegionId> {
+    peer_requiring_transfer(refusals).or_else(|| refused_as(refusals, RefusalCode::UnknownRegion))
 }
 
 /// Returns a member that refused the starting region because it still needs a state transfer.
 ///
 /// This can also happen with a used directory, if the disk lost all streams but kept some items.
-pub fn newcomer_to(refusals: &[(RegionId, RefusalCode)]) -> Option<RegionId> {
+pub fn peer_requiring_transfer(refusals: &[(RegionId, RefusalCode)]) -> Option<RegionId> {
     refused_as(refusals, RefusalCode::Newcomer)
 }
 
@@ -203,7 +203,7 @@ mod tests {
         ReplicaId::new(region(name), Incarnation(1))
     }
 
-    fn speaking(min: u8, max: u8) -> Protocols {
+    fn supporting(min: u8, max: u8) -> Protocols {
         Protocols { min, max }
     }
 
@@ -231,27 +231,28 @@ mod tests {
 
     fn admit(hello: &Hello, protocols: Protocols, link: Option<bool>) -> Result<u8, RefusalCode> {
         let members = members();
-        let door = Door { cluster: "here", region: region("a"), protocols, members: &members };
-        let admitted = door.admit(hello, link, |paused| *paused);
+        let policy =
+            HandshakePolicy { cluster: "here", region: region("a"), protocols, members: &members };
+        let admitted = policy.admit(hello, link, |paused| *paused);
         admitted.map(|(_, protocol)| protocol).map_err(|(code, _)| code)
     }
 
     #[test]
-    fn the_newest_protocol_that_both_speak_is_spoken() {
-        assert_eq!(speaking(1, 1).common(speaking(1, 2)), Some(1));
-        assert_eq!(speaking(1, 3).common(speaking(2, 4)), Some(3));
-        assert_eq!(speaking(1, 1).common(speaking(2, 2)), None);
-        assert_eq!(speaking(3, 4).common(speaking(1, 2)), None);
+    fn the_newest_common_protocol_is_chosen() {
+        assert_eq!(supporting(1, 1).common(supporting(1, 2)), Some(1));
+        assert_eq!(supporting(1, 3).common(supporting(2, 4)), Some(3));
+        assert_eq!(supporting(1, 1).common(supporting(2, 2)), None);
+        assert_eq!(supporting(3, 4).common(supporting(1, 2)), None);
         let open = Some(false);
-        assert_eq!(admit(&hello("b"), speaking(1, 1), open), Ok(1));
-        assert_eq!(admit(&hello("b"), speaking(2, 9), open), Ok(2));
-        assert_eq!(admit(&hello("b"), speaking(3, 9), open), Err(RefusalCode::Protocol));
+        assert_eq!(admit(&hello("b"), supporting(1, 1), open), Ok(1));
+        assert_eq!(admit(&hello("b"), supporting(2, 9), open), Ok(2));
+        assert_eq!(admit(&hello("b"), supporting(3, 9), open), Err(RefusalCode::Protocol));
     }
 
     #[test]
-    fn who_is_not_let_in_is_told_why() {
-        let spoken = speaking(1, 1);
-        let refused = |hello: &Hello, link| admit(hello, spoken, link).unwrap_err();
+    fn each_refusal_has_its_code() {
+        let supported = supporting(1, 1);
+        let refused = |hello: &Hello, link| admit(hello, supported, link).unwrap_err();
         assert_eq!(refused(&hello("b"), Some(true)), RefusalCode::Paused);
         assert_eq!(refused(&hello("b"), None), RefusalCode::UnknownRegion);
         assert_eq!(refused(&hello("x"), Some(false)), RefusalCode::UnknownRegion);
@@ -263,43 +264,43 @@ mod tests {
         let woken = Hello { vector, ..hello("gone") };
         assert_eq!(refused(&woken, Some(false)), RefusalCode::Removed);
         // A joining region may pull state. It is shipped nothing, and no peer can confirm its identity.
-        assert_eq!(admit(&hello("new"), spoken, Some(false)), Ok(1));
+        assert_eq!(admit(&hello("new"), supported, Some(false)), Ok(1));
         let asks = |purpose| refused(&Hello { purpose, ..hello("new") }, Some(false));
         assert_eq!(asks(Purpose::Identify), RefusalCode::Newcomer);
         assert_eq!(asks(Purpose::Verify), RefusalCode::Unavailable);
     }
 
     #[test]
-    fn who_is_refused_as_removed_has_been_told_so_and_no_other_refusal_tells_anything() {
-        assert_eq!(testimony_of_refusal(RefusalCode::Removed), Testimony::Removed);
-        assert_eq!(testimony_of_refusal(RefusalCode::Newcomer), Testimony::Silent);
-        assert_eq!(testimony_of_refusal(RefusalCode::Running), Testimony::Running);
-        assert_eq!(testimony_of_refusal(RefusalCode::UnknownRegion), Testimony::Silent);
+    fn only_removed_and_running_refusals_are_evidence() {
+        assert_eq!(evidence_from_refusal(RefusalCode::Removed), PeerEvidence::Removed);
+        assert_eq!(evidence_from_refusal(RefusalCode::Newcomer), PeerEvidence::Silent);
+        assert_eq!(evidence_from_refusal(RefusalCode::Running), PeerEvidence::Running);
+        assert_eq!(evidence_from_refusal(RefusalCode::UnknownRegion), PeerEvidence::Silent);
     }
 
     #[test]
-    fn a_newcomer_turns_to_who_has_heard_of_it() {
+    fn a_joining_region_prefers_a_donor_that_knows_it() {
         let (a, b) = (region("a"), region("b"));
         let unknown = (a, RefusalCode::UnknownRegion);
-        assert_eq!(met_by(&[unknown, (b, RefusalCode::Newcomer)]), Some(b));
-        assert_eq!(met_by(&[unknown, (b, RefusalCode::Paused)]), Some(a));
-        assert_eq!(met_by(&[(b, RefusalCode::Unavailable)]), None);
-        assert_eq!(newcomer_to(&[unknown, (b, RefusalCode::Newcomer)]), Some(b));
-        assert_eq!(newcomer_to(&[unknown]), None);
+        assert_eq!(initial_donor(&[unknown, (b, RefusalCode::Newcomer)]), Some(b));
+        assert_eq!(initial_donor(&[unknown, (b, RefusalCode::Paused)]), Some(a));
+        assert_eq!(initial_donor(&[(b, RefusalCode::Unavailable)]), None);
+        assert_eq!(peer_requiring_transfer(&[unknown, (b, RefusalCode::Newcomer)]), Some(b));
+        assert_eq!(peer_requiring_transfer(&[unknown]), None);
     }
 
     #[test]
-    fn whoever_answers_must_be_who_was_dialled_and_speak_what_is_spoken() {
+    fn a_welcome_needs_the_expected_region_and_a_supported_protocol() {
         let welcome = |protocol| Welcome {
             replica: replica("b"),
             protocol,
             vector: VersionVector::new(),
-            cut: VersionVector::new(),
-            yours: StreamPosition::default(),
-            knows_others: false,
+            horizon: VersionVector::new(),
+            dialer_position: StreamPosition::default(),
+            knows_more_members: false,
         };
         let code = |protocol, expected| {
-            let checked = speaking(1, 2).check(&welcome(protocol), region(expected));
+            let checked = supporting(1, 2).check(&welcome(protocol), region(expected));
             checked.map_err(|(code, _)| code)
         };
         assert_eq!(code(2, "b"), Ok(()));

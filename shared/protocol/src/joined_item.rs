@@ -3,8 +3,8 @@
 use tombolo_datatypes::ItemState;
 use tombolo_replication::{ItemKey, Key, TableId};
 
-use crate::envelope::{append, versioned, whole};
-use crate::rules::holds;
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::rules::require;
 use crate::wire::JoinedV1;
 use crate::{DecodeError, EncodeError, decode_row, encode_row};
 
@@ -24,14 +24,14 @@ pub struct JoinedItem {
 pub fn encode_joined_item(item: &ItemKey, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     let row = encode_row(state)?;
     let (table, key) = (item.table.0, item.key.as_str());
-    holds(WHAT, table.seq > 0)?;
+    require(WHAT, table.seq > 0)?;
     append(WHAT, vec![VERSION], &JoinedV1 { table, key, row: &row })
 }
 
 /// The inverse of [`encode_joined_item`].
 pub fn decode_joined_item(bytes: &[u8]) -> Result<JoinedItem, DecodeError> {
-    let wire: JoinedV1<'_> = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
-    holds(WHAT, wire.table.seq > 0)?;
+    let wire: JoinedV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+    require(WHAT, wire.table.seq > 0)?;
     let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
     let item = ItemKey { table: TableId(wire.table), key };
     Ok(JoinedItem { item, state: decode_row(wire.row)? })

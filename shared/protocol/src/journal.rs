@@ -11,7 +11,7 @@
 use tombolo_causality::ReplicaId;
 use tombolo_replication::StreamPosition;
 
-use crate::envelope::{append, length, take, take_prefixed, versioned};
+use crate::envelope::{append, length, strip_version, take, take_prefixed};
 use crate::limits::STREAMS_MAX;
 use crate::rules::{at_most, distinct};
 use crate::wire::StreamV1;
@@ -40,7 +40,7 @@ pub struct StreamStart {
 
 /// A record of a journal frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Record<'a> {
+pub enum JournalRecord<'a> {
     /// An encoded change.
     Change(&'a [u8]),
     /// An encoded [`JoinedItem`](crate::JoinedItem).
@@ -183,7 +183,7 @@ pub struct JournalFrame<'a> {
 impl<'a> JournalFrame<'a> {
     /// Decodes the payload of a frame; records are checked as they are read.
     pub fn decode(payload: &'a [u8]) -> Result<Self, DecodeError> {
-        let bytes = versioned(WHAT, VERSION, payload)?;
+        let bytes = strip_version(WHAT, VERSION, payload)?;
         let (starts, records) = take::<Vec<StreamV1>>(WHAT, bytes)?;
         at_most("streams of a journal frame", starts.len(), STREAMS_MAX)?;
         distinct(WHAT, starts.iter().map(|start| start.replica))?;
@@ -194,7 +194,9 @@ impl<'a> JournalFrame<'a> {
     }
 
     /// Returns the records in order, stopping after the first malformed one.
-    pub fn records(&self) -> impl Iterator<Item = Result<Record<'a>, DecodeError>> + use<'a> {
+    pub fn records(
+        &self,
+    ) -> impl Iterator<Item = Result<JournalRecord<'a>, DecodeError>> + use<'a> {
         let mut rest = self.records;
         core::iter::from_fn(move || {
             if rest.is_empty() {
@@ -207,17 +209,17 @@ impl<'a> JournalFrame<'a> {
     }
 }
 
-fn split_record(bytes: &[u8]) -> Result<(Record<'_>, &[u8]), DecodeError> {
+fn split_record(bytes: &[u8]) -> Result<(JournalRecord<'_>, &[u8]), DecodeError> {
     let (kind, rest) = bytes.split_first().ok_or(DecodeError::EndsEarly)?;
     let (bytes, rest) = take_prefixed(rest)?;
     let record = match *kind {
-        record_kind::CHANGE => Record::Change(bytes),
-        record_kind::JOINED => Record::Joined(bytes),
-        record_kind::CATALOG => Record::Catalog(bytes),
-        record_kind::REQUEST => Record::Request(bytes),
-        record_kind::POSITION => Record::Position(bytes),
-        record_kind::EXCEPTIONS => Record::Exceptions(bytes),
-        kind => Record::Unknown { kind, bytes },
+        record_kind::CHANGE => JournalRecord::Change(bytes),
+        record_kind::JOINED => JournalRecord::Joined(bytes),
+        record_kind::CATALOG => JournalRecord::Catalog(bytes),
+        record_kind::REQUEST => JournalRecord::Request(bytes),
+        record_kind::POSITION => JournalRecord::Position(bytes),
+        record_kind::EXCEPTIONS => JournalRecord::Exceptions(bytes),
+        kind => JournalRecord::Unknown { kind, bytes },
     };
     Ok((record, rest))
 }

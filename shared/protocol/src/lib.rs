@@ -22,7 +22,7 @@ mod frame;
 mod handshake;
 mod joined_item;
 mod journal;
-mod kept_record;
+mod ledger_record;
 pub mod limits;
 mod live;
 mod members;
@@ -52,10 +52,13 @@ pub use frame::{
     Hello, MemberAction, MemberReply, Purpose, RefusalCode, TableAction, TableReply, TableRequest,
     Welcome, decode_frame, encode_frame,
 };
-pub use handshake::{Door, NotAdmitted, Protocols, met_by, newcomer_to, testimony_of_refusal};
+pub use handshake::{
+    HandshakePolicy, HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor,
+    peer_requiring_transfer,
+};
 pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
-pub use journal::{JournalFrame, JournalFrameBuilder, Record, StreamStart};
-pub use kept_record::{decode_kept_record, encode_kept_record};
+pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart};
+pub use ledger_record::{decode_ledger_record, encode_ledger_record};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
 pub use row::{decode_row, encode_row, row_is_contested};

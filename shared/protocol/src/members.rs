@@ -3,8 +3,8 @@
 use tombolo_causality::RegionId;
 use tombolo_replication::{Member, MemberAddress, Membership, Removed};
 
-use crate::replica_table::{ReplicaTable, Replicas, WireDot};
-use crate::rules::holds;
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::require;
 use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "members";
@@ -19,7 +19,7 @@ pub(crate) fn encode_members(
     replicas: &mut ReplicaTable,
 ) -> Result<MembersV1, EncodeError> {
     // The initial list comes from the settings and is never encoded.
-    holds(WHAT, list.epoch() > 0)?;
+    require(WHAT, list.epoch() > 0)?;
     let members = list.members().iter().map(|member| {
         let since = member.since.map(|dot| replicas.dot(dot)).transpose()?;
         Ok((member.region, member.address.as_str().to_owned(), since))
@@ -33,7 +33,7 @@ pub(crate) fn encode_members(
 
 pub(crate) fn decode_members(
     (epoch, members, removed): MembersV1,
-    replicas: Replicas<'_>,
+    replicas: ReplicaLookup<'_>,
 ) -> Result<Membership, DecodeError> {
     let malformed = DecodeError::Malformed { what: WHAT };
     let members = members.into_iter().map(|(region, address, since)| {

@@ -3,7 +3,7 @@
 use tombolo_causality::HybridTimestamp;
 use tombolo_replication::Streams;
 
-use crate::envelope::{append, versioned, whole};
+use crate::envelope::{append, decode_exact, strip_version};
 use crate::limits::STREAMS_MAX;
 use crate::rules::{ascending, at_most};
 use crate::wire::StreamV1;
@@ -31,7 +31,8 @@ pub fn encode_position(position: &RegionPosition) -> Result<Vec<u8>, EncodeError
 
 /// The inverse of [`encode_position`].
 pub fn decode_position(bytes: &[u8]) -> Result<RegionPosition, DecodeError> {
-    let (stamp, streams): (u64, Vec<StreamV1>) = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+    let (stamp, streams): (u64, Vec<StreamV1>) =
+        decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
     at_most("streams of a region", streams.len(), STREAMS_MAX)?;
     ascending(WHAT, streams.iter().map(|stream| stream.replica))?;
     let streams = streams.iter().map(|stream| (stream.replica, stream.position()));

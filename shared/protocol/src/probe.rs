@@ -5,7 +5,7 @@
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_replication::{ItemKey, Key, TableId};
 
-use crate::envelope::{append, versioned, whole};
+use crate::envelope::{append, decode_exact, strip_version};
 use crate::vector::{decode_vector, encode_vector};
 use crate::{DecodeError, EncodeError};
 
@@ -45,7 +45,7 @@ impl Probe {
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let (item, suspect): (Option<(Dot, &str)>, _) =
-            whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+            decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
         let item =
             item.map(|(id, key)| Key::new(key).map(|key| ItemKey { table: TableId(id), key }));
         let item = item.transpose().map_err(|_| DecodeError::Malformed { what: "key" })?;
@@ -61,7 +61,8 @@ impl ProbeReply {
 
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (replica, vector, silence_ms) = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+        let (replica, vector, silence_ms) =
+            decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
         Ok(Self { replica, vector: decode_vector(vector)?, silence_ms })
     }
 }

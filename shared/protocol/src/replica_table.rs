@@ -2,9 +2,9 @@
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::envelope::all;
+use crate::envelope::collect_exact;
 use crate::limits::STREAMS_MAX;
-use crate::rules::{at_most, holds};
+use crate::rules::{at_most, require};
 use crate::vector::decode_vector;
 use crate::{DecodeError, EncodeError};
 
@@ -33,13 +33,13 @@ impl ReplicaTable {
     }
 
     pub(crate) fn dot(&mut self, dot: Dot) -> Result<WireDot, EncodeError> {
-        holds("dot", dot.seq > 0)?;
-        let seq = behind(self.context.get(&dot.replica), dot.seq);
+        require("dot", dot.seq > 0)?;
+        let seq = offset_below(self.context.get(&dot.replica), dot.seq);
         Ok((self.index(dot.replica)?, seq))
     }
 
     /// Runs `encode` with dots written as offsets below `context`.
-    pub(crate) fn within<T>(
+    pub(crate) fn relative_to<T>(
         &mut self,
         context: &VersionVector,
         encode: impl FnOnce(&mut Self) -> T,
@@ -51,7 +51,7 @@ impl ReplicaTable {
     }
 
     pub(crate) fn vector(&mut self, vector: &VersionVector) -> Result<Vec<WireDot>, EncodeError> {
-        all(vector.iter().map(|(replica, seq)| Ok((self.index(replica)?, seq))))
+        collect_exact(vector.iter().map(|(replica, seq)| Ok((self.index(replica)?, seq))))
     }
 
     pub(crate) fn replicas(&self) -> &[ReplicaId] {
@@ -70,7 +70,7 @@ impl ReplicaTable {
 
 /// Looks replicas up while decoding.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Replicas<'a> {
+pub(crate) struct ReplicaLookup<'a> {
     replicas: &'a [ReplicaId],
     context: Option<&'a VersionVector>,
 }
@@ -82,18 +82,18 @@ impl From<Vec<ReplicaId>> for ReplicaTable {
 }
 
 /// Converts a sequence to its offset below `context`, or back. A context of 0 leaves it unchanged.
-fn behind(context: u64, seq: u64) -> u64 {
+fn offset_below(context: u64, seq: u64) -> u64 {
     if context == 0 { seq } else { context.wrapping_sub(seq) }
 }
 
-impl<'a> Replicas<'a> {
+impl<'a> ReplicaLookup<'a> {
     pub(crate) fn new(replicas: &'a [ReplicaId]) -> Result<Self, DecodeError> {
         at_most(TABLE, replicas.len(), STREAMS_MAX)?;
         Ok(Self { replicas, context: None })
     }
 
     /// Decodes dots as offsets below `context`.
-    pub(crate) fn within(self, context: &'a VersionVector) -> Self {
+    pub(crate) fn relative_to(self, context: &'a VersionVector) -> Self {
         Self { context: Some(context), ..self }
     }
 
@@ -105,17 +105,17 @@ impl<'a> Replicas<'a> {
     /// Decodes a dot, whose sequence must be at least 1.
     pub(crate) fn dot(&self, (index, seq): WireDot) -> Result<Dot, DecodeError> {
         let replica = self.get(index)?;
-        let seq = behind(self.context.map_or(0, |context| context.get(&replica)), seq);
-        holds("dot", seq > 0)?;
+        let seq = offset_below(self.context.map_or(0, |context| context.get(&replica)), seq);
+        require("dot", seq > 0)?;
         Ok(Dot::new(replica, seq))
     }
 
     pub(crate) fn dots(&self, dots: &[WireDot]) -> Result<Vec<Dot>, DecodeError> {
-        all(dots.iter().map(|dot| self.dot(*dot)))
+        collect_exact(dots.iter().map(|dot| self.dot(*dot)))
     }
 
     pub(crate) fn vector(&self, entries: &[WireDot]) -> Result<VersionVector, DecodeError> {
         let entries = entries.iter().map(|(index, seq)| self.get(*index).map(|id| (id, *seq)));
-        decode_vector(all(entries)?)
+        decode_vector(collect_exact(entries)?)
     }
 }

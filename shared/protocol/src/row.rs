@@ -7,25 +7,25 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    CounterState, Element, FlagState, ItemState, JsonText, Noted, Presence, RegisterState,
-    SetState, TypeState, Write,
+    CounterState, Element, FlagState, ItemState, JsonText, Presence, RegisterState, SetState,
+    StoredDecision, TypeState, Write,
 };
 
 use crate::change::{decode_element, decode_json};
-use crate::envelope::{ROOM_BYTES, append, take, versioned, whole};
+use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
 use crate::live::{
-    decode_entry, decode_live, decode_written, encode_entry, encode_live, encode_written,
+    decode_entry, decode_live, decode_write_id, encode_entry, encode_live, encode_write_id,
 };
-use crate::replica_table::{ReplicaTable, Replicas, WireDot};
-use crate::rules::{ascending, holds};
-use crate::settled::{decode_marks, encode_marks, note};
-use crate::tallies::{decode_tallies, encode_beginnings, encode_tallies};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::{ascending, require};
+use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions};
+use crate::tallies::{decode_tallies, encode_restarts, encode_tallies};
 use crate::wire::{CounterRowV1, EntryV1, RegisterRowV1, RowV1, SetRowV1, WriteV1, type_kind};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
 /// The version of a row that uses its file's shared replica table.
-pub(crate) const REFERRING: u8 = 2;
+pub(crate) const COMPACT: u8 = 2;
 const WHAT: &str = "row";
 const REGISTER: &str = "register row";
 const COUNTER: &str = "counter row";
@@ -37,7 +37,7 @@ pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     let mut replicas = ReplicaTable::default();
     let context = replicas.vector(state.context())?;
     let encoded = encode_state(Vec::new(), state, &mut replicas)?;
-    let row = append(WHAT, head(VERSION, state), replicas.replicas())?;
+    let row = append(WHAT, header(VERSION, state), replicas.replicas())?;
     let mut row = append(WHAT, row, &context)?;
     row.extend_from_slice(&encoded);
     Ok(row)
@@ -48,20 +48,20 @@ pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
 type FixedContext = Vec<(u32, [u8; 8])>;
 
 /// Encodes a row against a shared replica table, adding any new replicas to it.
-pub(crate) fn encode_referring_row(
+pub(crate) fn encode_compact_row(
     state: &ItemState,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<u8>, EncodeError> {
     let context = replicas.vector(state.context())?.into_iter();
     let context: FixedContext = context.map(|(at, seq)| (at, seq.to_le_bytes())).collect();
-    let row = append(WHAT, head(REFERRING, state), &context)?;
-    replicas.within(state.context(), |replicas| encode_state(row, state, replicas))
+    let row = append(WHAT, header(COMPACT, state), &context)?;
+    replicas.relative_to(state.context(), |replicas| encode_state(row, state, replicas))
 }
 
-fn head(version: u8, state: &ItemState) -> Vec<u8> {
-    let mut head = Vec::with_capacity(ROOM_BYTES);
-    head.extend([version, u8::from(state.is_contested())]);
-    head
+fn header(version: u8, state: &ItemState) -> Vec<u8> {
+    let mut header = Vec::with_capacity(INITIAL_CAPACITY);
+    header.extend([version, u8::from(state.is_contested())]);
+    header
 }
 
 fn encode_state(
@@ -80,20 +80,20 @@ fn encode_state(
             (type_kind::FLAG, append(FLAG, Vec::new(), &live)?)
         }
     };
-    let marks = encode_marks(state, replicas)?;
-    append(WHAT, out, &RowV1 { kind, body: &body, marks })
+    let decisions = encode_row_decisions(state, replicas)?;
+    append(WHAT, out, &RowV1 { kind, body: &body, decisions })
 }
 
 /// A row's origin, which decides whether its JSON needs validation.
 #[derive(Clone, Copy)]
-enum Source {
+enum RowSource {
     /// The local store, protected by its checksums.
     Store,
     /// A peer, whose input is untrusted.
     Peer,
 }
 
-impl Source {
+impl RowSource {
     fn json(self, text: &str) -> Result<JsonText, DecodeError> {
         match self {
             Self::Store => Ok(JsonText::from_checked(text)),
@@ -111,78 +111,78 @@ impl Source {
 
 /// Decodes a stored row. It relies on the store's checksums and does not validate the JSON.
 pub fn decode_row(bytes: &[u8]) -> Result<ItemState, DecodeError> {
-    decode(bytes, Source::Store)
+    decode(bytes, RowSource::Store)
 }
 
 /// Decodes a peer's row, validating its JSON like a client's.
-pub(crate) fn decode_row_of_peer(bytes: &[u8]) -> Result<ItemState, DecodeError> {
-    decode(bytes, Source::Peer)
+pub(crate) fn decode_peer_row(bytes: &[u8]) -> Result<ItemState, DecodeError> {
+    decode(bytes, RowSource::Peer)
 }
 
-/// The inverse of [`encode_referring_row`], for the store's own rows.
-pub(crate) fn decode_referring_row(
+/// The inverse of [`encode_compact_row`], for the store's own rows.
+pub(crate) fn decode_compact_row(
     bytes: &[u8],
-    replicas: Replicas<'_>,
+    replicas: ReplicaLookup<'_>,
 ) -> Result<ItemState, DecodeError> {
-    let (flag, rest) = flagged(REFERRING, bytes)?;
+    let (flag, rest) = split_header(COMPACT, bytes)?;
     let (context, encoded) = take::<FixedContext>(WHAT, rest)?;
     let context = context.into_iter().map(|(at, seq)| (at, u64::from_le_bytes(seq)));
     let context = replicas.vector(&context.collect::<Vec<_>>())?;
-    let decoded = decode_state(encoded, replicas.within(&context), Source::Store)?;
+    let decoded = decode_state(encoded, replicas.relative_to(&context), RowSource::Store)?;
     with_context(flag, context, decoded)
 }
 
-fn decode(bytes: &[u8], source: Source) -> Result<ItemState, DecodeError> {
-    let (flag, rest) = flagged(VERSION, bytes)?;
+fn decode(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
+    let (flag, rest) = split_header(VERSION, bytes)?;
     let (replicas, rest) = take::<Vec<ReplicaId>>(WHAT, rest)?;
     let (context, encoded) = take::<Vec<WireDot>>(WHAT, rest)?;
-    let replicas = Replicas::new(&replicas)?;
+    let replicas = ReplicaLookup::new(&replicas)?;
     with_context(flag, replicas.vector(&context)?, decode_state(encoded, replicas, source)?)
 }
 
-fn flagged(version: u8, bytes: &[u8]) -> Result<(u8, &[u8]), DecodeError> {
+fn split_header(version: u8, bytes: &[u8]) -> Result<(u8, &[u8]), DecodeError> {
     let (flag, rest) =
-        versioned(WHAT, version, bytes)?.split_first().ok_or(DecodeError::EndsEarly)?;
+        strip_version(WHAT, version, bytes)?.split_first().ok_or(DecodeError::EndsEarly)?;
     Ok((*flag, rest))
 }
 
 fn with_context(
     flag: u8,
     context: VersionVector,
-    (value, noted): (TypeState, Vec<Noted>),
+    (value, decisions): (TypeState, Vec<StoredDecision>),
 ) -> Result<ItemState, DecodeError> {
     let mut state = ItemState::from_parts(context, value);
-    note(&mut state, noted)?;
+    load_decisions(&mut state, decisions)?;
     // This check needs the decisions, which determine the writes in effect.
     if let TypeState::Register(RegisterState { live, kept: Some(kept) }) = state.value() {
-        holds(REGISTER, !live.holds(&kept.dot))?;
+        require(REGISTER, !live.holds(&kept.dot))?;
     }
-    holds(WHAT, flag == u8::from(state.is_contested()))?;
+    require(WHAT, flag == u8::from(state.is_contested()))?;
     Ok(state)
 }
 
 fn decode_state(
     encoded: &[u8],
-    replicas: Replicas<'_>,
-    source: Source,
-) -> Result<(TypeState, Vec<Noted>), DecodeError> {
-    let wire: RowV1<'_> = whole(WHAT, encoded)?;
+    replicas: ReplicaLookup<'_>,
+    source: RowSource,
+) -> Result<(TypeState, Vec<StoredDecision>), DecodeError> {
+    let wire: RowV1<'_> = decode_exact(WHAT, encoded)?;
     let value = match wire.kind {
         type_kind::REGISTER => TypeState::Register(decode_register(wire.body, replicas, source)?),
         type_kind::COUNTER => TypeState::Counter(decode_counter(wire.body, replicas)?),
         type_kind::SET => TypeState::Set(decode_set(wire.body, replicas, source)?),
         type_kind::FLAG => {
-            let live: Vec<EntryV1<bool>> = whole(FLAG, wire.body)?;
+            let live: Vec<EntryV1<bool>> = decode_exact(FLAG, wire.body)?;
             TypeState::Flag(FlagState { live: decode_live(live, replicas, Ok)? })
         }
         kind => return Err(DecodeError::UnknownKind { what: "rows", kind }),
     };
-    Ok((value, decode_marks(&wire.marks, replicas)?))
+    Ok((value, decode_row_decisions(&wire.decisions, replicas)?))
 }
 
 /// True if an encoded row holds a contested item (see [`ItemState::is_contested`]).
 pub fn row_is_contested(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | REFERRING, 1, ..])
+    matches!(bytes, [VERSION | COMPACT, 1, ..])
 }
 
 fn encode_register(
@@ -191,17 +191,17 @@ fn encode_register(
 ) -> Result<Vec<u8>, EncodeError> {
     let live = encode_live(&register.live, replicas, write_wire)?;
     let kept = register.kept.as_deref();
-    holds(REGISTER, kept.is_none_or(|kept| !register.live.holds(&kept.dot)))?;
+    require(REGISTER, kept.is_none_or(|kept| !register.live.holds(&kept.dot)))?;
     let kept = kept.map(|kept| encode_entry(kept, replicas, write_wire)).transpose()?;
     append(REGISTER, Vec::new(), &RegisterRowV1 { live, kept })
 }
 
 fn decode_register(
     bytes: &[u8],
-    replicas: Replicas<'_>,
-    source: Source,
+    replicas: ReplicaLookup<'_>,
+    source: RowSource,
 ) -> Result<RegisterState, DecodeError> {
-    let wire: RegisterRowV1<'_> = whole(REGISTER, bytes)?;
+    let wire: RegisterRowV1<'_> = decode_exact(REGISTER, bytes)?;
     let write = |wire: WriteV1<'_>| decode_write(&wire, replicas, source);
     let live = decode_live(wire.live, replicas, write)?;
     let kept = wire.kept.map(|kept| decode_entry(kept, replicas, write)).transpose()?;
@@ -216,7 +216,7 @@ fn write_wire<'a>(
         (None, None) => WriteV1::Deleted,
         (Some(value), None) => WriteV1::Put(value.as_str()),
         (Some(value), Some(generation)) => {
-            let (dot, stamp) = encode_written(**generation, replicas)?;
+            let (dot, stamp) = encode_write_id(**generation, replicas)?;
             WriteV1::PutInGeneration(dot, stamp, value.as_str())
         }
         (None, Some(_)) => return Err(EncodeError::Malformed { what: REGISTER }),
@@ -225,21 +225,21 @@ fn write_wire<'a>(
 
 fn decode_write(
     wire: &WriteV1<'_>,
-    replicas: Replicas<'_>,
-    source: Source,
+    replicas: ReplicaLookup<'_>,
+    source: RowSource,
 ) -> Result<Write, DecodeError> {
     let (value, generation) = match *wire {
         WriteV1::Deleted => (None, None),
         WriteV1::Put(value) => (Some(value), None),
         WriteV1::PutInGeneration(dot, stamp, value) => {
-            (Some(value), Some(Box::new(decode_written((dot, stamp), replicas)?)))
+            (Some(value), Some(Box::new(decode_write_id((dot, stamp), replicas)?)))
         }
     };
     Ok(Write { value: value.map(|text| source.json(text)).transpose()?, generation })
 }
 
 /// The restart sequences of the totals and of the bases. Omitted if no tally has restarted.
-type Beginnings = (Vec<WireDot>, Vec<WireDot>);
+type Restarts = (Vec<WireDot>, Vec<WireDot>);
 
 fn encode_counter(
     counter: &CounterState,
@@ -248,22 +248,22 @@ fn encode_counter(
     let totals = encode_tallies(&counter.totals, replicas)?;
     let bases = encode_tallies(&counter.bases, replicas)?;
     let live = encode_live(&counter.live, replicas, |(), _| Ok(()))?;
-    let begun =
-        [&counter.totals, &counter.bases].map(|tallies| encode_beginnings(tallies, replicas));
-    let [of_totals, of_bases] = begun;
-    let begun = (of_totals?, of_bases?);
+    let restarts =
+        [&counter.totals, &counter.bases].map(|tallies| encode_restarts(tallies, replicas));
+    let [of_totals, of_bases] = restarts;
+    let restarts = (of_totals?, of_bases?);
     let out = append(COUNTER, Vec::new(), &CounterRowV1 { totals, bases, live })?;
-    if begun == Beginnings::default() { Ok(out) } else { append(COUNTER, out, &begun) }
+    if restarts == Restarts::default() { Ok(out) } else { append(COUNTER, out, &restarts) }
 }
 
-fn decode_counter(bytes: &[u8], replicas: Replicas<'_>) -> Result<CounterState, DecodeError> {
+fn decode_counter(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<CounterState, DecodeError> {
     let (row, rest) = take::<CounterRowV1>(COUNTER, bytes)?;
     let (of_totals, of_bases) = if rest.is_empty() {
-        Beginnings::default()
+        Restarts::default()
     } else {
-        let begun: Beginnings = whole(COUNTER, rest)?;
-        holds(COUNTER, begun != Beginnings::default())?;
-        begun
+        let restarts: Restarts = decode_exact(COUNTER, rest)?;
+        require(COUNTER, restarts != Restarts::default())?;
+        restarts
     };
     Ok(CounterState {
         totals: decode_tallies(&row.totals, &of_totals, replicas)?,
@@ -274,7 +274,7 @@ fn decode_counter(bytes: &[u8], replicas: Replicas<'_>) -> Result<CounterState, 
 
 fn encode_set(set: &SetState, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
     let elements = set.elements.iter().map(|(element, live)| {
-        holds(SET, live.all().len() > 0)?;
+        require(SET, live.all().len() > 0)?;
         let live = encode_live(live, replicas, |presence, _| Ok(*presence == Presence::Added))?;
         Ok((element.text().as_str(), live))
     });
@@ -285,12 +285,12 @@ fn encode_set(set: &SetState, replicas: &mut ReplicaTable) -> Result<Vec<u8>, En
 
 fn decode_set(
     bytes: &[u8],
-    replicas: Replicas<'_>,
-    source: Source,
+    replicas: ReplicaLookup<'_>,
+    source: RowSource,
 ) -> Result<SetState, DecodeError> {
-    let row: SetRowV1<'_> = whole(SET, bytes)?;
+    let row: SetRowV1<'_> = decode_exact(SET, bytes)?;
     let elements = row.elements.into_iter().map(|(element, live)| {
-        holds(SET, !live.is_empty())?;
+        require(SET, !live.is_empty())?;
         let presence = |added| Ok(if added { Presence::Added } else { Presence::Removed });
         Ok((source.element(element)?, decode_live(live, replicas, presence)?))
     });

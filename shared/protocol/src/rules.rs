@@ -6,32 +6,36 @@ use smallvec::SmallVec;
 
 /// A broken format rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Flaw {
+pub(crate) enum FormatViolation {
     Malformed { what: &'static str },
     TooLarge { what: &'static str, actual: usize, max: usize },
 }
 
-pub(crate) fn at_most(what: &'static str, actual: usize, max: usize) -> Result<(), Flaw> {
-    if actual <= max { Ok(()) } else { Err(Flaw::TooLarge { what, actual, max }) }
+pub(crate) fn at_most(
+    what: &'static str,
+    actual: usize,
+    max: usize,
+) -> Result<(), FormatViolation> {
+    if actual <= max { Ok(()) } else { Err(FormatViolation::TooLarge { what, actual, max }) }
 }
 
-pub(crate) fn holds(what: &'static str, rule: bool) -> Result<(), Flaw> {
-    if rule { Ok(()) } else { Err(Flaw::Malformed { what }) }
+pub(crate) fn require(what: &'static str, rule: bool) -> Result<(), FormatViolation> {
+    if rule { Ok(()) } else { Err(FormatViolation::Malformed { what }) }
 }
 
 /// Requires strictly ascending items.
 pub(crate) fn ascending<T: Ord>(
     what: &'static str,
     items: impl IntoIterator<Item = T>,
-) -> Result<(), Flaw> {
-    holds(what, items.into_iter().is_sorted_by(|before, after| before < after))
+) -> Result<(), FormatViolation> {
+    require(what, items.into_iter().is_sorted_by(|before, after| before < after))
 }
 
 /// Requires distinct items, in any order.
 pub(crate) fn distinct<T: Ord>(
     what: &'static str,
     items: impl IntoIterator<Item = T>,
-) -> Result<(), Flaw> {
+) -> Result<(), FormatViolation> {
     let mut items: SmallVec<[T; 2]> = items.into_iter().collect();
     items.sort_unstable();
     ascending(what, items)
@@ -41,7 +45,7 @@ pub(crate) fn distinct<T: Ord>(
 mod tests {
     use super::*;
 
-    const BROKEN: Result<(), Flaw> = Err(Flaw::Malformed { what: "it" });
+    const BROKEN: Result<(), FormatViolation> = Err(FormatViolation::Malformed { what: "it" });
 
     #[test]
     fn ascending_refuses_disorder_and_repetition() {
@@ -60,6 +64,9 @@ mod tests {
     #[test]
     fn the_bound_itself_is_allowed() {
         assert_eq!(at_most("it", 3, 3), Ok(()));
-        assert_eq!(at_most("it", 4, 3), Err(Flaw::TooLarge { what: "it", actual: 4, max: 3 }));
+        assert_eq!(
+            at_most("it", 4, 3),
+            Err(FormatViolation::TooLarge { what: "it", actual: 4, max: 3 })
+        );
     }
 }

@@ -7,9 +7,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tombolo_causality::{ReplicaId, Session, VersionVector};
 
-use crate::envelope::{append, versioned, whole};
+use crate::envelope::{append, decode_exact, strip_version};
 use crate::limits::STREAMS_MAX;
-use crate::rules::{ascending, at_most, holds};
+use crate::rules::{ascending, at_most, require};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -98,7 +98,7 @@ pub fn encode_session(
     let mut shorter = session.clone();
     shorter.merge();
     match token(key, &entries(&shorter)) {
-        Err(EncodeError::TooLarge { .. }) => shorter.forget(&everywhere()),
+        Err(EncodeError::TooLarge { .. }) => shorter.prune(&everywhere()),
         encoded => return Ok(SessionToken { text: encoded?, dropped: 0 }),
     }
     let mut entries = entries(&shorter);
@@ -124,18 +124,18 @@ pub fn decode_session(key: &SessionKey, text: &[u8]) -> Result<Session, SessionT
     if differing != 0 {
         return Err(damaged);
     }
-    let entries: Vec<EntryV1> = whole(WHAT, versioned(WHAT, VERSION, plain)?)?;
+    let entries: Vec<EntryV1> = decode_exact(WHAT, strip_version(WHAT, VERSION, plain)?)?;
     check(&entries).map_err(DecodeError::from)?;
     let written = entries.iter().map(|(replica, written, _)| (*replica, *written));
     let read = entries.iter().map(|(replica, _, read)| (*replica, *read));
-    Ok(Session::of(written.collect(), read.collect()))
+    Ok(Session::from_parts(written.collect(), read.collect()))
 }
 
 fn token(key: &SessionKey, entries: &[EntryV1]) -> Result<String, EncodeError> {
     check(entries)?;
-    let mut begun = Vec::with_capacity(256);
-    begun.push(VERSION);
-    let mut bytes = append(WHAT, begun, &entries)?;
+    let mut out = Vec::with_capacity(256);
+    out.push(VERSION);
+    let mut bytes = append(WHAT, out, &entries)?;
     let tag = key.tag(&bytes);
     bytes.extend_from_slice(&tag);
     at_most("bytes of a session token", bytes.len(), PLAIN_BYTES_MAX)?;
@@ -155,10 +155,10 @@ fn entries(session: &Session) -> Vec<EntryV1> {
     entries
 }
 
-fn check(entries: &[EntryV1]) -> Result<(), crate::rules::Flaw> {
+fn check(entries: &[EntryV1]) -> Result<(), crate::rules::FormatViolation> {
     at_most("replicas of a session token", entries.len(), STREAMS_MAX)?;
     ascending(WHAT, entries.iter().map(|(replica, ..)| replica))?;
-    holds(WHAT, entries.iter().all(|(_, written, read)| *written > 0 || *read > 0))
+    require(WHAT, entries.iter().all(|(_, written, read)| *written > 0 || *read > 0))
 }
 
 #[cfg(test)]

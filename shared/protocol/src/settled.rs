@@ -1,95 +1,99 @@
 //! This module encodes conflict decisions. A change holds its author's, and a row holds the latest per write.
 
 use tombolo_datatypes::{
-    Delta, DeltaBody, Element, ItemState, Mark, Noted, Outcome, Settled, Settling,
+    ConflictDecision, ConflictDecisions, DecidedWrite, Delta, DeltaBody, Element, ItemState,
+    Outcome, StoredDecision,
 };
 
 use crate::change::delta::decode_element;
 use crate::limits::REPLACED_MAX;
-use crate::live::{decode_written, encode_written};
-use crate::replica_table::{ReplicaTable, Replicas};
-use crate::rules::{Flaw, ascending, at_most, holds};
-use crate::wire::{MarkV1, SettlingV1};
+use crate::live::{decode_write_id, encode_write_id};
+use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::rules::{FormatViolation, ascending, at_most, require};
+use crate::wire::{DeltaDecisionsV1, RowDecisionV1};
 use crate::{DecodeError, EncodeError};
 
-const SETTLING: &str = "settling of a delta";
-const MARKS: &str = "settled writes of a row";
+const DELTA_DECISIONS: &str = "settling of a delta";
+const ROW_DECISIONS: &str = "settled writes of a row";
 
-pub(crate) fn encode_settling<'a>(
-    settling: &'a Settling,
+pub(crate) fn encode_decisions<'a>(
+    decisions: &'a ConflictDecisions,
     replicas: &mut ReplicaTable,
-) -> Result<SettlingV1<'a>, EncodeError> {
-    let outcomes = settling.outcomes.iter();
-    let outcomes = outcomes.map(|(dot, outcome)| Ok((replicas.dot(*dot)?, number(*outcome))));
-    Ok(SettlingV1 {
-        element: settling.element.as_ref().map(|element| element.text().as_str()),
+) -> Result<DeltaDecisionsV1<'a>, EncodeError> {
+    let outcomes = decisions.outcomes.iter();
+    let outcomes = outcomes.map(|(dot, outcome)| Ok((replicas.dot(*dot)?, outcome_code(*outcome))));
+    Ok(DeltaDecisionsV1 {
+        element: decisions.element.as_ref().map(|element| element.text().as_str()),
         outcomes: outcomes.collect::<Result<_, EncodeError>>()?,
     })
 }
 
-pub(crate) fn decode_settling(
-    wire: &SettlingV1<'_>,
-    replicas: Replicas<'_>,
-) -> Result<Settling, DecodeError> {
+pub(crate) fn decode_decisions(
+    wire: &DeltaDecisionsV1<'_>,
+    replicas: ReplicaLookup<'_>,
+) -> Result<ConflictDecisions, DecodeError> {
     let outcomes = wire.outcomes.iter();
     let outcomes = outcomes.map(|(dot, kind)| Ok((replicas.dot(*dot)?, outcome(*kind)?)));
     let outcomes: Vec<_> = outcomes.collect::<Result<_, DecodeError>>()?;
-    ascending(SETTLING, outcomes.iter().map(|(dot, _)| dot))?;
-    Ok(Settling {
+    ascending(DELTA_DECISIONS, outcomes.iter().map(|(dot, _)| dot))?;
+    Ok(ConflictDecisions {
         element: wire.element.map(decode_element).transpose()?,
         outcomes: outcomes.into_iter().collect(),
     })
 }
 
 /// Checks that a delta's decisions are nonempty, within the limit, and fit its data type.
-pub(crate) fn check_settling(delta: &Delta) -> Result<(), Flaw> {
-    let Some(settling) = &delta.settling else { return Ok(()) };
-    at_most(SETTLING, settling.outcomes.len(), REPLACED_MAX)?;
+pub(crate) fn check_decisions(delta: &Delta) -> Result<(), FormatViolation> {
+    let Some(decisions) = &delta.decisions else { return Ok(()) };
+    at_most(DELTA_DECISIONS, decisions.outcomes.len(), REPLACED_MAX)?;
     let fits = match delta.body {
-        DeltaBody::Register(_) | DeltaBody::Flag(_) => settling.element.is_none(),
-        DeltaBody::Set(_) => settling.element.is_some(),
+        DeltaBody::Register(_) | DeltaBody::Flag(_) => decisions.element.is_none(),
+        DeltaBody::Set(_) => decisions.element.is_some(),
         DeltaBody::Counter(_) => false,
     };
-    holds(SETTLING, fits && !settling.outcomes.is_empty())
+    require(DELTA_DECISIONS, fits && !decisions.outcomes.is_empty())
 }
 
-pub(crate) fn encode_marks<'a>(
+pub(crate) fn encode_row_decisions<'a>(
     state: &'a ItemState,
     replicas: &mut ReplicaTable,
-) -> Result<Vec<MarkV1<'a>>, EncodeError> {
-    let marks = state.marks().into_iter();
-    let marks = marks.map(|Mark { element, written, settled, .. }| {
-        Ok(MarkV1 {
+) -> Result<Vec<RowDecisionV1<'a>>, EncodeError> {
+    let decisions = state.decisions().into_iter();
+    let decisions = decisions.map(|DecidedWrite { element, written, settled, .. }| {
+        Ok(RowDecisionV1 {
             element: element.map(|element| element.text().as_str()),
             write: replicas.dot(written.dot)?,
-            by: encode_written(settled.by, replicas)?,
-            outcome: number(settled.outcome),
+            by: encode_write_id(settled.by, replicas)?,
+            outcome: outcome_code(settled.outcome),
         })
     });
-    marks.collect()
+    decisions.collect()
 }
 
-/// Decodes a row's decisions for [`note`].
-pub(crate) fn decode_marks(
-    marks: &[MarkV1<'_>],
-    replicas: Replicas<'_>,
-) -> Result<Vec<Noted>, DecodeError> {
-    let noted = marks.iter().map(|mark| {
-        let (by, outcome) = (decode_written(mark.by, replicas)?, outcome(mark.outcome)?);
+/// Decodes a row's decisions for [`load_decisions`].
+pub(crate) fn decode_row_decisions(
+    decisions: &[RowDecisionV1<'_>],
+    replicas: ReplicaLookup<'_>,
+) -> Result<Vec<StoredDecision>, DecodeError> {
+    let decoded = decisions.iter().map(|decision| {
+        let (by, outcome) = (decode_write_id(decision.by, replicas)?, outcome(decision.outcome)?);
         // The text needs no validation, because it must match an existing element.
-        let element = mark.element.map(Element::from_checked);
-        Ok((element, replicas.dot(mark.write)?, Settled { by, outcome }))
+        let element = decision.element.map(Element::from_checked);
+        Ok((element, replicas.dot(decision.write)?, ConflictDecision { by, outcome }))
     });
-    noted.collect()
+    decoded.collect()
 }
 
 /// Loads decisions into `state`. They must follow the order of the writes without duplicates, so that equal
 /// states have equal bytes.
-pub(crate) fn note(state: &mut ItemState, noted: Vec<Noted>) -> Result<(), DecodeError> {
-    Ok(holds(MARKS, state.note(noted))?)
+pub(crate) fn load_decisions(
+    state: &mut ItemState,
+    decoded: Vec<StoredDecision>,
+) -> Result<(), DecodeError> {
+    Ok(require(ROW_DECISIONS, state.load_decisions(decoded))?)
 }
 
-pub(crate) fn number(outcome: Outcome) -> u8 {
+pub(crate) fn outcome_code(outcome: Outcome) -> u8 {
     match outcome {
         Outcome::Open => 0,
         Outcome::Restored => 1,
@@ -98,8 +102,8 @@ pub(crate) fn number(outcome: Outcome) -> u8 {
     }
 }
 
-pub(crate) fn outcome(number: u8) -> Result<Outcome, DecodeError> {
-    match number {
+pub(crate) fn outcome(outcome_code: u8) -> Result<Outcome, DecodeError> {
+    match outcome_code {
         0 => Ok(Outcome::Open),
         1 => Ok(Outcome::Restored),
         2 => Ok(Outcome::Dismissed),

@@ -3,9 +3,9 @@
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::ItemState;
 
-use crate::envelope::{append, versioned, whole};
-use crate::replica_table::{ReplicaTable, Replicas};
-use crate::row::{REFERRING, decode_referring_row, encode_referring_row};
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::row::{COMPACT, decode_compact_row, encode_compact_row};
 use crate::{DecodeError, EncodeError, decode_row, encode_row};
 
 const VERSION: u8 = 1;
@@ -24,7 +24,7 @@ impl RowReplicas {
     /// Encodes a row and adds its new replicas. If the table is full, the row lists its own.
     pub fn encode_row(&mut self, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
         let count = self.count();
-        if let Ok(row) = encode_referring_row(state, &mut self.0) {
+        if let Ok(row) = encode_compact_row(state, &mut self.0) {
             return Ok(row);
         }
         self.0.truncate(count);
@@ -34,7 +34,7 @@ impl RowReplicas {
     /// Decodes a row encoded with this table, with a prefix of it, or by [`encode_row`].
     pub fn decode_row(&self, bytes: &[u8]) -> Result<ItemState, DecodeError> {
         match bytes {
-            [REFERRING, ..] => decode_referring_row(bytes, Replicas::new(self.0.replicas())?),
+            [COMPACT, ..] => decode_compact_row(bytes, ReplicaLookup::new(self.0.replicas())?),
             _ => decode_row(bytes),
         }
     }
@@ -46,8 +46,8 @@ impl RowReplicas {
 
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let replicas: Vec<ReplicaId> = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
-        Replicas::new(&replicas)?;
+        let replicas: Vec<ReplicaId> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+        ReplicaLookup::new(&replicas)?;
         Ok(Self(replicas.into()))
     }
 }

@@ -5,9 +5,9 @@
 
 use tombolo_causality::{ReplicaId, VersionVector};
 
-use crate::envelope::{append, whole};
+use crate::envelope::{append, decode_exact};
 use crate::limits::STREAMS_MAX;
-use crate::rules::{ascending, at_most, holds};
+use crate::rules::{ascending, at_most, require};
 use crate::{DecodeError, EncodeError};
 
 /// A vector with inline replica ids.
@@ -23,32 +23,32 @@ pub(crate) fn encode_vector(vector: &VersionVector) -> Result<VectorV1, EncodeEr
 pub(crate) fn decode_vector(entries: VectorV1) -> Result<VersionVector, DecodeError> {
     at_most("entries of a version vector", entries.len(), STREAMS_MAX)?;
     ascending(WHAT, entries.iter().map(|(replica, _)| replica))?;
-    holds(WHAT, entries.iter().all(|(_, seq)| *seq > 0))?;
+    require(WHAT, entries.iter().all(|(_, seq)| *seq > 0))?;
     Ok(VersionVector::from(entries))
 }
 
 /// Appends the sender's collection horizon, if it has one.
-pub(crate) fn append_cut(
+pub(crate) fn append_horizon(
     what: &'static str,
     out: Vec<u8>,
-    cut: &VersionVector,
+    horizon: &VersionVector,
 ) -> Result<Vec<u8>, EncodeError> {
-    if cut.is_empty() { Ok(out) } else { append(what, out, &encode_vector(cut)?) }
+    if horizon.is_empty() { Ok(out) } else { append(what, out, &encode_vector(horizon)?) }
 }
 
 /// Decodes a trailing horizon. The frame kind supplies `has_cut`, so that truncation is detected.
-pub(crate) fn decode_cut(
+pub(crate) fn decode_horizon(
     what: &'static str,
     rest: &[u8],
-    has_cut: bool,
+    has_horizon: bool,
 ) -> Result<VersionVector, DecodeError> {
-    if !has_cut {
+    if !has_horizon {
         let trailing = DecodeError::Trailing { what, bytes: rest.len() };
         return if rest.is_empty() { Ok(VersionVector::new()) } else { Err(trailing) };
     }
-    let cut = decode_vector(whole(what, rest)?)?;
-    holds(what, !cut.is_empty())?;
-    Ok(cut)
+    let horizon = decode_vector(decode_exact(what, rest)?)?;
+    require(what, !horizon.is_empty())?;
+    Ok(horizon)
 }
 
 #[cfg(test)]
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_draw_the_line_at_the_same_entry() {
+    fn encoder_and_decoder_share_the_entry_limit() {
         let entries = |n: u64| (1..=n).map(|n| (replica(n), 1)).collect::<Vec<_>>();
         let full: VersionVector = entries(1024).into_iter().collect();
         assert_eq!(decode_vector(encode_vector(&full).unwrap()), Ok(full));

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tombolo_causality::VersionVector;
 
-use crate::envelope::{ROOM_BYTES, append, versioned, whole};
+use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version};
 use crate::vector::{decode_vector, encode_vector};
 use crate::{DecodeError, EncodeError};
 
@@ -13,9 +13,9 @@ const WHAT: &str = "version";
 
 /// Encodes a context as URL-safe text. Two versions are equal exactly when their contexts are.
 pub fn encode_version(context: &VersionVector) -> Result<String, EncodeError> {
-    let mut begun = Vec::with_capacity(ROOM_BYTES);
-    begun.push(VERSION);
-    let bytes = append(WHAT, begun, &encode_vector(context)?)?;
+    let mut out = Vec::with_capacity(INITIAL_CAPACITY);
+    out.push(VERSION);
+    let bytes = append(WHAT, out, &encode_vector(context)?)?;
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
@@ -23,5 +23,5 @@ pub fn encode_version(context: &VersionVector) -> Result<String, EncodeError> {
 pub fn decode_version(text: &str) -> Result<VersionVector, DecodeError> {
     let bytes = URL_SAFE_NO_PAD.decode(text);
     let bytes = bytes.map_err(|_| DecodeError::Malformed { what: WHAT })?;
-    decode_vector(whole(WHAT, versioned(WHAT, VERSION, &bytes)?)?)
+    decode_vector(decode_exact(WHAT, strip_version(WHAT, VERSION, &bytes)?)?)
 }

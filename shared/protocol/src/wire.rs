@@ -17,7 +17,7 @@ fn raw<S: Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
 }
 
 /// A stamp: below 2^64 in version 1, and with an epoch in the upper bits in version 2.
-pub(crate) type Stamp = u128;
+pub(crate) type WireStamp = u128;
 
 /// Kinds of change bodies.
 pub(crate) mod body_kind {
@@ -44,9 +44,9 @@ pub(crate) mod type_kind {
 pub(crate) struct ChangeV1<'a> {
     pub(crate) seq: u64,
     pub(crate) replicas: Vec<ReplicaId>,
-    pub(crate) stamp: Stamp,
+    pub(crate) stamp: WireStamp,
     pub(crate) deps: Vec<WireDot>,
-    pub(crate) cut: Vec<WireDot>,
+    pub(crate) horizon: Vec<WireDot>,
     pub(crate) body_kind: u8,
     #[serde(borrow, serialize_with = "raw")]
     pub(crate) body: &'a [u8],
@@ -63,16 +63,16 @@ pub(crate) struct IdempotencyV1<'a> {
     pub(crate) existed: bool,
     pub(crate) context: Vec<WireDot>,
     #[serde(borrow)]
-    pub(crate) told: ToldV1<'a>,
+    pub(crate) body: RecordedBodyV1<'a>,
 }
 
 /// The body of a recorded response.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum ToldV1<'a> {
+pub(crate) enum RecordedBodyV1<'a> {
     Nothing,
-    Shown(&'a str),
+    Value(&'a str),
     #[serde(borrow)]
-    Settled(GivenRecordV1<'a>),
+    Settled(RecordedConflictV1<'a>),
     Table(TableV1<Vec<u8>>),
     /// The number of open conflicts, and the visible value if the response included it.
     Contested(u64, Option<&'a str>),
@@ -82,7 +82,7 @@ pub(crate) enum ToldV1<'a> {
 
 /// A conflict record as it was returned.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct GivenRecordV1<'a> {
+pub(crate) struct RecordedConflictV1<'a> {
     pub(crate) table: WireDot,
     pub(crate) key: &'a str,
     pub(crate) element: Option<&'a str>,
@@ -96,7 +96,7 @@ pub(crate) struct GivenRecordV1<'a> {
 }
 
 /// A recorded write: dot, stamp and value.
-pub(crate) type RecordedWriteV1<'a> = (WireDot, Stamp, RecordedValueV1<'a>);
+pub(crate) type RecordedWriteV1<'a> = (WireDot, WireStamp, RecordedValueV1<'a>);
 
 /// The value of a recorded write.
 #[derive(Serialize, Deserialize)]
@@ -104,7 +104,7 @@ pub(crate) enum RecordedValueV1<'a> {
     Removed,
     Json(&'a str),
     /// The winner has the same value as the lost write, as after a restore.
-    AsLost,
+    SameAsLost,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -116,12 +116,12 @@ pub(crate) struct ItemDeltaV1<'a> {
     #[serde(borrow, serialize_with = "raw")]
     pub(crate) body: &'a [u8],
     #[serde(borrow)]
-    pub(crate) settling: Option<SettlingV1<'a>>,
+    pub(crate) decisions: Option<DeltaDecisionsV1<'a>>,
 }
 
 /// A delta's decisions about the writes of an item or set element.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct SettlingV1<'a> {
+pub(crate) struct DeltaDecisionsV1<'a> {
     pub(crate) element: Option<&'a str>,
     pub(crate) outcomes: Vec<(WireDot, u8)>,
 }
@@ -132,14 +132,14 @@ pub(crate) enum RegisterDeltaV1<'a> {
     Deleted,
     Put(&'a str),
     /// A value in the generation opened by the deletion with this dot and stamp.
-    PutInGeneration(WireDot, Stamp, &'a str),
+    PutInGeneration(WireDot, WireStamp, &'a str),
     /// The delta only removes the writes in its `ctx`.
     Nothing,
 }
 
 /// A set delta's effect on one element.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct TouchV1<'a> {
+pub(crate) struct ElementDeltaV1<'a> {
     pub(crate) element: &'a str,
     pub(crate) replaced: Vec<WireDot>,
     pub(crate) presence: u8,
@@ -148,7 +148,7 @@ pub(crate) struct TouchV1<'a> {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SetDeltaV1<'a> {
     #[serde(borrow)]
-    pub(crate) touched: Vec<TouchV1<'a>>,
+    pub(crate) touched: Vec<ElementDeltaV1<'a>>,
     pub(crate) exists: bool,
 }
 
@@ -160,13 +160,13 @@ pub(crate) enum CounterDeltaV1 {
     },
     Reset(Vec<TallyV1>),
     /// The author's total, restarted by this change.
-    Begun {
+    Restarted {
         up: u128,
         down: u128,
     },
     /// A total restarted by an earlier change.
     AdjustedSince {
-        begun: u64,
+        restarted_at: u64,
         up: u128,
         down: u128,
     },
@@ -199,28 +199,28 @@ pub(crate) struct RowV1<'a> {
     #[serde(borrow, serialize_with = "raw")]
     pub(crate) body: &'a [u8],
     #[serde(borrow)]
-    pub(crate) marks: Vec<MarkV1<'a>>,
+    pub(crate) decisions: Vec<RowDecisionV1<'a>>,
 }
 
 /// The latest decision about a live entry.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct MarkV1<'a> {
+pub(crate) struct RowDecisionV1<'a> {
     pub(crate) element: Option<&'a str>,
     pub(crate) write: WireDot,
     /// The deciding change.
-    pub(crate) by: (WireDot, Stamp),
+    pub(crate) by: (WireDot, WireStamp),
     pub(crate) outcome: u8,
 }
 
 /// A live entry: dot, stamp and value.
-pub(crate) type EntryV1<T> = (WireDot, Stamp, T);
+pub(crate) type EntryV1<T> = (WireDot, WireStamp, T);
 
 /// The value of a register's entry.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum WriteV1<'a> {
     Deleted,
     Put(&'a str),
-    PutInGeneration(WireDot, Stamp, &'a str),
+    PutInGeneration(WireDot, WireStamp, &'a str),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -366,7 +366,7 @@ pub(crate) struct OfferV1<'a> {
     pub(crate) request: u64,
     pub(crate) vector: VectorV1,
     pub(crate) table: Dot,
-    pub(crate) speaks_for: Vec<RegionId>,
+    pub(crate) authority: Vec<RegionId>,
     #[serde(borrow)]
     pub(crate) items: Vec<(&'a str, HeldV1<'a>)>,
 }
@@ -399,7 +399,7 @@ pub(crate) struct JoinedV1<'a> {
 
 /// The part of a state transfer that the recipient requests.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum WantedV1<'a> {
+pub(crate) enum PartSelectorV1<'a> {
     Head,
     Items(#[serde(borrow)] SpanV1<'a>),
     /// The request records after this stamp and idempotency key.
@@ -415,12 +415,12 @@ pub(crate) struct PulledV1<'a> {
     pub(crate) until: &'a [u8],
     pub(crate) is_last: bool,
     #[serde(borrow)]
-    pub(crate) content: ContentV1<'a>,
+    pub(crate) content: PartContentV1<'a>,
 }
 
 /// The content of one part of a state transfer.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum ContentV1<'a> {
+pub(crate) enum PartContentV1<'a> {
     /// A position, a catalog and exceptions in their storage formats.
     Head(&'a [u8], &'a [u8], &'a [u8]),
     /// A table, and rows by key.

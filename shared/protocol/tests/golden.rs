@@ -25,15 +25,15 @@ use std::path::PathBuf;
 
 use tombolo_causality::{Dot, Session};
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameHeader, JournalFrame, JournalFrameBuilder, Probe, ProbeReply,
-    Record, RowReplicas, ScanCursor, SessionKey, change_dot, decode_catalog, decode_change,
-    decode_cursor, decode_exceptions, decode_frame, decode_joined_item, decode_kept_record,
-    decode_position, decode_row, decode_session, decode_timeline, decode_voter_record,
-    encode_catalog, encode_cursor, encode_exceptions, encode_frame, encode_joined_item,
-    encode_kept_record, encode_position, encode_row, encode_session, encode_timeline,
-    encode_version, encode_voter_record, seal,
+    FRAME_HEADER_BYTES, Frame, FrameHeader, JournalFrame, JournalFrameBuilder, JournalRecord,
+    Probe, ProbeReply, RowReplicas, ScanCursor, SessionKey, change_dot, decode_catalog,
+    decode_change, decode_cursor, decode_exceptions, decode_frame, decode_joined_item,
+    decode_ledger_record, decode_position, decode_row, decode_session, decode_timeline,
+    decode_voter_record, encode_catalog, encode_cursor, encode_exceptions, encode_frame,
+    encode_joined_item, encode_ledger_record, encode_position, encode_row, encode_session,
+    encode_timeline, encode_version, encode_voter_record, seal,
 };
-use tombolo_replication::idempotency::KeptRecord;
+use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::{Key, TableId};
 
 fn folder() -> PathBuf {
@@ -132,21 +132,21 @@ fn joined_items() {
     builder.add_joined(&bytes).unwrap();
     let frame = golden("journal-frame-joined", &builder.finish().unwrap());
     let frame = JournalFrame::decode(&frame).unwrap();
-    assert_eq!(frame.records().collect::<Vec<_>>(), [Ok(Record::Joined(&bytes))]);
+    assert_eq!(frame.records().collect::<Vec<_>>(), [Ok(JournalRecord::Joined(&bytes))]);
 }
 
 #[test]
-fn what_a_region_took_from_another() {
-    let (frame, [catalog, request, position, exceptions]) = stored::taken();
+fn state_transfer_records() {
+    let (frame, [catalog, request, position, exceptions]) = stored::state_transfer();
     let bytes = golden("journal-frame-taken", &frame);
     let frame = JournalFrame::decode(&bytes).unwrap();
     assert_eq!(frame.starts, stored::journal_starts());
     let records: Vec<_> = frame.records().collect::<Result<_, _>>().unwrap();
     let expected = [
-        Record::Catalog(&catalog),
-        Record::Request(&request),
-        Record::Position(&position),
-        Record::Exceptions(&exceptions),
+        JournalRecord::Catalog(&catalog),
+        JournalRecord::Request(&request),
+        JournalRecord::Position(&position),
+        JournalRecord::Exceptions(&exceptions),
     ];
     assert_eq!(records, expected);
 }
@@ -166,7 +166,7 @@ fn catalogs() {
     let catalog = stored::catalog_with_members();
     let bytes = golden("catalog-with-members", &encode_catalog(&catalog).unwrap());
     assert_eq!(decode_catalog(&bytes), Ok(catalog));
-    let catalog = stored::catalog_with_cut();
+    let catalog = stored::catalog_with_horizon();
     let bytes = golden("catalog-with-cut", &encode_catalog(&catalog).unwrap());
     assert_eq!(decode_catalog(&bytes), Ok(catalog));
     let catalog = strategies::catalog();
@@ -212,16 +212,16 @@ fn versions() {
 fn request_records() {
     let change = changes::put_with_everything();
     let kept =
-        KeptRecord { record: change.idempotency.unwrap(), dot: change.dot, stamp: change.stamp };
-    let bytes = golden("request-record", &encode_kept_record(&kept).unwrap());
-    assert_eq!(decode_kept_record(&bytes), Ok(kept));
+        LedgerRecord { record: change.idempotency.unwrap(), dot: change.dot, stamp: change.stamp };
+    let bytes = golden("request-record", &encode_ledger_record(&kept).unwrap());
+    assert_eq!(decode_ledger_record(&bytes), Ok(kept));
 }
 
 #[test]
 fn cursors() {
-    let [last, next, at_once] = ["a/b é", "b", "a/b é\0"].map(|key| Key::new(key).unwrap());
+    let [last, next, adjacent] = ["a/b é", "b", "a/b é\0"].map(|key| Key::new(key).unwrap());
     let table = TableId(Dot::new(changes::us(), 300));
-    for (name, next) in [("cursor-in-place", &next), ("cursor-beside", &at_once)] {
+    for (name, next) in [("cursor-in-place", &next), ("cursor-beside", &adjacent)] {
         let cursor = ScanCursor::between(&table, &last, next);
         let bytes = golden(name, encode_cursor(&cursor).as_bytes());
         assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()), Ok(cursor));
@@ -230,21 +230,21 @@ fn cursors() {
     let text = unhex(&fs::read_to_string(folder().join("cursor.hex")).unwrap());
     let cursor = decode_cursor(core::str::from_utf8(&text).unwrap()).unwrap();
     assert_eq!(encode_cursor(&cursor).as_bytes(), text);
-    assert_eq!(cursor.into_place(), last);
+    assert_eq!(cursor.into_position(), last);
 }
 
 #[test]
 fn session_tokens() {
     let key = SessionKey::derive("prod", "secret");
     let written = [(changes::us(), 300)].into_iter().collect();
-    let session = Session::of(written, changes::vector());
+    let session = Session::from_parts(written, changes::vector());
     let token = encode_session(&key, &session, || unreachable!("it has room")).unwrap();
     let text = golden("session", token.text.as_bytes());
     assert_eq!(decode_session(&key, &text), Ok(session));
 }
 
 #[test]
-fn every_file_is_held_against_the_code() {
+fn every_golden_file_is_checked() {
     let named = changes::all().into_iter().chain(strategies::changes()).map(|(name, _)| name);
     let named = named.chain(rows::all().into_iter().map(|(name, _)| name));
     let named =

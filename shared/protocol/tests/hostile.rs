@@ -13,7 +13,7 @@ use proptest::sample::Index;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{
     BatchFrame, DecodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, JoinedItem,
-    JournalFrame, JournalFrameBuilder, Record, RowReplicas, change_dot, decode_catalog,
+    JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas, change_dot, decode_catalog,
     decode_change, decode_exceptions, decode_frame, decode_joined_item, decode_position,
     decode_row, decode_timeline, encode_catalog, encode_exceptions, encode_frame,
     encode_joined_item, encode_position, encode_row, encode_timeline, seal,
@@ -66,15 +66,15 @@ fn decode_as_anything(bytes: &[u8]) {
     }
 }
 
-fn record_bytes(record: &Record<'_>) -> usize {
+fn record_bytes(record: &JournalRecord<'_>) -> usize {
     match record {
-        Record::Change(bytes)
-        | Record::Joined(bytes)
-        | Record::Catalog(bytes)
-        | Record::Request(bytes)
-        | Record::Position(bytes)
-        | Record::Exceptions(bytes)
-        | Record::Unknown { bytes, .. } => bytes.len(),
+        JournalRecord::Change(bytes)
+        | JournalRecord::Joined(bytes)
+        | JournalRecord::Catalog(bytes)
+        | JournalRecord::Request(bytes)
+        | JournalRecord::Position(bytes)
+        | JournalRecord::Exceptions(bytes)
+        | JournalRecord::Unknown { bytes, .. } => bytes.len(),
     }
 }
 
@@ -107,13 +107,13 @@ proptest! {
     }
 
     #[test]
-    fn so_are_any_bytes_behind_a_version_that_is_known(mut bytes in vec(any::<u8>(), 1..200)) {
+    fn any_bytes_after_a_known_version_are_a_value_or_an_error(mut bytes in vec(any::<u8>(), 1..200)) {
         bytes[0] = 1;
         decode_as_anything(&bytes);
     }
 
     #[test]
-    fn so_are_valid_bytes_with_some_of_them_replaced(
+    fn a_mutated_encoding_is_a_value_or_an_error(
         mut bytes in valid(),
         replaced in vec((any::<Index>(), any::<u8>()), 1..4),
     ) {
@@ -125,7 +125,7 @@ proptest! {
     }
 
     #[test]
-    fn a_change_that_was_cut_short_is_an_error(change in values::change()) {
+    fn a_truncated_change_is_an_error(change in values::change()) {
         let bytes = seal(change).unwrap().bytes;
         for end in 0..bytes.len() {
             prop_assert!(decode_change(&bytes[..end]).is_err(), "{end}");
@@ -133,7 +133,7 @@ proptest! {
     }
 
     #[test]
-    fn so_is_a_row(state in values::state()) {
+    fn a_truncated_row_is_an_error(state in values::state()) {
         let bytes = encode_row(&state).unwrap();
         for end in 0..bytes.len() {
             prop_assert!(decode_row(&bytes[..end]).is_err(), "{end}");
@@ -141,7 +141,7 @@ proptest! {
     }
 
     #[test]
-    fn so_are_a_position_and_a_catalog(
+    fn a_truncated_position_or_catalog_is_an_error(
         position in values::region_position(),
         catalog in values::catalog(),
     ) {
@@ -156,7 +156,7 @@ proptest! {
     }
 
     #[test]
-    fn so_is_a_frame_even_where_its_header_fits(frame in frames::frame()) {
+    fn a_truncated_frame_with_a_valid_header_is_an_error(frame in frames::frame()) {
         let bytes = encode_frame(&frame).unwrap();
         let payload = &bytes[FRAME_HEADER_BYTES..];
         for end in 0..payload.len() {
@@ -166,7 +166,7 @@ proptest! {
     }
 
     #[test]
-    fn a_journal_frame_that_was_cut_short_tells_a_prefix_of_its_records(
+    fn a_truncated_journal_frame_yields_a_prefix_of_its_records(
         records in vec(vec(any::<u8>(), 0..20), 0..4),
         replica in values::replica(),
     ) {
@@ -179,13 +179,13 @@ proptest! {
             let Ok(frame) = JournalFrame::decode(&bytes[..end]) else { continue };
             let told: Vec<_> = frame.records().map_while(Result::ok).collect();
             prop_assert!(told.len() < records.len(), "{end}");
-            let written = records.iter().map(|record| Record::Change(record));
+            let written = records.iter().map(|record| JournalRecord::Change(record));
             prop_assert!(written.zip(told).all(|(written, told)| written == told));
         }
     }
 
     #[test]
-    fn what_follows_an_encoding_is_an_error(bytes in valid(), more in vec(any::<u8>(), 1..4)) {
+    fn trailing_bytes_are_an_error(bytes in valid(), more in vec(any::<u8>(), 1..4)) {
         let longer = [&*bytes, &more].concat();
         let trailing = |result| matches!(result, Err(DecodeError::Trailing { .. }));
         prop_assert!(decode_change(&bytes).is_err() || trailing(decode_change(&longer).map(drop)));
@@ -193,7 +193,7 @@ proptest! {
     }
 
     #[test]
-    fn a_bit_that_flips_in_a_frame_is_noticed(frame in frames::frame(), at in any::<Index>()) {
+    fn a_flipped_bit_in_a_frame_is_detected(frame in frames::frame(), at in any::<Index>()) {
         let mut bytes = encode_frame(&frame).unwrap();
         let bit = at.index(bytes.len() * 8);
         bytes[bit / 8] ^= 1 << (bit % 8);
@@ -225,7 +225,7 @@ fn a_frame_beyond_the_bound_is_refused_by_its_header_alone() {
 }
 
 #[test]
-fn a_payload_of_another_length_than_the_header_says_is_refused() {
+fn a_payload_of_the_wrong_length_is_refused() {
     let bytes = encode_frame(&Frame::Heartbeat {
         sent_us: 1,
         watermark: VersionVector::new(),
@@ -239,7 +239,7 @@ fn a_payload_of_another_length_than_the_header_says_is_refused() {
 }
 
 #[test]
-fn a_frame_of_a_version_or_a_kind_that_is_not_known_says_so() {
+fn an_unknown_frame_version_or_kind_is_reported() {
     let read = |payload: &[u8]| frames::read(&frames::framed(payload)).unwrap();
     let version = DecodeError::UnknownVersion { what: "frame", version: 2 };
     assert_eq!(read(&[2, 1]), Err(version.into()));
@@ -283,7 +283,7 @@ fn a_claimed_length_of_2_to_the_60_costs_nothing() {
 }
 
 #[test]
-fn a_batch_that_claims_too_much_is_refused_before_it_is_looked_at() {
+fn an_oversized_batch_is_refused_before_decompression() {
     let (what, actual, max) = ("bytes of an unpacked batch", 4_294_967_295, 1_000);
     let refused = Err(DecodeError::TooLarge { what, actual, max });
     assert_eq!(batch(u32::MAX, b"not even compressed".to_vec()).unpack(max), refused);
@@ -295,8 +295,8 @@ fn a_batch_that_holds_more_than_it_claims_is_refused() {
     let bomb = vec![0; 64 << 20];
     let told = zstd::bulk::compress(&bomb, 3).unwrap();
     // A streamed zstd frame does not declare its length.
-    let untold = zstd::stream::encode_all(&*bomb, 3).unwrap();
-    for packed in [told, untold] {
+    let streamed = zstd::stream::encode_all(&*bomb, 3).unwrap();
+    for packed in [told, streamed] {
         assert!(packed.len() < 1 << 14);
         assert_eq!(batch(100, packed).unpack(1 << 20), Err(BAD_BATCH));
     }

@@ -16,10 +16,10 @@ use tombolo_protocol::{
     decode_position, encode_catalog, encode_exceptions, encode_frame, encode_position, encode_row,
     seal,
 };
-use tombolo_replication::reconciler::{Compared, Comparison, Held, Offer, Offered};
+use tombolo_replication::reconciler::{Compared, Comparison, ItemCopy, Offer, Offered};
 use tombolo_replication::{
-    Body, Catalog, Change, Consistency, Digest, Exceptions, ItemDelta, Key, SetAside, Strategy,
-    StreamPosition, TableDefinition, TableId, TableName, TableShape,
+    Body, Catalog, Change, Consistency, Digest, Exceptions, ItemDelta, Key, QuarantineReason,
+    Strategy, StreamPosition, TableDefinition, TableId, TableName, TableShape,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -51,7 +51,7 @@ fn encode(body: Body) -> Result<(), EncodeError> {
         dot: Dot::new(replica(1), 1),
         stamp: HybridTimestamp::ZERO,
         deps: Arc::default(),
-        cut: Arc::default(),
+        horizon: Arc::default(),
         body,
         idempotency: None,
         span: None,
@@ -230,17 +230,17 @@ fn tables_of_a_catalog() {
 fn exceptions_of_a_region() {
     let max = Exceptions::CHANGES_MAX;
     let dots = |n: usize| (1..).map(|seq| Dot::new(replica(1), seq)).take(n);
-    let exceptions = |n: usize| dots(n).map(|dot| (dot, SetAside::WrongType)).collect();
+    let exceptions = |n: usize| dots(n).map(|dot| (dot, QuarantineReason::WrongType)).collect();
     let full: Exceptions = exceptions(max);
     assert_eq!(decode_exceptions(&encode_exceptions(&full).unwrap()), Ok(full));
     let (unwritten, unread) = refused("exceptions", max);
     assert_eq!(encode_exceptions(&exceptions(max + 1)), Err(unwritten.clone()));
     let wire: Vec<(WireDot, u8)> = dots(max + 1).map(|dot| ((0, dot.seq), 1)).collect();
     assert_eq!(decode_exceptions(&versioned(&(vec![replica(1)], wire))), Err(unread));
-    let frame = Frame::SetAside { dots: dots(max + 1).collect() };
+    let frame = Frame::Quarantined { dots: dots(max + 1).collect() };
     assert_eq!(encode_frame(&frame), Err(unwritten));
     // Every peer accepts frames of this size after the handshake.
-    let frame = Frame::SetAside { dots: dots(max).collect() };
+    let frame = Frame::Quarantined { dots: dots(max).collect() };
     assert!(encode_frame(&frame).unwrap().len() < 64 << 10);
 }
 
@@ -256,16 +256,16 @@ fn items_of_a_comparison() {
         encode_frame(&Frame::Compared(Compared { request: 1, vector, answer })).map(drop)
     };
     let offered = |n| {
-        let items = keys(n).map(|key| (key, Held::Nothing)).collect();
+        let items = keys(n).map(|key| (key, ItemCopy::Absent)).collect();
         let (vector, table) = (VersionVector::new(), TableId(Dot::new(replica(1), 1)));
-        let (cut, speaks_for) = (VersionVector::new(), Vec::new());
-        let offer = Offer { request: 1, vector, cut, table, speaks_for, items };
+        let (horizon, authority) = (VersionVector::new(), Vec::new());
+        let offer = Offer { request: 1, vector, horizon, table, authority, items };
         encode_frame(&Frame::Offer(offer)).map(drop)
     };
     let answered = |n| {
-        let (vector, items) = (VersionVector::new(), vec![Held::Nothing; n]);
-        let cut = VersionVector::new();
-        encode_frame(&Frame::Offered(Offered { request: 1, vector, cut, items })).map(drop)
+        let (vector, items) = (VersionVector::new(), vec![ItemCopy::Absent; n]);
+        let horizon = VersionVector::new();
+        encode_frame(&Frame::Offered(Offered { request: 1, vector, horizon, items })).map(drop)
     };
     let (compared, _) = refused("answer to a comparison", LISTED_MAX);
     let (offer, _) = refused("offer", LISTED_MAX);
@@ -306,7 +306,7 @@ fn a_row_in_a_state_file_keeps_its_length_while_sequences_grow() {
 }
 
 #[test]
-fn a_row_whose_replicas_find_no_room_in_the_list_of_its_file_names_them_itself() {
+fn a_row_lists_its_own_replicas_if_the_shared_table_is_full() {
     let written_by = |replica| written(Dot::new(replica, 1));
     let mut of_file = RowReplicas::default();
     for replica in replicas(STREAMS_MAX) {

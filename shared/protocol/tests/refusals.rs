@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::{
     DataType, Delta, DeltaBody, Element, Entry, ItemState, JsonText, Live, Outcome, RegisterDelta,
-    RegisterState, TypeState, Write, Written,
+    RegisterState, TypeState, Write, WriteId,
 };
 use tombolo_protocol::{
     DecodeError, EncodeError, Frame, FrameError, FrameHeader, JournalFrame, change_dot,
@@ -42,8 +42,8 @@ fn bytes<T: serde::Serialize>(value: &T) -> Vec<u8> {
 /// A change of replica 0, with three replicas in its table.
 fn change_bytes(deps: &[WireDot], kind: u8, body: &[u8]) -> Vec<u8> {
     let replicas = [0, 1, 2].map(replica).to_vec();
-    let cut: &[WireDot] = &[];
-    let wire = (1_u64, replicas, 0_u64, deps, cut, kind, body, None::<u8>, None::<u8>);
+    let horizon: &[WireDot] = &[];
+    let wire = (1_u64, replicas, 0_u64, deps, horizon, kind, body, None::<u8>, None::<u8>);
     [vec![1], bytes(&wire)].concat()
 }
 
@@ -60,7 +60,7 @@ fn change(body: Body) -> Change {
         dot: Dot::new(replica(0), 1),
         stamp: HybridTimestamp::ZERO,
         deps: Arc::default(),
-        cut: Arc::default(),
+        horizon: Arc::default(),
         body,
         idempotency: None,
         span: None,
@@ -77,7 +77,7 @@ fn seal_error(body: Body) -> EncodeError {
 }
 
 #[test]
-fn a_version_or_a_kind_that_is_not_known_is_named() {
+fn an_unknown_version_or_kind_is_reported() {
     let unknown = |what| DecodeError::UnknownVersion { what, version: 2 };
     assert_eq!(decode_change(&[2]), Err(unknown("change")));
     assert_eq!(change_dot(&[2]), Err(unknown("change")));
@@ -106,7 +106,7 @@ fn an_item_that_a_change_names_twice_is_refused() {
 }
 
 #[test]
-fn replaced_dots_that_are_out_of_order_or_stand_twice_are_refused() {
+fn unsorted_or_duplicate_replaced_dots_are_refused() {
     let what = "replaced dots of a delta";
     for [one, two] in [[(2, 1), (1, 1)], [(1, 2), (1, 1)], [(1, 1), (1, 1)]] {
         let ctx: Vec<WireDot> = vec![one, two];
@@ -157,7 +157,7 @@ fn vectors_and_tallies_that_do_not_ascend_are_refused() {
 }
 
 #[test]
-fn keys_and_json_are_held_to_what_a_client_may_send() {
+fn keys_and_json_are_validated_like_client_input() {
     for key in ["", "..", &"k".repeat(513)] {
         assert_eq!(items(&[((1, 1), key, vec![], 1, DELETION)]), malformed("key"));
     }
@@ -182,7 +182,7 @@ fn keys_and_json_are_held_to_what_a_client_may_send() {
 }
 
 #[test]
-fn a_definition_is_of_this_very_change_and_of_what_is_known_here() {
+fn a_definition_needs_its_own_dot_and_known_names() {
     let decoded = |definition: &(&str, &str, &str, &str, &str, &[&str])| {
         decode_change(&change_bytes(&[], 2, &bytes(definition)))
     };
@@ -225,7 +225,7 @@ fn a_definition_is_of_this_very_change_and_of_what_is_known_here() {
 }
 
 #[test]
-fn an_alteration_is_of_a_table_and_to_what_is_known_here() {
+fn an_alteration_needs_a_valid_table_and_a_known_consistency() {
     let decode = |table: WireDot, consistency: &str| {
         let body = decode_change(&change_bytes(&[], 5, &bytes(&(table, consistency))));
         body.map(|change| change.body)
@@ -248,10 +248,10 @@ fn an_alteration_is_of_a_table_and_to_what_is_known_here() {
 }
 
 #[test]
-fn a_dot_that_lives_twice_in_a_row_is_refused() {
+fn a_duplicate_live_dot_is_refused() {
     let entry = |stamp: u64| {
         let stamp = HybridTimestamp::from_bits(stamp);
-        Entry::new(Written { dot: Dot::new(replica(1), 1), stamp }, Write::from(None))
+        Entry::new(WriteId { dot: Dot::new(replica(1), 1), stamp }, Write::from(None))
     };
     let live = Live::from_entries(vec![entry(1), entry(2)]);
     let twice = TypeState::Register(RegisterState { live, kept: None });
@@ -261,8 +261,8 @@ fn a_dot_that_lives_twice_in_a_row_is_refused() {
     // Deletions: dot, stamp, kind.
     let row = |writes: &[(WireDot, u64, u32)], kept: Option<(WireDot, u64, u32)>| {
         let context: &[WireDot] = &[(0, 2)];
-        let marks: &[u8] = &[];
-        let wire = (vec![replica(1)], context, 1_u8, bytes(&(writes, kept)), marks);
+        let decisions: &[u8] = &[];
+        let wire = (vec![replica(1)], context, 1_u8, bytes(&(writes, kept)), decisions);
         decode_row(&[vec![1, 1], bytes(&wire)].concat())
     };
     let (first, second) = (((0, 1), 1, 0), ((0, 2), 1, 0));
@@ -274,11 +274,11 @@ fn a_dot_that_lives_twice_in_a_row_is_refused() {
 }
 
 #[test]
-fn what_a_delta_settles_is_in_order_and_of_its_type() {
-    type Settling<'a> = (Option<&'a str>, &'a [(WireDot, u8)]);
-    let decoded = |kind: u8, delta: &[u8], settling: Settling<'_>| {
+fn delta_decisions_must_be_sorted_and_fit_the_data_type() {
+    type WireDecisions<'a> = (Option<&'a str>, &'a [(WireDot, u8)]);
+    let decoded = |kind: u8, delta: &[u8], decisions: WireDecisions<'_>| {
         let ctx: &[WireDot] = &[];
-        let item = ((1_u32, 1_u64), "k", ctx, kind, delta, Some(settling));
+        let item = ((1_u32, 1_u64), "k", ctx, kind, delta, Some(decisions));
         decode_change(&change_bytes(&[], 1, &bytes(&[item].as_slice()))).map(drop)
     };
     let what = "settling of a delta";
@@ -303,28 +303,28 @@ fn what_a_delta_settles_is_in_order_and_of_its_type() {
 }
 
 #[test]
-fn what_a_row_says_is_settled_is_there_and_in_order() {
-    type Mark<'a> = (Option<&'a str>, WireDot, (WireDot, u64), u8);
-    let row = |marks: &[Mark<'_>]| {
+fn row_decisions_must_match_its_writes_in_order() {
+    type WireDecision<'a> = (Option<&'a str>, WireDot, (WireDot, u64), u8);
+    let row = |decisions: &[WireDecision<'_>]| {
         let context: &[WireDot] = &[(0, 3)];
         let writes: &[(WireDot, u64, u32)] = &[((0, 1), 1, 0), ((0, 2), 1, 0)];
         let register = bytes(&(writes, None::<u8>));
-        let wire = (vec![replica(1)], context, 1_u8, register, marks);
+        let wire = (vec![replica(1)], context, 1_u8, register, decisions);
         decode_row(&[vec![1, 1], bytes(&wire)].concat()).map(drop)
     };
-    let mark = |seq| (None, (0, seq), ((0, 3), 9), 2);
+    let decision = |seq| (None, (0, seq), ((0, 3), 9), 2);
     let what = "settled writes of a row";
-    assert_eq!(row(&[mark(1)]), Ok(()));
-    assert_eq!(row(&[mark(1), mark(2)]), Ok(()));
-    assert_eq!(row(&[mark(2), mark(1)]), malformed(what));
-    assert_eq!(row(&[mark(1), mark(1)]), malformed(what));
-    assert_eq!(row(&[mark(3)]), malformed(what), "no such write");
+    assert_eq!(row(&[decision(1)]), Ok(()));
+    assert_eq!(row(&[decision(1), decision(2)]), Ok(()));
+    assert_eq!(row(&[decision(2), decision(1)]), malformed(what));
+    assert_eq!(row(&[decision(1), decision(1)]), malformed(what));
+    assert_eq!(row(&[decision(3)]), malformed(what), "no such write");
     assert_eq!(row(&[(Some("1"), (0, 1), ((0, 3), 9), 2)]), malformed(what), "a register has none");
     assert_eq!(row(&[(None, (0, 1), ((0, 3), 9), 4)]), malformed("outcome of a conflict"));
 }
 
 #[test]
-fn streams_and_tables_that_stand_twice_are_refused() {
+fn duplicate_streams_and_tables_are_refused() {
     let stream = |n: u64| (replica(n), 1_u64, [0_u8; 16]);
     let starts = |streams: &[_]| [vec![1], bytes(&streams)].concat();
     let positions = |streams: &[_]| [vec![1, 0], bytes(&streams)].concat();
@@ -361,7 +361,7 @@ fn frame(kind: u8, content: &[u8]) -> Result<Frame, FrameError> {
 }
 
 #[test]
-fn a_comparison_is_of_a_table_and_of_keys_in_their_order() {
+fn a_comparison_needs_a_valid_table_and_sorted_keys() {
     let table = Dot::new(replica(1), 1);
     let vector: Vec<(ReplicaId, u64)> = Vec::new();
     let compare = |table: Dot, after: Option<&str>, to: Option<&str>| {
@@ -385,11 +385,11 @@ fn a_comparison_is_of_a_table_and_of_keys_in_their_order() {
 }
 
 #[test]
-fn a_row_from_a_peer_is_held_to_what_a_client_is() {
+fn a_peer_row_is_validated_like_client_input() {
     let written = |text: &str| {
         let value = Some(JsonText::from_checked(text)).into();
         let dot = Dot::new(replica(1), 1);
-        let entry = Entry::new(Written { stamp: HybridTimestamp::ZERO, dot }, value);
+        let entry = Entry::new(WriteId { stamp: HybridTimestamp::ZERO, dot }, value);
         let live = Live::from_entries(vec![entry]);
         let state = TypeState::Register(RegisterState { live, kept: None });
         encode_row(&ItemState::from_parts([(replica(1), 1)].into_iter().collect(), state)).unwrap()

@@ -14,8 +14,8 @@ use tombolo_datatypes::{
     CounterState, Entry, FlagState, ItemState, Live, RegisterState, SetState, Tally, TypeState,
 };
 use tombolo_protocol::{
-    BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, Record, RowReplicas, StreamStart,
-    change_dot, decode_catalog, decode_change, decode_exceptions, decode_joined_item,
+    BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas,
+    StreamStart, change_dot, decode_catalog, decode_change, decode_exceptions, decode_joined_item,
     decode_position, decode_row, encode_catalog, encode_exceptions, encode_frame,
     encode_joined_item, encode_position, encode_row, encode_version, row_is_contested, seal,
 };
@@ -51,7 +51,7 @@ fn rebuilt(state: &ItemState) -> ItemState {
 }
 
 /// Adds a zero tally for `silent` to a counter. Returns `None` for other types.
-fn with_a_tally_of_nothing(state: &ItemState, silent: ReplicaId) -> Option<ItemState> {
+fn with_zero_tally(state: &ItemState, silent: ReplicaId) -> Option<ItemState> {
     let TypeState::Counter(counter) = state.value() else { return None };
     let mut counter = counter.clone();
     counter.totals.entry(silent).or_insert(Tally::default());
@@ -70,7 +70,7 @@ fn journal_frame(records: &[(ReplicaId, StreamPosition, Vec<u8>)]) -> Vec<u8> {
 
 proptest! {
     #[test]
-    fn a_change_comes_back_and_is_called_by_its_dot(change in values::change()) {
+    fn a_change_and_its_dot_round_trip(change in values::change()) {
         let sealed = seal(change.clone()).unwrap();
         prop_assert_eq!(&sealed.change, &change);
         prop_assert_eq!(change_dot(&sealed.bytes), Ok(change.dot));
@@ -85,12 +85,12 @@ proptest! {
     }
 
     #[test]
-    fn a_row_comes_back(state in values::state()) {
+    fn a_row_round_trips(state in values::state()) {
         prop_assert_eq!(decode_row(&encode_row(&state).unwrap()), Ok(state));
     }
 
     #[test]
-    fn rows_of_one_file_come_back_with_all_that_they_name(states in vec(values::state(), 1..5)) {
+    fn rows_round_trip_with_a_shared_replica_table(states in vec(values::state(), 1..5)) {
         let mut replicas = RowReplicas::default();
         let rows: Vec<_> = states.iter().map(|state| replicas.encode_row(state).unwrap()).collect();
         let replicas = RowReplicas::decode(&replicas.encode().unwrap()).unwrap();
@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn a_row_says_whether_it_is_contested_before_it_is_decoded(state in values::state()) {
+    fn the_contested_flag_is_readable_without_decoding(state in values::state()) {
         let row = encode_row(&state).unwrap();
         prop_assert_eq!(row_is_contested(&row), state.is_contested());
         let mut lying = row;
@@ -125,11 +125,11 @@ proptest! {
     }
 
     #[test]
-    fn a_tally_of_nothing_leaves_no_trace_in_a_row(
+    fn a_row_omits_zero_tallies(
         state in values::state(),
         silent in values::replica(),
     ) {
-        if let Some(other) = with_a_tally_of_nothing(&state, silent) {
+        if let Some(other) = with_zero_tally(&state, silent) {
             prop_assert_eq!(encode_row(&other), encode_row(&state));
         }
     }
@@ -145,14 +145,14 @@ proptest! {
     }
 
     #[test]
-    fn a_frame_comes_back(frame in frames::frame()) {
+    fn a_frame_round_trips(frame in frames::frame()) {
         let bytes = encode_frame(&frame).unwrap();
         prop_assert_eq!(&frames::framed(&bytes[8..]), &bytes);
         prop_assert_eq!(frames::read(&bytes), Some(Ok(frame)));
     }
 
     #[test]
-    fn a_joined_item_comes_back(item in values::item(), state in values::state()) {
+    fn a_joined_item_round_trips(item in values::item(), state in values::state()) {
         let bytes = encode_joined_item(&item, &state).unwrap();
         prop_assert_eq!(decode_joined_item(&bytes), Ok(JoinedItem { item, state }));
     }
@@ -171,12 +171,12 @@ proptest! {
         let bytes = builder.finish().unwrap();
         let frame = JournalFrame::decode(&bytes).unwrap();
         let read: Vec<_> = frame.records().collect::<Result<_, _>>().unwrap();
-        let joined = Record::Joined(&joined);
-        prop_assert_eq!(read, [joined, Record::Change(&first), joined]);
+        let joined = JournalRecord::Joined(&joined);
+        prop_assert_eq!(read, [joined, JournalRecord::Change(&first), joined]);
     }
 
     #[test]
-    fn what_a_region_took_from_another_comes_back_and_tells_where_its_streams_stood(
+    fn state_transfer_records_round_trip_with_their_stream_starts(
         catalog in vec(any::<u8>(), 0..20),
         request in vec(any::<u8>(), 0..20),
         position in vec(any::<u8>(), 0..20),
@@ -194,28 +194,28 @@ proptest! {
         let frame = JournalFrame::decode(&bytes).unwrap();
         let read: Vec<_> = frame.records().collect::<Result<_, _>>().unwrap();
         let written = [
-            Record::Catalog(&catalog),
-            Record::Request(&request),
-            Record::Position(&position),
-            Record::Exceptions(&exceptions),
+            JournalRecord::Catalog(&catalog),
+            JournalRecord::Request(&request),
+            JournalRecord::Position(&position),
+            JournalRecord::Exceptions(&exceptions),
         ];
         prop_assert_eq!(read, written);
         prop_assert_eq!(frame.starts, [start]);
     }
 
     #[test]
-    fn a_region_position_comes_back(position in values::region_position()) {
+    fn a_region_position_round_trips(position in values::region_position()) {
         let bytes = encode_position(&position).unwrap();
         prop_assert_eq!(decode_position(&bytes), Ok(position));
     }
 
     #[test]
-    fn exceptions_come_back(exceptions in values::exceptions()) {
+    fn exceptions_round_trip(exceptions in values::exceptions()) {
         prop_assert_eq!(decode_exceptions(&encode_exceptions(&exceptions).unwrap()), Ok(exceptions));
     }
 
     #[test]
-    fn a_catalog_comes_back_and_has_the_same_bytes_however_it_was_built(
+    fn a_catalog_round_trips_with_canonical_bytes(
         catalog in values::catalog(),
     ) {
         let bytes = encode_catalog(&catalog).unwrap();
@@ -225,7 +225,7 @@ proptest! {
             other.define((*table).clone());
         }
         if let Some(members) = catalog.members() {
-            other.take_members((**members).clone());
+            other.update_members((**members).clone());
         }
         if let Some(collected) = catalog.collected() {
             other.collect((**collected).clone());
@@ -235,7 +235,7 @@ proptest! {
     }
 
     #[test]
-    fn a_batch_comes_back(
+    fn a_batch_round_trips(
         changes in vec(values::change(), 0..8),
         origin in values::replica(),
         level in 1..6,
@@ -251,13 +251,13 @@ proptest! {
     }
 
     #[test]
-    fn a_journal_frame_tells_its_records_in_order_and_where_each_stream_stood_first(
+    fn a_journal_frame_keeps_its_record_order_and_stream_starts(
         records in vec((values::replica(), values::position(), vec(any::<u8>(), 0..40)), 0..8),
     ) {
         let bytes = journal_frame(&records);
         let frame = JournalFrame::decode(&bytes).unwrap();
         let read: Vec<_> = frame.records().collect::<Result<_, _>>().unwrap();
-        let written: Vec<_> = records.iter().map(|(_, _, bytes)| Record::Change(bytes)).collect();
+        let written: Vec<_> = records.iter().map(|(_, _, bytes)| JournalRecord::Change(bytes)).collect();
         prop_assert_eq!(read, written);
         let mut starts: Vec<StreamStart> = Vec::new();
         for (replica, before, _) in &records {
@@ -269,7 +269,7 @@ proptest! {
     }
 
     #[test]
-    fn records_of_unknown_kinds_are_kept_and_passed_over(
+    fn records_of_unknown_kinds_are_kept_and_skipped(
         first in vec(any::<u8>(), 0..20),
         unknown in vec(any::<u8>(), 0..20),
         kind in 7..=u8::MAX,
@@ -283,7 +283,7 @@ proptest! {
         }
         let frame = JournalFrame::decode(&bytes).unwrap();
         let read: Vec<_> = frame.records().collect::<Result<_, _>>().unwrap();
-        let unknown = Record::Unknown { kind, bytes: &unknown };
-        prop_assert_eq!(read, [Record::Change(&first), unknown, Record::Change(&first)]);
+        let unknown = JournalRecord::Unknown { kind, bytes: &unknown };
+        prop_assert_eq!(read, [JournalRecord::Change(&first), unknown, JournalRecord::Change(&first)]);
     }
 }

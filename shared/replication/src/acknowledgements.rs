@@ -11,12 +11,12 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-use crate::exceptions::before;
+use crate::exceptions::truncate_before;
 use crate::{Exceptions, circuit_breaker};
 
 /// The changes that one peer is known to have stored and applied.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
+pub struct PeerProgress {
     /// The peer's replica on its last connection.
     replica: Option<ReplicaId>,
     /// The changes that the peer itself reported as stored.
@@ -24,33 +24,33 @@ pub struct Known {
     /// The changes that it acknowledged after announcing its quarantined ones.
     acknowledged: VersionVector,
     /// The replica that announced quarantined changes, and their dots.
-    set_aside: (Option<ReplicaId>, BTreeSet<Dot>),
+    quarantined: (Option<ReplicaId>, BTreeSet<Dot>),
     /// The peer's replica and vector, as relayed by others.
     relayed: Option<(ReplicaId, VersionVector)>,
     /// True if the peer last refused this region as an unknown member.
-    denies: bool,
+    denies_membership: bool,
     /// True if an operator has declared the peer lost since its last message.
     is_lost: bool,
 }
 
 /// The reachability of a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Contact {
+pub enum PeerContact {
     /// The peer reports directly.
     Direct,
     /// The link to the peer is cut.
     Cut,
 }
 
-impl From<circuit_breaker::State> for Contact {
-    fn from(breaker: circuit_breaker::State) -> Self {
-        if breaker == circuit_breaker::State::Closed { Self::Direct } else { Self::Cut }
+impl From<circuit_breaker::BreakerState> for PeerContact {
+    fn from(breaker: circuit_breaker::BreakerState) -> Self {
+        if breaker == circuit_breaker::BreakerState::Closed { Self::Direct } else { Self::Cut }
     }
 }
 
-impl Known {
+impl PeerProgress {
     /// Records a new connection to `replica`. Its `vector` may have shrunk if the peer lost its directory.
-    pub fn begins(&mut self, replica: ReplicaId, vector: &VersionVector) {
+    pub fn record_connection(&mut self, replica: ReplicaId, vector: &VersionVector) {
         if self.relayed.as_ref().is_some_and(|(holder, _)| *holder != replica) {
             self.relayed = None;
         }
@@ -58,7 +58,7 @@ impl Known {
             self.acknowledged = VersionVector::new();
         }
         self.replica = Some(replica);
-        (self.denies, self.is_lost) = (false, false);
+        (self.denies_membership, self.is_lost) = (false, false);
         self.direct.clone_from(vector);
         self.acknowledged.meet(vector);
     }
@@ -67,7 +67,7 @@ impl Known {
     ///
     /// A hello from another incarnation is ignored: it may be late, and its changes lost. The outgoing
     /// connection identifies the current incarnation.
-    pub fn greets(&mut self, replica: ReplicaId, vector: &VersionVector) {
+    pub fn record_hello(&mut self, replica: ReplicaId, vector: &VersionVector) {
         if self.replica.is_none_or(|known| known == replica) {
             self.direct.join(vector);
         }
@@ -75,10 +75,10 @@ impl Known {
 
     /// Records the quarantined changes of `replica`, up to the quarantine limit. The list only grows within
     /// an incarnation, whichever connection reports first. A new incarnation starts a new list.
-    pub fn sets_aside(&mut self, replica: ReplicaId, dots: &[Dot]) {
-        let (who, known) = &mut self.set_aside;
-        if *who != Some(replica) {
-            *who = Some(replica);
+    pub fn record_quarantined(&mut self, replica: ReplicaId, dots: &[Dot]) {
+        let (announcer, known) = &mut self.quarantined;
+        if *announcer != Some(replica) {
+            *announcer = Some(replica);
             known.clear();
         }
         for dot in dots {
@@ -89,30 +89,30 @@ impl Known {
     }
 
     /// Records that the peer has applied `vector`, apart from quarantined changes. Returns true on progress.
-    pub fn says(&mut self, vector: &VersionVector) -> bool {
-        let is_news = !self.acknowledged.descends(vector);
+    pub fn record_ack(&mut self, vector: &VersionVector) -> bool {
+        let has_advanced = !self.acknowledged.descends(vector);
         self.is_lost = false;
         self.direct.join(vector);
         self.acknowledged.join(vector);
-        is_news
+        has_advanced
     }
 
     /// Records a relayed report that the peer is `replica` and has `vector`. Returns true on progress.
-    pub fn is_said(
+    pub fn record_relayed(
         &mut self,
-        contact: Contact,
+        contact: PeerContact,
         replica: ReplicaId,
         vector: &VersionVector,
     ) -> bool {
-        if contact == Contact::Direct && self.replica != Some(replica) {
+        if contact == PeerContact::Direct && self.replica != Some(replica) {
             // The report is about an earlier incarnation, and the peer's own reports take precedence.
             return false;
         }
         match &mut self.relayed {
             Some((holder, known)) if *holder == replica => {
-                let is_news = !known.descends(vector);
+                let has_advanced = !known.descends(vector);
                 known.join(vector);
-                is_news
+                has_advanced
             }
             relayed => {
                 *relayed = Some((replica, vector.clone()));
@@ -122,8 +122,8 @@ impl Known {
     }
 
     /// Records that the peer refuses this region as an unknown member.
-    pub fn is_denied(&mut self) {
-        self.denies = true;
+    pub fn record_denial(&mut self) {
+        self.denies_membership = true;
     }
 
     /// Returns the peer's replica on its last connection.
@@ -132,7 +132,7 @@ impl Known {
     }
 
     /// Declares the peer and its disk lost, so that nothing waits for changes that only it may hold.
-    pub fn is_given_up(&mut self) {
+    pub fn declare_lost(&mut self) {
         self.is_lost = true;
     }
 
@@ -142,20 +142,20 @@ impl Known {
     /// A peer that denies this region's membership has membership changes that are missing here.
     pub fn has_no_more(
         &self,
-        contact: Contact,
+        contact: PeerContact,
         (region, living): (RegionId, &BTreeSet<ReplicaId>),
-        shown: &VersionVector,
+        visible: &VersionVector,
     ) -> bool {
         let is_over = |replica: &ReplicaId| replica.region == region || !living.contains(replica);
         let mut theirs = self.direct.iter().filter(|(replica, _)| is_over(replica));
         let is_heard = self.replica.is_some() || !self.direct.is_empty();
-        let has_said = is_heard && theirs.all(|(replica, seq)| seq <= shown.get(&replica));
-        !self.denies && (has_said || (self.is_lost && contact == Contact::Cut))
+        let is_confirmed = is_heard && theirs.all(|(replica, seq)| seq <= visible.get(&replica));
+        !self.denies_membership && (is_confirmed || (self.is_lost && contact == PeerContact::Cut))
     }
 
     /// Returns the quarantined changes that the peer has announced.
-    pub fn set_aside(&self) -> &BTreeSet<Dot> {
-        &self.set_aside.1
+    pub fn quarantined(&self) -> &BTreeSet<Dot> {
+        &self.quarantined.1
     }
 
     /// Returns the changes that the peer itself reported as stored.
@@ -166,7 +166,7 @@ impl Known {
     /// Returns true if a direct or relayed report proves that the peer has applied `dot`.
     pub fn contains(&self, dot: &Dot) -> bool {
         let relayed = self.relayed.as_ref();
-        !self.set_aside.1.contains(dot)
+        !self.quarantined.1.contains(dot)
             && (self.acknowledged.contains(dot)
                 || relayed.is_some_and(|(_, vector)| vector.contains(dot)))
     }
@@ -181,13 +181,13 @@ impl Known {
     }
 
     /// Returns the report to relay to others: the peer's replica and its applied changes.
-    pub fn to_pass_on(&self) -> Option<(ReplicaId, VersionVector)> {
+    pub fn report_to_relay(&self) -> Option<(ReplicaId, VersionVector)> {
         match &self.relayed {
             Some((holder, vector)) if Some(*holder) != self.replica => {
                 Some((*holder, vector.clone()))
             }
             relayed => {
-                let mut vector = before(&self.acknowledged, &self.set_aside.1);
+                let mut vector = truncate_before(&self.acknowledged, &self.quarantined.1);
                 if let Some((_, relayed)) = relayed {
                     vector.join(relayed);
                 }
@@ -208,7 +208,7 @@ pub struct WriteConcern {
 
 /// The status of a write concern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum ConcernStatus {
     /// Enough regions hold the write.
     Met,
     /// Check again after the next acknowledgement, or at the deadline.
@@ -222,13 +222,13 @@ pub enum Progress {
 
 impl WriteConcern {
     /// Returns the status given that `holders` regions hold the write.
-    pub fn progress(&self, now_ms: u64, holders: usize) -> Progress {
+    pub fn progress(&self, now_ms: u64, holders: usize) -> ConcernStatus {
         if holders >= self.regions_min {
-            Progress::Met
+            ConcernStatus::Met
         } else if now_ms < self.until_ms {
-            Progress::Wait { until_ms: self.until_ms }
+            ConcernStatus::Wait { until_ms: self.until_ms }
         } else {
-            Progress::Unmet
+            ConcernStatus::Unmet
         }
     }
 }
@@ -252,121 +252,122 @@ mod tests {
     }
 
     #[test]
-    fn what_a_peer_says_and_what_is_said_of_it_count_alike() {
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(3));
-        assert!(known.says(&vector(4)) && !known.says(&vector(4)));
+    fn direct_and_relayed_reports_both_count() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(3));
+        assert!(known.record_ack(&vector(4)) && !known.record_ack(&vector(4)));
         assert!(known.contains(&dot(4)) && !known.contains(&dot(5)));
-        assert!(known.is_said(Contact::Cut, replica("c", 1), &vector(7)));
-        assert!(!known.is_said(Contact::Direct, replica("c", 1), &vector(6)));
+        assert!(known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(7)));
+        assert!(!known.record_relayed(PeerContact::Direct, replica("c", 1), &vector(6)));
         assert!(known.contains(&dot(7)) && !known.contains(&dot(8)));
         assert_eq!((known.direct(), known.vector()), (&vector(4), vector(7)));
-        assert_eq!(known.to_pass_on(), Some((replica("c", 1), vector(7))));
+        assert_eq!(known.report_to_relay(), Some((replica("c", 1), vector(7))));
     }
 
     #[test]
-    fn a_greeting_counts_once_it_is_acknowledged() {
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(3));
-        known.greets(replica("c", 1), &vector(5));
+    fn a_hello_counts_once_it_is_acknowledged() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(3));
+        known.record_hello(replica("c", 1), &vector(5));
         assert!(!known.contains(&dot(1)));
-        assert_eq!(known.to_pass_on(), Some((replica("c", 1), VersionVector::new())));
+        assert_eq!(known.report_to_relay(), Some((replica("c", 1), VersionVector::new())));
         assert_eq!(known.direct(), &vector(5));
-        assert!(known.says(&vector(5)) && known.contains(&dot(5)));
+        assert!(known.record_ack(&vector(5)) && known.contains(&dot(5)));
         // Acknowledgements survive a reconnection of the same incarnation.
-        known.begins(replica("c", 1), &vector(6));
+        known.record_connection(replica("c", 1), &vector(6));
         assert!(known.contains(&dot(5)) && !known.contains(&dot(6)));
         // A smaller vector from the same incarnation is accepted.
-        known.begins(replica("c", 1), &vector(2));
+        known.record_connection(replica("c", 1), &vector(2));
         assert!(known.contains(&dot(2)) && !known.contains(&dot(3)));
     }
 
     /// Otherwise a region would wait for changes that only the lost incarnation had.
     #[test]
-    fn a_greeting_of_a_lost_life_that_arrives_late_tells_nothing() {
-        let mut known = Known::default();
-        known.begins(replica("c", 2), &VersionVector::new());
-        known.greets(replica("c", 1), &vector(5));
+    fn a_late_hello_from_a_lost_incarnation_is_ignored() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 2), &VersionVector::new());
+        known.record_hello(replica("c", 1), &vector(5));
         assert_eq!(known.direct(), &VersionVector::new());
     }
 
     #[test]
-    fn nobody_counts_a_holder_of_what_it_has_set_aside() {
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(3));
-        known.sets_aside(replica("c", 1), &[dot(4)]);
-        known.sets_aside(replica("c", 1), &[]);
-        known.says(&vector(6));
+    fn a_peer_is_no_holder_of_its_quarantined_changes() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(3));
+        known.record_quarantined(replica("c", 1), &[dot(4)]);
+        known.record_quarantined(replica("c", 1), &[]);
+        known.record_ack(&vector(6));
         assert!([3, 5, 6].iter().all(|seq| known.contains(&dot(*seq))));
         assert!(!known.contains(&dot(4)));
         // The peer has stored the change, so it needs no resend.
         assert_eq!((known.direct(), known.vector()), (&vector(6), vector(6)));
-        assert_eq!(known.to_pass_on(), Some((replica("c", 1), vector(3))));
+        assert_eq!(known.report_to_relay(), Some((replica("c", 1), vector(3))));
         // A relayed report does not override the quarantine.
-        known.is_said(Contact::Cut, replica("c", 1), &vector(9));
+        known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(9));
         assert!(!known.contains(&dot(4)) && known.contains(&dot(9)));
         // A new incarnation has its own list, even before this region dials it.
-        known.sets_aside(replica("c", 2), &[dot(2)]);
-        known.begins(replica("c", 2), &vector(4));
-        known.says(&vector(4));
+        known.record_quarantined(replica("c", 2), &[dot(2)]);
+        known.record_connection(replica("c", 2), &vector(4));
+        known.record_ack(&vector(4));
         assert!(known.contains(&dot(4)) && !known.contains(&dot(2)));
     }
 
     #[test]
-    fn no_more_is_remembered_as_set_aside_than_a_region_sets_aside() {
-        let mut known = Known::default();
+    fn the_quarantine_list_is_bounded() {
+        let mut known = PeerProgress::default();
         let dots: Vec<_> = (1..=2_000).map(dot).collect();
-        known.sets_aside(replica("c", 1), &dots);
-        known.sets_aside(replica("c", 1), &dots[1_500..]);
-        assert_eq!(known.set_aside.1.len(), Exceptions::CHANGES_MAX);
+        known.record_quarantined(replica("c", 1), &dots);
+        known.record_quarantined(replica("c", 1), &dots[1_500..]);
+        assert_eq!(known.quarantined.1.len(), Exceptions::CHANGES_MAX);
     }
 
     #[test]
-    fn of_a_peer_that_never_spoke_what_others_say_is_known() {
-        let mut known = Known::default();
-        assert_eq!(known.to_pass_on(), None);
-        assert!(known.is_said(Contact::Cut, replica("c", 1), &vector(2)));
+    fn relayed_reports_count_for_a_peer_that_never_connected() {
+        let mut known = PeerProgress::default();
+        assert_eq!(known.report_to_relay(), None);
+        assert!(known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(2)));
         assert!(known.contains(&dot(2)) && known.direct().is_empty());
-        assert_eq!(known.to_pass_on(), Some((replica("c", 1), vector(2))));
+        assert_eq!(known.report_to_relay(), Some((replica("c", 1), vector(2))));
     }
 
     #[test]
-    fn who_has_said_nothing_may_have_anything_of_a_region() {
-        let mut known = Known::default();
+    fn a_peer_without_a_report_may_be_ahead() {
+        let mut known = PeerProgress::default();
         let nobody = BTreeSet::new();
         let a = RegionId::new("a").unwrap();
-        let has_no_more =
-            |known: &Known, seq| known.has_no_more(Contact::Direct, (a, &nobody), &vector(seq));
+        let has_no_more = |known: &PeerProgress, seq| {
+            known.has_no_more(PeerContact::Direct, (a, &nobody), &vector(seq))
+        };
         assert!(!has_no_more(&known, 9));
-        known.begins(replica("c", 1), &vector(3));
+        known.record_connection(replica("c", 1), &vector(3));
         assert!(has_no_more(&known, 3) && !has_no_more(&known, 2));
-        known.is_denied();
+        known.record_denial();
         assert!(!has_no_more(&known, 3));
-        known.begins(replica("c", 1), &vector(3));
+        known.record_connection(replica("c", 1), &vector(3));
         assert!(has_no_more(&known, 3));
     }
 
     #[test]
-    fn what_a_lost_peer_had_is_waited_for_no_more_unless_it_is_heard_after_all() {
+    fn a_lost_peer_is_not_awaited_unless_it_returns() {
         let (a, nobody) = (RegionId::new("a").unwrap(), BTreeSet::new());
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(3));
-        known.is_given_up();
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(3));
+        known.declare_lost();
         let has_no_more =
-            |known: &Known, contact| known.has_no_more(contact, (a, &nobody), &vector(2));
-        assert!(has_no_more(&known, Contact::Cut) && !has_no_more(&known, Contact::Direct));
-        known.says(&vector(3));
-        assert!(!has_no_more(&known, Contact::Cut));
+            |known: &PeerProgress, contact| known.has_no_more(contact, (a, &nobody), &vector(2));
+        assert!(has_no_more(&known, PeerContact::Cut) && !has_no_more(&known, PeerContact::Direct));
+        known.record_ack(&vector(3));
+        assert!(!has_no_more(&known, PeerContact::Cut));
     }
 
     #[test]
-    fn what_a_region_ordered_that_is_gone_is_known_before_another_orders() {
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(3));
+    fn a_sequencer_waits_for_the_changes_of_its_predecessor() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(3));
         let b = RegionId::new("b").unwrap();
         let has_no_more = |living: &[ReplicaId]| {
             let living = living.iter().copied().collect();
-            known.has_no_more(Contact::Cut, (b, &living), &VersionVector::new())
+            known.has_no_more(PeerContact::Cut, (b, &living), &VersionVector::new())
         };
         assert!(has_no_more(&[dot(1).replica]));
         // The author was removed or has a new incarnation.
@@ -374,33 +375,33 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_has_lost_its_directory_is_believed_anew() {
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(9));
-        known.is_said(Contact::Cut, replica("c", 1), &vector(9));
-        known.begins(replica("c", 2), &vector(1));
-        assert!(known.says(&vector(1)));
+    fn a_new_incarnation_resets_progress() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(9));
+        known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(9));
+        known.record_connection(replica("c", 2), &vector(1));
+        assert!(known.record_ack(&vector(1)));
         assert!(known.contains(&dot(1)) && !known.contains(&dot(2)));
         // The relay does not know the new incarnation yet.
-        assert!(!known.is_said(Contact::Direct, replica("c", 1), &vector(9)));
+        assert!(!known.record_relayed(PeerContact::Direct, replica("c", 1), &vector(9)));
         assert!(!known.contains(&dot(2)));
-        assert_eq!(known.to_pass_on(), Some((replica("c", 2), vector(1))));
+        assert_eq!(known.report_to_relay(), Some((replica("c", 2), vector(1))));
     }
 
     #[test]
-    fn while_it_cannot_be_heard_others_say_that_it_began_anew() {
-        let mut known = Known::default();
-        known.begins(replica("c", 1), &vector(9));
-        assert!(known.is_said(Contact::Cut, replica("c", 2), &vector(10)));
-        assert_eq!(known.to_pass_on(), Some((replica("c", 2), vector(10))));
+    fn relays_report_the_new_incarnation_of_an_unreachable_peer() {
+        let mut known = PeerProgress::default();
+        known.record_connection(replica("c", 1), &vector(9));
+        assert!(known.record_relayed(PeerContact::Cut, replica("c", 2), &vector(10)));
+        assert_eq!(known.report_to_relay(), Some((replica("c", 2), vector(10))));
     }
 
     #[test]
     fn a_concern_is_met_waited_for_or_given_up() {
         let concern = WriteConcern { regions_min: 2, until_ms: 100 };
-        assert_eq!(concern.progress(0, 1), Progress::Wait { until_ms: 100 });
-        assert_eq!(concern.progress(99, 2), Progress::Met);
-        assert_eq!(concern.progress(100, 1), Progress::Unmet);
-        assert_eq!(concern.progress(100, 3), Progress::Met);
+        assert_eq!(concern.progress(0, 1), ConcernStatus::Wait { until_ms: 100 });
+        assert_eq!(concern.progress(99, 2), ConcernStatus::Met);
+        assert_eq!(concern.progress(100, 1), ConcernStatus::Unmet);
+        assert_eq!(concern.progress(100, 3), ConcernStatus::Met);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{Collected, Consistency, Membership, Streams, TableDefinition, TableId, TableName};
+use crate::{AgreedHorizon, Consistency, Membership, Streams, TableDefinition, TableId, TableName};
 
 /// The tables, the members and the collection horizon. Clones share the definitions.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -14,11 +14,11 @@ pub struct Catalog {
     /// A name has several ids if two incarnations defined it concurrently. The largest id wins.
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
     members: Option<Arc<Membership>>,
-    collected: Option<Arc<Collected>>,
+    collected: Option<Arc<AgreedHorizon>>,
 }
 
 /// The horizon before any garbage collection.
-static NOTHING: VersionVector = VersionVector::new();
+static EMPTY_HORIZON: VersionVector = VersionVector::new();
 
 impl Catalog {
     /// The maximum number of tables in a cluster.
@@ -45,7 +45,7 @@ impl Catalog {
     }
 
     /// Replaces the membership if `members` has a later epoch.
-    pub fn take_members(&mut self, members: Membership) {
+    pub fn update_members(&mut self, members: Membership) {
         if self.members.as_ref().is_none_or(|before| before.epoch() < members.epoch()) {
             self.members = Some(Arc::new(members));
         }
@@ -58,7 +58,7 @@ impl Catalog {
     }
 
     /// Returns true if `replica` authored a change that the catalog refers to.
-    pub fn is_ordered_by(&self, replica: ReplicaId) -> bool {
+    pub fn is_sequenced_by(&self, replica: ReplicaId) -> bool {
         self.dots().any(|dot| dot.replica == replica)
     }
 
@@ -73,19 +73,19 @@ impl Catalog {
     }
 
     /// Returns the latest agreed horizon and its change, or `None` before the first.
-    pub fn collected(&self) -> Option<&Arc<Collected>> {
+    pub fn collected(&self) -> Option<&Arc<AgreedHorizon>> {
         self.collected.as_ref()
     }
 
     /// Returns the collection horizon. An empty horizon collects nothing.
-    pub fn cut(&self) -> &VersionVector {
-        self.collected.as_ref().map_or(&NOTHING, |collected| &collected.cut)
+    pub fn horizon(&self) -> &VersionVector {
+        self.collected.as_ref().map_or(&EMPTY_HORIZON, |collected| &collected.horizon)
     }
 
     /// Returns the horizon for `table`, which is empty if the table keeps its tombstones.
-    pub fn cut_in(&self, table: &TableId) -> &VersionVector {
-        let forgets = self.by_id(table).is_none_or(|table| table.forgets_removals());
-        if forgets { self.cut() } else { &NOTHING }
+    pub fn horizon_in(&self, table: &TableId) -> &VersionVector {
+        let collects = self.by_id(table).is_none_or(|table| table.collects_tombstones());
+        if collects { self.horizon() } else { &EMPTY_HORIZON }
     }
 
     /// Merges this catalog, as of `seen`, with a peer's, as of `other_seen`.
@@ -97,7 +97,7 @@ impl Catalog {
     pub fn joined(&self, seen: &Streams, other: &Self, other_seen: &Streams) -> Self {
         let has = |streams: &Streams, dot: &Dot| streams.get(&dot.replica).seq >= dot.seq;
         let is_later = |theirs: &TableDefinition, ours: &TableDefinition| {
-            let (theirs, ours) = (theirs.settled_by(), ours.settled_by());
+            let (theirs, ours) = (theirs.last_changed_by(), ours.last_changed_by());
             match (has(seen, &theirs), has(other_seen, &ours)) {
                 (false, true) => true,
                 (true, false) => false,
@@ -107,14 +107,14 @@ impl Catalog {
         let mut joined = Self { collected: self.collected.clone(), ..Self::default() };
         let ids: BTreeSet<_> = self.by_id.keys().chain(other.by_id.keys()).collect();
         for id in ids {
-            let stands = match (self.by_id.get(id), other.by_id.get(id)) {
+            let winner = match (self.by_id.get(id), other.by_id.get(id)) {
                 (Some(ours), Some(theirs)) => {
                     Some(if is_later(theirs, ours) { theirs } else { ours })
                 }
                 (Some(ours), None) => Some(ours).filter(|_| !has(other_seen, &id.0)),
                 (None, theirs) => theirs.filter(|_| !has(seen, &id.0)),
             };
-            if let Some(table) = stands {
+            if let Some(table) = winner {
                 joined.define(TableDefinition::clone(table));
             }
         }
@@ -124,8 +124,8 @@ impl Catalog {
     }
 
     /// Advances the collection horizon.
-    pub fn collect(&mut self, mut collected: Collected) {
-        collected.cut.join(self.cut());
+    pub fn collect(&mut self, mut collected: AgreedHorizon) {
+        collected.horizon.join(self.horizon());
         self.collected = Some(Arc::new(collected));
     }
 
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_stands_once() {
+    fn table_ids_are_unique() {
         let mut catalog = Catalog::default();
         catalog.define(definition(2, "a"));
         catalog.define(definition(3, "b"));
@@ -219,7 +219,7 @@ mod tests {
     /// This happens if an old copy of the sequencer's directory returns after another incarnation reused the
     /// name.
     #[test]
-    fn of_two_tables_of_one_name_the_same_has_it_whichever_came_first() {
+    fn a_name_clash_resolves_alike_in_either_order() {
         let (one, mut other) = (definition(8, "a"), definition(1, "a"));
         other.id.0.replica.incarnation = Incarnation(2);
         let [mut here, mut there] = [Catalog::default(), Catalog::default()];
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_that_is_altered_keeps_its_id_and_whoever_holds_the_old_catalog_keeps_that() {
+    fn altering_a_table_preserves_its_id_and_earlier_clones() {
         let mut catalog = Catalog::default();
         catalog.define(definition(1, "a"));
         let before = catalog.clone();
@@ -247,8 +247,8 @@ mod tests {
         altered.shape.consistency = Consistency::Session;
         altered.altered = Some(by);
         assert_eq!(catalog.by_name("a").map(|table| &**table), Some(&altered));
-        assert_eq!(altered.settled_by(), by);
-        assert_eq!(before.by_name("a").map(|table| table.settled_by()), Some(id.0));
+        assert_eq!(altered.last_changed_by(), by);
+        assert_eq!(before.by_name("a").map(|table| table.last_changed_by()), Some(id.0));
 
         catalog.remove(&id);
         catalog.alter(&id, Consistency::Eventual, by);
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_that_one_side_lacks_is_new_to_it_or_has_ended_there() {
+    fn a_merge_tells_new_tables_from_dropped_ones() {
         // The peer has dropped table 1 and defined table 4.
         let (ours, theirs) = (of(&[(1, "a"), (2, "b")]), of(&[(2, "b"), (4, "a")]));
         assert_eq!(ours.joined(&at(2), &theirs, &at(4)), theirs);
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_each_side_alone_has_heard_of_is_in_both() {
+    fn a_merge_keeps_the_additions_of_both_sides() {
         let mut other = definition(1, "c");
         other.id.0.replica.incarnation = Incarnation(2);
         let there = [(other.id.0.replica, StreamPosition { seq: 1, ..StreamPosition::default() })];
@@ -292,23 +292,23 @@ mod tests {
     }
 
     #[test]
-    fn who_has_ordered_is_told_by_what_there_is() {
+    fn the_catalog_identifies_its_sequencers() {
         let mut catalog = of(&[(1, "a")]);
         let author = definition(1, "a").id.0.replica;
         let [other, third] = [2, 3].map(|n| ReplicaId { incarnation: Incarnation(n), ..author });
-        assert!(catalog.is_ordered_by(author) && !catalog.is_ordered_by(other));
+        assert!(catalog.is_sequenced_by(author) && !catalog.is_sequenced_by(other));
         catalog.alter(&definition(1, "a").id, Consistency::Session, Dot::new(other, 1));
-        assert!(catalog.is_ordered_by(other));
+        assert!(catalog.is_sequenced_by(other));
         let address = || crate::MemberAddress::new("x:1").unwrap();
         let members = Membership::founding([(author.region, address())]);
         let added =
             crate::MemberCommand::Add { region: RegionId::new("z").unwrap(), address: address() };
-        catalog.take_members(members.after(added, Dot::new(third, 1)));
-        assert!(catalog.is_ordered_by(third));
+        catalog.update_members(members.after(added, Dot::new(third, 1)));
+        assert!(catalog.is_sequenced_by(third));
     }
 
     #[test]
-    fn of_two_definitions_the_later_stands() {
+    fn the_later_definition_wins() {
         let (before, id) = (of(&[(1, "a")]), definition(1, "a").id);
         let mut after = before.clone();
         after.alter(&id, Consistency::Session, Dot { seq: 3, ..id.0 });

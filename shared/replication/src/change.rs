@@ -21,7 +21,7 @@ pub struct Change {
     pub deps: Arc<VersionVector>,
     /// The author's collection horizon. It is always empty, because horizons are agreed in the log
     /// ([`Body::Collect`]) and follow from `deps`.
-    pub cut: Arc<VersionVector>,
+    pub horizon: Arc<VersionVector>,
     /// The effect.
     pub body: Body,
     /// The recorded response, if the request had an idempotency key.

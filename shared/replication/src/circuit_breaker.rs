@@ -9,7 +9,9 @@ mod requests;
 
 use core::fmt;
 
-pub use self::history::{Cause, Fault, History, REASON_CHARS_MAX, TRANSITIONS_MAX, Transition};
+pub use self::history::{
+    BreakerFault, BreakerHistory, Cause, REASON_CHARS_MAX, TRANSITIONS_MAX, Transition,
+};
 pub use self::requests::{FAILURES_MAX, RequestBreaker};
 
 /// Bounds of a breaker.
@@ -25,7 +27,7 @@ pub struct Limits {
 
 /// The state of a breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum BreakerState {
     /// The link is in use.
     Closed,
     /// The link waits for its next attempt.
@@ -37,7 +39,7 @@ pub enum State {
     HalfOpen,
 }
 
-impl fmt::Display for State {
+impl fmt::Display for BreakerState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Closed => "closed",
@@ -51,57 +53,57 @@ impl fmt::Display for State {
 #[derive(Debug)]
 pub struct CircuitBreaker {
     limits: Limits,
-    state: State,
+    state: BreakerState,
     /// The number of failures since the peer last responded.
     failures: u32,
     /// The number of links that ended in a refusal since the last healthy one.
     refusals: u32,
-    heard_at_ms: u64,
+    last_message_ms: u64,
 }
 
 impl CircuitBreaker {
     /// A breaker that lets the first attempt pass.
     pub fn new(limits: Limits) -> Self {
-        let state = State::Open { until_ms: 0 };
-        Self { limits, state, failures: 0, refusals: 0, heard_at_ms: 0 }
+        let state = BreakerState::Open { until_ms: 0 };
+        Self { limits, state, failures: 0, refusals: 0, last_message_ms: 0 }
     }
 
     /// Returns the current state.
-    pub fn state(&self) -> State {
+    pub fn state(&self) -> BreakerState {
         self.state
     }
 
     /// Returns the time of the next attempt, or `None` unless the breaker is open.
     pub fn attempt_at_ms(&self) -> Option<u64> {
         match self.state {
-            State::Open { until_ms } => Some(until_ms),
-            State::Closed | State::HalfOpen => None,
+            BreakerState::Open { until_ms } => Some(until_ms),
+            BreakerState::Closed | BreakerState::HalfOpen => None,
         }
     }
 
     /// Records the start of an attempt.
     pub fn attempt(&mut self) {
-        self.state = State::HalfOpen;
+        self.state = BreakerState::HalfOpen;
     }
 
     /// Records a message from the peer, which closes the breaker.
-    pub fn heard(&mut self, now_ms: u64) {
-        self.state = State::Closed;
+    pub fn record_message(&mut self, now_ms: u64) {
+        self.state = BreakerState::Closed;
         self.failures = 0;
-        self.heard_at_ms = now_ms;
+        self.last_message_ms = now_ms;
     }
 
     /// Records a refusal that a retry would repeat. Each one lengthens the backoff until a link proves
     /// healthy.
     pub fn refused(&mut self) {
-        if self.state == State::Closed {
+        if self.state == BreakerState::Closed {
             self.refusals = self.refusals.saturating_add(1);
         }
     }
 
     /// Returns the time at which the silence timeout expires.
-    pub fn silent_at_ms(&self) -> u64 {
-        self.heard_at_ms + self.limits.silence_ms_max
+    pub fn silence_deadline_ms(&self) -> u64 {
+        self.last_message_ms + self.limits.silence_ms_max
     }
 
     /// Records a failed attempt or link. `jitter` is any random number.
@@ -109,8 +111,8 @@ impl CircuitBreaker {
     /// The backoff doubles with each failure. The wait is drawn from its upper half, so that peers that lost
     /// a region together do not reconnect together.
     pub fn failed(&mut self, now_ms: u64, jitter: u64) {
-        let up_ms = now_ms.saturating_sub(self.heard_at_ms);
-        if self.state == State::Closed && up_ms >= self.limits.backoff_ms_max {
+        let up_ms = now_ms.saturating_sub(self.last_message_ms);
+        if self.state == BreakerState::Closed && up_ms >= self.limits.backoff_ms_max {
             self.refusals = 0;
         }
         let doublings = self.failures.saturating_add(self.refusals.saturating_sub(1)).min(16);
@@ -118,14 +120,14 @@ impl CircuitBreaker {
         let wait = doubled.min(self.limits.backoff_ms_max).max(1);
         self.failures = self.failures.saturating_add(1);
         let until_ms = now_ms + wait / 2 + jitter % (wait / 2 + 1);
-        self.state = State::Open { until_ms };
+        self.state = BreakerState::Open { until_ms };
     }
 
     /// Resets the backoff and allows an immediate attempt.
     pub fn try_now(&mut self, now_ms: u64) {
         (self.failures, self.refusals) = (0, 0);
-        if let State::Open { .. } = self.state {
-            self.state = State::Open { until_ms: now_ms };
+        if let BreakerState::Open { .. } = self.state {
+            self.state = BreakerState::Open { until_ms: now_ms };
         }
     }
 }
@@ -138,29 +140,29 @@ mod tests {
         Limits { silence_ms_max: 1_000, backoff_ms_min: 100, backoff_ms_max: 1_000 };
 
     #[test]
-    fn waits_double_up_to_the_bound_and_begin_anew_once_the_peer_is_heard() {
+    fn backoff_doubles_to_its_bound_and_a_message_resets_it() {
         let mut breaker = CircuitBreaker::new(LIMITS);
         assert_eq!(breaker.attempt_at_ms(), Some(0));
         let mut waits = Vec::new();
         for _ in 0..6 {
             breaker.attempt();
-            assert_eq!(breaker.state(), State::HalfOpen);
+            assert_eq!(breaker.state(), BreakerState::HalfOpen);
             breaker.failed(0, 0);
             waits.push(breaker.attempt_at_ms().unwrap());
         }
         assert_eq!(waits, [50, 100, 200, 400, 500, 500]);
-        breaker.heard(7);
-        assert_eq!((breaker.state(), breaker.silent_at_ms()), (State::Closed, 1_007));
+        breaker.record_message(7);
+        assert_eq!((breaker.state(), breaker.silence_deadline_ms()), (BreakerState::Closed, 1_007));
         breaker.failed(10, 0);
         assert_eq!(breaker.attempt_at_ms(), Some(60));
     }
 
     #[test]
-    fn who_answers_and_refuses_is_tried_ever_more_rarely_and_who_is_lost_is_not() {
+    fn refusals_lengthen_the_backoff_but_disconnections_do_not() {
         let mut breaker = CircuitBreaker::new(LIMITS);
         let mut ends_after = |up_ms, is_refused| {
             breaker.attempt();
-            breaker.heard(10_000);
+            breaker.record_message(10_000);
             if is_refused {
                 breaker.refused();
             }

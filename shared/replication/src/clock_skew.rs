@@ -36,7 +36,7 @@ const SAMPLES: usize = 8;
 
 impl ClockSkew {
     /// Records a sample.
-    pub fn told(&mut self, RoundTrip { rtt_us, peer_wall_us, wall_us, now_us }: RoundTrip) {
+    pub fn record(&mut self, RoundTrip { rtt_us, peer_wall_us, wall_us, now_us }: RoundTrip) {
         self.last = Some((peer_wall_us.saturating_add(rtt_us / 2), now_us));
         let peer_now_us = i128::from(peer_wall_us) + i128::from(rtt_us / 2);
         let skew_us = peer_now_us - i128::from(wall_us);
@@ -51,8 +51,8 @@ impl ClockSkew {
     /// Estimates the peer's wall time at the monotonic time `now_us`, in ms since 1970. The local wall clock
     /// does not affect the result.
     pub fn peer_ms(&self, now_us: u64) -> Option<u64> {
-        let (wall_us, told_us) = self.last?;
-        Some(wall_us.saturating_add(now_us.saturating_sub(told_us)) / 1_000)
+        let (wall_us, sampled_us) = self.last?;
+        Some(wall_us.saturating_add(now_us.saturating_sub(sampled_us)) / 1_000)
     }
 
     /// Returns the peer's wall time minus this region's, in ms, or `None` before the first sample.
@@ -67,7 +67,7 @@ impl ClockSkew {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Clocks {
     /// In ms since 1970, ascending by region.
-    shown: Vec<(RegionId, u64)>,
+    readings: Vec<(RegionId, u64)>,
     /// True if the region has no peers to confirm its clock.
     is_alone: bool,
 }
@@ -75,15 +75,15 @@ pub struct Clocks {
 impl Clocks {
     /// Collects the local clock and the known peer clocks, in ms since 1970. A region without peers
     /// `is_alone`.
-    pub fn new(shown: impl IntoIterator<Item = (RegionId, u64)>, is_alone: bool) -> Self {
-        let mut shown: Vec<_> = shown.into_iter().collect();
-        shown.sort_unstable();
-        Self { shown, is_alone }
+    pub fn new(readings: impl IntoIterator<Item = (RegionId, u64)>, is_alone: bool) -> Self {
+        let mut readings: Vec<_> = readings.into_iter().collect();
+        readings.sort_unstable();
+        Self { readings, is_alone }
     }
 
     /// Returns the readings, ascending by region.
-    pub fn shown(&self) -> &[(RegionId, u64)] {
-        &self.shown
+    pub fn readings(&self) -> &[(RegionId, u64)] {
+        &self.readings
     }
 
     /// Returns true if the region had no peers.
@@ -93,10 +93,10 @@ impl Clocks {
 
     /// Returns the ms since `then`: the lower median over the clocks known at both moments. Returns `None` if
     /// the region has peers but only one clock qualifies.
-    pub fn passed_since(&self, then: &Self) -> Option<u64> {
-        let passed = self.shown.iter().filter_map(|(region, now_ms)| {
-            let at = then.shown.binary_search_by_key(region, |(region, _)| *region).ok()?;
-            Some(now_ms.saturating_sub(then.shown[at].1))
+    pub fn elapsed_since(&self, then: &Self) -> Option<u64> {
+        let passed = self.readings.iter().filter_map(|(region, now_ms)| {
+            let at = then.readings.binary_search_by_key(region, |(region, _)| *region).ok()?;
+            Some(now_ms.saturating_sub(then.readings[at].1))
         });
         let passed: Vec<_> = passed.collect();
         if passed.len() < 2 && !self.is_alone { None } else { lower_median(passed) }
@@ -105,10 +105,10 @@ impl Clocks {
     /// Returns the time that a majority of clocks has reached, in ms since 1970. Returns `None` if the region
     /// has peers but knows only its own clock.
     pub fn reached_ms(&self) -> Option<u64> {
-        if self.shown.len() < 2 && !self.is_alone {
+        if self.readings.len() < 2 && !self.is_alone {
             return None;
         }
-        lower_median(self.shown.iter().map(|(_, shown_ms)| *shown_ms).collect())
+        lower_median(self.readings.iter().map(|(_, reading_ms)| *reading_ms).collect())
     }
 }
 
@@ -137,9 +137,9 @@ impl WrongClock {
             return None;
         }
         let clocks = || all_ms.iter().copied().chain([0]);
-        let has_most =
+        let has_majority =
             |clock| 2 * clocks().filter(|other| agree(clock, *other)).count() > clocks().count();
-        Some(match (has_most(0), has_most(skew_ms)) {
+        Some(match (has_majority(0), has_majority(skew_ms)) {
             (true, false) => Self::Peer,
             (false, true) => Self::Own,
             _ => Self::Either,
@@ -151,19 +151,19 @@ impl WrongClock {
 mod tests {
     use super::*;
 
-    fn clocks(shown: &[u64]) -> Clocks {
+    fn clocks(readings: &[u64]) -> Clocks {
         let named = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).into_iter();
-        Clocks::new(named.zip(shown.iter().copied()), false)
+        Clocks::new(named.zip(readings.iter().copied()), false)
     }
 
     #[test]
-    fn the_time_that_has_passed_is_what_most_clocks_say() {
+    fn elapsed_time_follows_the_majority_of_clocks() {
         let then = clocks(&[5, 100, 200]);
-        assert_eq!(clocks(&[15, 110, 210]).passed_since(&then), Some(10));
-        assert_eq!(clocks(&[9_000, 110, 0]).passed_since(&then), Some(10));
-        assert_eq!(clocks(&[9_000, 110]).passed_since(&then), Some(10));
-        assert_eq!(clocks(&[15]).passed_since(&then), None);
-        assert_eq!(clocks(&[15, 110]).passed_since(&clocks(&[5])), None);
+        assert_eq!(clocks(&[15, 110, 210]).elapsed_since(&then), Some(10));
+        assert_eq!(clocks(&[9_000, 110, 0]).elapsed_since(&then), Some(10));
+        assert_eq!(clocks(&[9_000, 110]).elapsed_since(&then), Some(10));
+        assert_eq!(clocks(&[15]).elapsed_since(&then), None);
+        assert_eq!(clocks(&[15, 110]).elapsed_since(&clocks(&[5])), None);
     }
 
     #[test]
@@ -197,37 +197,37 @@ mod tests {
         for (there_ms, back_ms, skew_ms) in trips {
             let (rtt_us, back_us) = ((there_ms + back_ms) * 1_000, back_ms * 1_000);
             let peer_wall_us = (NOW_US - back_us).saturating_add_signed(skew_ms * 1_000);
-            skew.told(RoundTrip { rtt_us, peer_wall_us, wall_us: NOW_US, now_us: 0 });
+            skew.record(RoundTrip { rtt_us, peer_wall_us, wall_us: NOW_US, now_us: 0 });
         }
         skew.ms()
     }
 
     #[test]
-    fn it_is_not_known_before_the_peer_has_told_its_clock() {
+    fn skew_is_unknown_before_the_first_sample() {
         assert_eq!(estimated(&[]), None);
     }
 
     #[test]
-    fn where_both_ways_are_alike_it_is_exact_in_either_direction() {
+    fn symmetric_delays_give_an_exact_estimate() {
         assert_eq!(estimated(&[(40, 40, 0)]), Some(0));
         assert_eq!(estimated(&[(40, 40, 1_500)]), Some(1_500));
         assert_eq!(estimated(&[(40, 40, -1_500)]), Some(-1_500));
     }
 
     #[test]
-    fn where_they_differ_it_is_wrong_by_half_of_the_difference() {
+    fn the_error_is_half_of_the_delay_asymmetry() {
         assert_eq!(estimated(&[(10, 90, 500)]), Some(460));
         assert_eq!(estimated(&[(90, 10, 500)]), Some(540));
     }
 
     #[test]
-    fn the_shortest_round_trip_is_believed_and_of_equal_ones_the_latest() {
+    fn the_latest_shortest_round_trip_wins() {
         assert_eq!(estimated(&[(300, 40, 7), (40, 40, 7), (40, 900, 7)]), Some(7));
         assert_eq!(estimated(&[(40, 40, 7), (40, 40, 9)]), Some(9));
     }
 
     #[test]
-    fn a_clock_that_was_set_is_believed_after_eight_round_trips_however_long_they_are() {
+    fn the_estimate_follows_a_clock_step_after_eight_samples() {
         let mut trips = vec![(1, 1, 0)];
         trips.extend([(50, 50, 3_000); SAMPLES - 1]);
         assert_eq!(estimated(&trips), Some(0));
@@ -236,22 +236,22 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_of_this_regions_clock_does_not_move_what_the_peers_shows() {
+    fn a_local_clock_step_does_not_move_the_peer_time() {
         let mut skew = ClockSkew::default();
         assert_eq!(skew.peer_ms(0), None);
         for wall_us in [NOW_US, 0] {
-            skew.told(RoundTrip { rtt_us: 80_000, peer_wall_us: NOW_US, wall_us, now_us: 500 });
+            skew.record(RoundTrip { rtt_us: 80_000, peer_wall_us: NOW_US, wall_us, now_us: 500 });
             assert_eq!(skew.peer_ms(1_000_500), Some(NOW_US / 1_000 + 1_040));
         }
     }
 
     #[test]
-    fn a_clock_beyond_all_times_is_the_furthest_there_is() {
+    fn extreme_skew_saturates() {
         let mut skew = ClockSkew::default();
         let trip = RoundTrip { rtt_us: u64::MAX, peer_wall_us: u64::MAX, wall_us: 0, now_us: 0 };
-        skew.told(trip);
+        skew.record(trip);
         assert_eq!(skew.ms(), Some(i64::MAX / 1_000));
-        skew.told(RoundTrip { rtt_us: 0, peer_wall_us: 0, wall_us: u64::MAX, now_us: 0 });
+        skew.record(RoundTrip { rtt_us: 0, peer_wall_us: 0, wall_us: u64::MAX, now_us: 0 });
         assert_eq!(skew.ms(), Some(i64::MIN / 1_000));
     }
 }

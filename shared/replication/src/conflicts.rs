@@ -6,8 +6,8 @@
 use core::fmt;
 use core::str::FromStr;
 
-use tombolo_datatypes::{Element, ItemState, JsonText, Outcome, Settlement, Verdict, Written};
-use tombolo_resolvers::{Reason, ResolverKind, Shown, ShownValue, Told};
+use tombolo_datatypes::{Element, ItemState, JsonText, Outcome, SettleAction, Settlement, WriteId};
+use tombolo_resolvers::{LossReason, ResolverKind, VisibleItem, VisibleValue, WriteView};
 
 use crate::{ItemKey, Key, TableId};
 
@@ -21,7 +21,7 @@ pub struct RecordedWrite {
     /// The value, or `None` for a removal.
     pub value: Option<JsonText>,
     /// The dot and stamp.
-    pub written: Written,
+    pub written: WriteId,
 }
 
 /// A losing write and the write that currently wins over it.
@@ -41,7 +41,7 @@ pub struct ConflictRecord {
     /// The resolver that picked the winner.
     pub resolver: ResolverKind,
     /// The reason for its choice.
-    pub reason: Reason,
+    pub reason: LossReason,
     /// The status: open, restored or dismissed.
     pub outcome: Outcome,
 }
@@ -61,14 +61,14 @@ pub fn conflicts(
     if !state.is_contested() {
         return Vec::new();
     }
-    let lost = resolver.resolver().records(state);
+    let lost = resolver.resolver().all_conflicts(state);
     let records = lost.into_iter().map(|lost| {
         let writes = (lost.lost.into(), lost.kept.into());
         let why = (lost.reason, lost.outcome);
         ConflictRecord::new((table, key), lost.element.cloned(), writes, resolver, why)
     });
     let mut records: Vec<_> = records.collect();
-    records.sort_by_key(ConflictRecord::place);
+    records.sort_by_key(ConflictRecord::sort_key);
     records
 }
 
@@ -88,13 +88,13 @@ pub(crate) fn settled(
     };
     let record = find(after).or_else(|| {
         let mut record = find(before)?;
-        record.outcome = match settlement.verdict {
-            Verdict::Restore => Outcome::Restored,
-            Verdict::Dismiss => Outcome::Dismissed,
-            Verdict::Undo => Outcome::Open,
+        record.outcome = match settlement.action {
+            SettleAction::Restore => Outcome::Restored,
+            SettleAction::Dismiss => Outcome::Dismissed,
+            SettleAction::Undo => Outcome::Open,
         };
-        if let (None, Shown::Value(value, written)) =
-            (&record.element, resolver.resolver().shown(after))
+        if let (None, VisibleItem::Value(value, written)) =
+            (&record.element, resolver.resolver().visible(after))
         {
             record.kept = RecordedWrite::new(written, value);
         }
@@ -116,7 +116,7 @@ impl ConflictRecord {
         element: Option<Element>,
         (lost, kept): (RecordedWrite, RecordedWrite),
         resolver: ResolverKind,
-        (reason, outcome): (Reason, Outcome),
+        (reason, outcome): (LossReason, Outcome),
     ) -> Self {
         let path = path(element.as_ref());
         let id = ConflictId::of(table, key, &path, lost.written);
@@ -124,13 +124,13 @@ impl ConflictRecord {
     }
 
     /// Returns the record's sort key within its item.
-    pub fn place(&self) -> (Written, ConflictId) {
+    pub fn sort_key(&self) -> (WriteId, ConflictId) {
         (self.lost.written, self.id)
     }
 }
 
 impl ConflictId {
-    fn of(table: &TableId, key: &Key, path: &str, lost: Written) -> Self {
+    fn of(table: &TableId, key: &Key, path: &str, lost: WriteId) -> Self {
         let mut hasher = blake3::Hasher::new();
         for part in [&*table.to_string(), key.as_str(), path, &*lost.dot.to_string()] {
             // The length prefix makes the encoding unambiguous.
@@ -170,13 +170,13 @@ impl FromStr for ConflictId {
 
 impl RecordedWrite {
     /// A write of `value`.
-    pub fn new(written: Written, value: ShownValue<'_>) -> Self {
+    pub fn new(written: WriteId, value: VisibleValue<'_>) -> Self {
         Self { value: Some(value.to_json()), written }
     }
 }
 
-impl From<Told<'_>> for RecordedWrite {
-    fn from(Told { written, value }: Told<'_>) -> Self {
+impl From<WriteView<'_>> for RecordedWrite {
+    fn from(WriteView { written, value }: WriteView<'_>) -> Self {
         value.map_or(Self { value: None, written }, |value| Self::new(written, value))
     }
 }
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_read_as_it_is_written_and_in_no_other_way() {
+    fn only_canonical_ids_parse() {
         let id = ConflictId(*b"0123456789\xff\0\x01\xabzz");
         assert_eq!(id.to_string().parse(), Ok(id));
         for text in ["", "0", &"0".repeat(31), &"0".repeat(33), &"G".repeat(32), &"A".repeat(32)] {

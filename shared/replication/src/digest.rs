@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use tombolo_datatypes::{ItemState, Live, Presence, TypeState, Written};
+use tombolo_datatypes::{ItemState, Live, Presence, TypeState, WriteId};
 
 /// 128 bits over the canonical live state of some items, in key order.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -33,7 +33,7 @@ pub struct Digester {
 impl Digester {
     /// Adds the next item. `key` is its full key, including the table.
     pub fn add(&mut self, key: &[u8], state: &ItemState) {
-        if !leaves_a_trace(state) {
+        if !has_live_data(state) {
             return;
         }
         self.items += 1;
@@ -82,7 +82,7 @@ impl Digester {
         Digest(out)
     }
 
-    fn written(&mut self, Written { stamp, dot }: Written) {
+    fn written(&mut self, WriteId { stamp, dot }: WriteId) {
         self.part(dot.to_string().as_bytes());
         self.part(&stamp.to_bits().to_be_bytes());
     }
@@ -92,7 +92,7 @@ impl Digester {
     }
 }
 
-fn leaves_a_trace(state: &ItemState) -> bool {
+fn has_live_data(state: &ItemState) -> bool {
     match state.value() {
         TypeState::Register(register) => register.writes().any(|w| w.value.value.is_some()),
         TypeState::Counter(counter) => !counter.live.is_empty(),

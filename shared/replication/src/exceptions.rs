@@ -13,7 +13,7 @@ use tombolo_causality::{Dot, VersionVector};
 /// The reason why a change cannot be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
-pub enum SetAside {
+pub enum QuarantineReason {
     /// A delta's data type differs from its table's.
     WrongType,
     /// The change refers to a write that its author had not seen, so its effect would depend on arrival
@@ -23,7 +23,7 @@ pub enum SetAside {
     TooManyTables,
 }
 
-impl SetAside {
+impl QuarantineReason {
     /// All reasons.
     pub const ALL: [Self; 3] = [Self::WrongType, Self::Unseen, Self::TooManyTables];
 
@@ -37,7 +37,7 @@ impl SetAside {
     }
 }
 
-impl fmt::Display for SetAside {
+impl fmt::Display for QuarantineReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name())
     }
@@ -45,7 +45,7 @@ impl fmt::Display for SetAside {
 
 /// A region's quarantined changes. The set only grows.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Exceptions(BTreeMap<Dot, SetAside>);
+pub struct Exceptions(BTreeMap<Dot, QuarantineReason>);
 
 impl Exceptions {
     /// The maximum number of quarantined changes.
@@ -57,7 +57,7 @@ impl Exceptions {
     }
 
     /// Adds a change.
-    pub fn add(&mut self, dot: Dot, reason: SetAside) {
+    pub fn add(&mut self, dot: Dot, reason: QuarantineReason) {
         self.0.insert(dot, reason);
     }
 
@@ -79,7 +79,7 @@ impl Exceptions {
     }
 
     /// Iterates over the dots and their reasons in ascending order.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (Dot, SetAside)> + '_ {
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (Dot, QuarantineReason)> + '_ {
         self.0.iter().map(|(dot, reason)| (*dot, *reason))
     }
 
@@ -94,14 +94,14 @@ impl Exceptions {
     }
 }
 
-impl FromIterator<(Dot, SetAside)> for Exceptions {
-    fn from_iter<I: IntoIterator<Item = (Dot, SetAside)>>(exceptions: I) -> Self {
+impl FromIterator<(Dot, QuarantineReason)> for Exceptions {
+    fn from_iter<I: IntoIterator<Item = (Dot, QuarantineReason)>>(exceptions: I) -> Self {
         Self(exceptions.into_iter().collect())
     }
 }
 
 /// Truncates each stream of `vector` just before its first dot in `dots`.
-pub(crate) fn before<'a>(
+pub(crate) fn truncate_before<'a>(
     vector: &VersionVector,
     dots: impl IntoIterator<Item = &'a Dot>,
 ) -> VersionVector {
@@ -110,11 +110,11 @@ pub(crate) fn before<'a>(
         let end = ends.entry(*replica).or_insert(*seq);
         *end = (*end).min(*seq);
     }
-    let cut = vector.iter().map(|(replica, seq)| {
+    let truncated = vector.iter().map(|(replica, seq)| {
         let last = ends.get(&replica).map_or(u64::MAX, |first| first.saturating_sub(1));
         (replica, seq.min(last))
     });
-    cut.collect()
+    truncated.collect()
 }
 
 #[cfg(test)]
@@ -132,15 +132,15 @@ mod tests {
         let [a, b, c] = ["a", "b", "c"].map(replica);
         let vector: VersionVector = [(a, 9), (b, 4), (c, 2)].into_iter().collect();
         let dots = [Dot::new(a, 7), Dot::new(a, 5), Dot::new(b, 1), Dot::new(c, 3)];
-        assert_eq!(before(&vector, &dots), [(a, 4), (c, 2)].into_iter().collect());
-        assert_eq!(before(&vector, &[]), vector);
+        assert_eq!(truncate_before(&vector, &dots), [(a, 4), (c, 2)].into_iter().collect());
+        assert_eq!(truncate_before(&vector, &[]), vector);
     }
 
     #[test]
-    fn what_only_one_has_set_aside_differs_where_both_have_it() {
+    fn quarantines_differ_only_within_the_common_vector() {
         let [a, b] = ["a", "b"].map(replica);
         let exceptions = |dots: &[Dot]| -> Exceptions {
-            dots.iter().map(|dot| (*dot, SetAside::Unseen)).collect()
+            dots.iter().map(|dot| (*dot, QuarantineReason::Unseen)).collect()
         };
         let (one, two, three) = (Dot::new(a, 1), Dot::new(a, 2), Dot::new(b, 7));
         let within: VersionVector = [(a, 2), (b, 6)].into_iter().collect();
@@ -163,8 +163,8 @@ mod tests {
     }
 
     #[test]
-    fn names_are_told_apart() {
-        let names = SetAside::ALL.map(SetAside::name);
+    fn reasons_have_distinct_names() {
+        let names = QuarantineReason::ALL.map(QuarantineReason::name);
         assert_eq!(names, ["wrong_type", "unseen", "too_many_tables"]);
     }
 }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A directory that is restored from a copy and written to before it meets its peers reuses dots.
-//! [`CommonPoint`] finds where the histories diverge. [`Reauthoring`] moves the later changes to a new
+//! [`CommonPoint`] finds where the histories diverge. [`Reauthorer`] moves the later changes to a new
 //! replica. They keep their values, stamps and causes, so they stay concurrent with the peers' history.
 //! Changes of later incarnations depend on the replaced dots and are reauthored too.
 //!
@@ -17,8 +17,8 @@
 mod common_point;
 mod reauthoring;
 
-pub use self::common_point::{CommonPoint, Step};
-pub use self::reauthoring::{LeftOver, Parted, Reauthored, Reauthoring};
+pub use self::common_point::{CommonPoint, SearchStep};
+pub use self::reauthoring::{ForkedReplica, LeftOver, ReauthoredChange, Reauthorer};
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
 //! An item's history lists the live writes that explain its visible value.
 
-use tombolo_datatypes::{Element, ItemState, JsonText, Presence, TypeState, Written};
+use tombolo_datatypes::{Element, ItemState, JsonText, Presence, TypeState, WriteId};
 use tombolo_resolvers::ResolverKind;
 
 use crate::conflicts::path;
@@ -11,16 +11,16 @@ pub struct HistoryWrite {
     /// The location in the item, as in a [`ConflictRecord`](crate::ConflictRecord).
     pub path: String,
     /// The dot and stamp.
-    pub written: Written,
+    pub written: WriteId,
     /// The effect of the write.
-    pub wrote: Wrote,
+    pub effect: WriteEffect,
     /// True if the write wins. Otherwise it is an open conflict.
-    pub stands: bool,
+    pub wins: bool,
 }
 
 /// The effect of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wrote {
+pub enum WriteEffect {
     /// This value.
     Value(JsonText),
     /// A removal.
@@ -31,42 +31,44 @@ pub enum Wrote {
 
 /// Returns at most `max` live writes of `state`. A set lists them element by element.
 pub fn history(state: &ItemState, resolver: ResolverKind, max: usize) -> Vec<HistoryWrite> {
-    let lost = resolver.resolver().lost(state);
-    let told = |element: Option<&Element>, written, wrote| HistoryWrite {
+    let lost = resolver.resolver().open_conflicts(state);
+    let describe = |element: Option<&Element>, written, effect| HistoryWrite {
         path: path(element),
         written,
-        wrote,
-        stands: !lost.iter().any(|l| l.lost.written == written && l.element == element),
+        effect,
+        wins: !lost.iter().any(|l| l.lost.written == written && l.element == element),
     };
-    let value = |text: &JsonText| Wrote::Value(text.clone());
+    let value = |text: &JsonText| WriteEffect::Value(text.clone());
     match state.value() {
         TypeState::Register(register) => {
             let writes = register.writes().take(max).map(|entry| {
-                let wrote = entry.value.value.as_ref().map_or(Wrote::Removal, value);
-                told(None, entry.written(), wrote)
+                let effect = entry.value.value.as_ref().map_or(WriteEffect::Removal, value);
+                describe(None, entry.written(), effect)
             });
             writes.collect()
         }
         TypeState::Counter(counter) => {
             let parts = counter.live.iter().take(max);
-            parts.map(|entry| told(None, entry.written(), Wrote::Part)).collect()
+            parts.map(|entry| describe(None, entry.written(), WriteEffect::Part)).collect()
         }
         TypeState::Set(set) => {
             let entries = set.elements.iter();
             let entries = entries.flat_map(|(e, live)| live.iter().map(move |entry| (e, entry)));
             let writes = entries.take(max).map(|(element, entry)| {
-                let wrote = match entry.value {
+                let effect = match entry.value {
                     Presence::Added => value(element.text()),
-                    Presence::Removed => Wrote::Removal,
+                    Presence::Removed => WriteEffect::Removal,
                 };
-                told(Some(element), entry.written(), wrote)
+                describe(Some(element), entry.written(), effect)
             });
             writes.collect()
         }
         TypeState::Flag(flag) => {
             let entries = flag.live.iter().take(max);
             entries
-                .map(|entry| told(None, entry.written(), Wrote::Value(JsonText::from(entry.value))))
+                .map(|entry| {
+                    describe(None, entry.written(), WriteEffect::Value(JsonText::from(entry.value)))
+                })
                 .collect()
         }
     }

@@ -9,15 +9,15 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 use tombolo_datatypes::{JsonText, RegisterState};
-use tombolo_resolvers::{Shown, ShownValue, Siblings, Written};
+use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
-pub use self::ledger::{Known, Ledger, LedgerLimits};
+pub use self::ledger::{Ledger, LedgerLimits, LedgerLookup};
 use crate::{ConflictRecord, ItemKey, TableDefinition};
 
 /// A hash of a request's method, canonical path and idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RequestName(pub [u8; 16]);
+pub struct IdempotencyKeyHash(pub [u8; 16]);
 
 /// A hash of a request's body and conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -25,9 +25,9 @@ pub struct RequestHash(pub [u8; 16]);
 
 /// A request with an idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NamedRequest {
+pub struct IdempotentRequest {
     /// The hashed key.
-    pub name: RequestName,
+    pub key: IdempotencyKeyHash,
     /// The hash of its content.
     pub hash: RequestHash,
 }
@@ -36,30 +36,30 @@ pub struct NamedRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdempotencyRecord {
     /// The request.
-    pub request: NamedRequest,
+    pub request: IdempotentRequest,
     /// The response.
-    pub answer: GivenAnswer,
+    pub response: RecordedResponse,
 }
 
 /// The data needed to repeat a response.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct GivenAnswer {
+pub struct RecordedResponse {
     /// True if the item had a visible value before, or the table existed.
     pub existed: bool,
     /// The item's version after the request. It is empty for a request on a table.
     pub context: VersionVector,
     /// The rest of the response.
-    pub told: Told,
+    pub body: RecordedBody,
 }
 
 /// The state that a response reported after its request was executed.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub enum Told {
+pub enum RecordedBody {
     /// No content: the request succeeded, or the table is gone.
     #[default]
-    Nothing,
+    Empty,
     /// The item's visible value.
-    Shown(JsonText),
+    Value(JsonText),
     /// The nearest valid value of a counter that merging has pushed out of range.
     Clamped(i64),
     /// The item had open conflicts.
@@ -72,25 +72,25 @@ pub enum Told {
     /// The sibling values.
     Siblings(Box<RegisterState>),
     /// The conflict that was settled.
-    Settled(Box<GivenRecord>),
+    Settled(Box<RecordedConflict>),
     /// The table.
     Table(Arc<TableDefinition>),
 }
 
-impl Told {
+impl RecordedBody {
     /// Returns true if the response includes the item's value.
     pub fn has_value(&self) -> bool {
         match self {
-            Self::Shown(_) | Self::Clamped(_) | Self::Siblings(_) => true,
+            Self::Value(_) | Self::Clamped(_) | Self::Siblings(_) => true,
             Self::Contested { shown, .. } => shown.is_some(),
-            Self::Nothing | Self::Settled(_) | Self::Table(_) => false,
+            Self::Empty | Self::Settled(_) | Self::Table(_) => false,
         }
     }
 }
 
 /// A conflict record as returned to the client that settled it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GivenRecord {
+pub struct RecordedConflict {
     /// The item.
     pub item: ItemKey,
     /// The record.
@@ -99,7 +99,7 @@ pub struct GivenRecord {
 
 /// An idempotency record with the dot and stamp of its change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeptRecord {
+pub struct LedgerRecord {
     /// The record.
     pub record: IdempotencyRecord,
     /// The change that executed the request.
@@ -108,17 +108,19 @@ pub struct KeptRecord {
     pub stamp: HybridTimestamp,
 }
 
-impl KeptRecord {
+impl LedgerRecord {
     /// Returns the item's value as the response reported it.
-    pub fn shown(&self) -> Shown<'_> {
-        let written = Written { dot: self.dot, stamp: self.stamp };
-        match &self.record.answer.told {
-            Told::Shown(text) | Told::Contested { shown: Some(text), .. } => {
-                Shown::Value(ShownValue::Json(text), written)
+    pub fn shown(&self) -> VisibleItem<'_> {
+        let written = WriteId { dot: self.dot, stamp: self.stamp };
+        match &self.record.response.body {
+            RecordedBody::Value(text) | RecordedBody::Contested { shown: Some(text), .. } => {
+                VisibleItem::Value(VisibleValue::Json(text), written)
             }
-            Told::Clamped(nearest) => Shown::Value(ShownValue::Clamped(*nearest), written),
-            Told::Siblings(register) => Shown::Siblings(Siblings::of(register)),
-            _ => Shown::Nothing,
+            RecordedBody::Clamped(nearest) => {
+                VisibleItem::Value(VisibleValue::Clamped(*nearest), written)
+            }
+            RecordedBody::Siblings(register) => VisibleItem::Siblings(Siblings::new(register)),
+            _ => VisibleItem::Absent,
         }
     }
 }

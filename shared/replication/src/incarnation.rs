@@ -10,7 +10,7 @@ use crate::{RunningHash, StreamPosition};
 
 /// One peer's evidence about the stream of a starting region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Testimony {
+pub enum PeerEvidence {
     /// The peer knows no more than the directory holds.
     Confirms,
     /// The peer knows more of this stream, or of another incarnation of the region.
@@ -27,7 +27,7 @@ pub enum Testimony {
 
 /// The outcome of the identity check for a previously used directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
+pub enum IncarnationVerdict {
     /// The incarnation continues.
     LivesOn,
     /// A new incarnation starts, because a peer did not respond or was not asked.
@@ -44,17 +44,17 @@ pub enum Verdict {
 }
 
 /// Compares the local position `here` with a peer's position `theirs`.
-pub fn testimony(here: StreamPosition, theirs: StreamPosition) -> Testimony {
+pub fn evidence(here: StreamPosition, theirs: StreamPosition) -> PeerEvidence {
     if theirs.seq > here.seq {
-        Testimony::KnowsMore
+        PeerEvidence::KnowsMore
     } else if theirs.seq == here.seq && theirs.hash != here.hash {
-        Testimony::KnowsOtherwise
+        PeerEvidence::KnowsOtherwise
     } else {
-        Testimony::Confirms
+        PeerEvidence::Confirms
     }
 }
 
-impl Testimony {
+impl PeerEvidence {
     /// Voids a confirmation from a peer that knows members unknown here. The region may have lost both their
     /// addition and changes that it sent only to them.
     #[must_use]
@@ -69,15 +69,17 @@ impl Testimony {
     /// An incarnation without writes, such as that of a restored backup, cannot have been rolled back. It
     /// continues, and consults its peers before it sequences anything.
     #[must_use]
-    pub fn of_all_lives(
+    pub fn across_incarnations(
         self,
         own: ReplicaId,
         ours: &VersionVector,
         theirs: &VersionVector,
     ) -> Self {
         let has_more = |is_agreed| {
-            let mut lives = theirs.iter().filter(|(replica, _)| replica.region == own.region);
-            lives.any(|(replica, seq)| replica.is_agreed() == is_agreed && seq > ours.get(&replica))
+            let mut incarnations =
+                theirs.iter().filter(|(replica, _)| replica.region == own.region);
+            incarnations
+                .any(|(replica, seq)| replica.is_agreed() == is_agreed && seq > ours.get(&replica))
         };
         let has_named = theirs.iter().any(|(replica, _)| replica.incarnation == own.incarnation);
         match self {
@@ -91,16 +93,16 @@ impl Testimony {
 
 /// Combines the evidence of all peers. All must respond even after a clean shutdown, because a cleanly closed
 /// directory can still be an outdated copy.
-pub fn verdict(testimonies: impl IntoIterator<Item = Testimony>) -> Verdict {
-    let each = testimonies.into_iter().map(|testimony| match testimony {
-        Testimony::Confirms => Verdict::LivesOn,
-        Testimony::Silent => Verdict::Unanswered,
-        Testimony::KnowsMore => Verdict::Outdated,
-        Testimony::KnowsOtherwise => Verdict::Forked,
-        Testimony::Removed => Verdict::Removed,
-        Testimony::Running => Verdict::Running,
+pub fn verdict(reports: impl IntoIterator<Item = PeerEvidence>) -> IncarnationVerdict {
+    let each = reports.into_iter().map(|evidence| match evidence {
+        PeerEvidence::Confirms => IncarnationVerdict::LivesOn,
+        PeerEvidence::Silent => IncarnationVerdict::Unanswered,
+        PeerEvidence::KnowsMore => IncarnationVerdict::Outdated,
+        PeerEvidence::KnowsOtherwise => IncarnationVerdict::Forked,
+        PeerEvidence::Removed => IncarnationVerdict::Removed,
+        PeerEvidence::Running => IncarnationVerdict::Running,
     });
-    each.max().unwrap_or(Verdict::LivesOn)
+    each.max().unwrap_or(IncarnationVerdict::LivesOn)
 }
 
 /// Returns true if the peer's history of this stream differs from the local one. `here_then` is the local
@@ -125,57 +127,66 @@ mod tests {
 
     #[test]
     fn a_peer_that_knows_less_cannot_tell_and_confirms() {
-        assert_eq!(testimony(at(5, 1), at(4, 9)), Testimony::Confirms);
-        assert_eq!(testimony(at(5, 1), at(5, 1)), Testimony::Confirms);
-        assert_eq!(testimony(at(5, 1), at(5, 2)), Testimony::KnowsOtherwise);
-        assert_eq!(testimony(at(5, 1), at(6, 1)), Testimony::KnowsMore);
+        assert_eq!(evidence(at(5, 1), at(4, 9)), PeerEvidence::Confirms);
+        assert_eq!(evidence(at(5, 1), at(5, 1)), PeerEvidence::Confirms);
+        assert_eq!(evidence(at(5, 1), at(5, 2)), PeerEvidence::KnowsOtherwise);
+        assert_eq!(evidence(at(5, 1), at(6, 1)), PeerEvidence::KnowsMore);
     }
 
     /// Otherwise an old copy of the sequencer could define a table twice.
     #[test]
-    fn a_peer_that_has_more_of_another_life_of_the_region_knows_more() {
+    fn a_peer_ahead_in_another_incarnation_knows_more() {
         let [own, other] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
         let vector = |entries: &[(RegionId, u64, u64)]| -> VersionVector {
-            let replica = |region, life| ReplicaId::new(region, Incarnation(life));
-            entries.iter().map(|(region, life, seq)| (replica(*region, *life), *seq)).collect()
+            let replica = |region, incarnation| ReplicaId::new(region, Incarnation(incarnation));
+            entries
+                .iter()
+                .map(|(region, incarnation, seq)| (replica(*region, *incarnation), *seq))
+                .collect()
         };
         let ours = vector(&[(own, 1, 3)]);
-        let said_to = |life, testimony: Testimony, theirs: &[(RegionId, u64, u64)]| {
-            let here = ReplicaId::new(own, Incarnation(life));
-            testimony.of_all_lives(here, &ours, &vector(theirs))
+        let check_as = |incarnation, evidence: PeerEvidence, theirs: &[(RegionId, u64, u64)]| {
+            let here = ReplicaId::new(own, Incarnation(incarnation));
+            evidence.across_incarnations(here, &ours, &vector(theirs))
         };
-        let said =
-            |testimony: Testimony, theirs: &[(RegionId, u64, u64)]| said_to(1, testimony, theirs);
-        assert_eq!(said(Testimony::Confirms, &[(own, 1, 3), (own, 2, 2)]), Testimony::KnowsMore);
-        assert_eq!(said(Testimony::Confirms, &[(own, 1, 2), (other, 2, 2)]), Testimony::Confirms);
+        let check =
+            |evidence: PeerEvidence, theirs: &[(RegionId, u64, u64)]| check_as(1, evidence, theirs);
+        assert_eq!(
+            check(PeerEvidence::Confirms, &[(own, 1, 3), (own, 2, 2)]),
+            PeerEvidence::KnowsMore
+        );
+        assert_eq!(
+            check(PeerEvidence::Confirms, &[(own, 1, 2), (other, 2, 2)]),
+            PeerEvidence::Confirms
+        );
         // This new incarnation was restored from a backup of the first.
-        assert_eq!(said_to(3, Testimony::Confirms, &[(own, 1, 9)]), Testimony::Confirms);
-        let otherwise = said(Testimony::KnowsOtherwise, &[(own, 2, 2)]);
-        assert_eq!(otherwise, Testimony::KnowsOtherwise);
+        assert_eq!(check_as(3, PeerEvidence::Confirms, &[(own, 1, 9)]), PeerEvidence::Confirms);
+        let otherwise = check(PeerEvidence::KnowsOtherwise, &[(own, 2, 2)]);
+        assert_eq!(otherwise, PeerEvidence::KnowsOtherwise);
     }
 
     /// Only a newer member may know that the directory is an old copy.
     #[test]
     fn a_peer_that_knows_others_confirms_nothing() {
-        use Testimony::{Confirms, KnowsMore, Silent};
+        use PeerEvidence::{Confirms, KnowsMore, Silent};
         assert_eq!([Confirms.unless(false), Confirms.unless(true)], [Confirms, Silent]);
         assert_eq!(KnowsMore.unless(true), KnowsMore);
     }
 
     #[test]
-    fn an_incarnation_lives_on_where_everybody_confirms_it() {
-        use Testimony::{Confirms, KnowsMore, KnowsOtherwise, Removed, Running, Silent};
-        assert_eq!(verdict([]), Verdict::LivesOn);
-        assert_eq!(verdict([Confirms, Confirms]), Verdict::LivesOn);
-        assert_eq!(verdict([Silent, Confirms]), Verdict::Unanswered);
-        assert_eq!(verdict([KnowsMore, Silent]), Verdict::Outdated);
-        assert_eq!(verdict([KnowsOtherwise, KnowsMore]), Verdict::Forked);
-        assert_eq!(verdict([Removed, KnowsOtherwise]), Verdict::Removed);
-        assert_eq!(verdict([Running, Removed]), Verdict::Running);
+    fn an_incarnation_continues_if_all_peers_confirm_it() {
+        use PeerEvidence::{Confirms, KnowsMore, KnowsOtherwise, Removed, Running, Silent};
+        assert_eq!(verdict([]), IncarnationVerdict::LivesOn);
+        assert_eq!(verdict([Confirms, Confirms]), IncarnationVerdict::LivesOn);
+        assert_eq!(verdict([Silent, Confirms]), IncarnationVerdict::Unanswered);
+        assert_eq!(verdict([KnowsMore, Silent]), IncarnationVerdict::Outdated);
+        assert_eq!(verdict([KnowsOtherwise, KnowsMore]), IncarnationVerdict::Forked);
+        assert_eq!(verdict([Removed, KnowsOtherwise]), IncarnationVerdict::Removed);
+        assert_eq!(verdict([Running, Removed]), IncarnationVerdict::Running);
     }
 
     #[test]
-    fn a_history_forks_where_it_goes_on_or_differs() {
+    fn a_longer_or_different_history_is_a_fork() {
         assert!(!is_forked(at(5, 1), at(3, 7), None));
         assert!(!is_forked(at(5, 1), at(3, 7), Some(RunningHash([7; 16]))));
         assert!(is_forked(at(5, 1), at(3, 7), Some(RunningHash([8; 16]))));

@@ -7,10 +7,10 @@
 //! Held-back changes are bounded in bytes. Beyond the bound, the furthest are dropped and requested again
 //! later.
 
-mod asking;
-mod forgetting;
 mod holders;
+mod origin_losses;
 mod refusal;
+mod requests;
 mod stream;
 
 use std::collections::BTreeMap;
@@ -18,11 +18,11 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-use self::forgetting::Forgetting;
 use self::holders::Holders;
-pub use self::refusal::Refusal;
+use self::origin_losses::OriginLosses;
+pub use self::refusal::BatchRefusal;
 use self::stream::Stream;
-use crate::catch_up::EndOfLog;
+use crate::state_transfer::EndOfLog;
 use crate::{RunningHash, SealedChange, Streams};
 
 /// The bounds of an intake.
@@ -33,7 +33,7 @@ pub struct Limits {
     /// The silence of an origin after which other peers are asked for its changes.
     pub silence_ms_max: u64,
     /// The timeout after which a request for missing changes is repeated.
-    pub ask_again_ms: u64,
+    pub retry_ms: u64,
     /// The pause in requests for a refused stream. It exceeds the reconnection backoff of the stream's
     /// region.
     pub refused_ms: u64,
@@ -70,7 +70,7 @@ pub enum Input {
         batch: Batch,
     },
     /// A heartbeat: `peer` is alive and has applied `vector`.
-    Heard {
+    Heartbeat {
         /// The sender.
         peer: RegionId,
         /// The changes that it has applied.
@@ -78,16 +78,16 @@ pub enum Input {
     },
     /// A peer's log no longer holds the requested changes.
     OutOfLog(EndOfLog),
-    /// A state transfer starts. As with [`Intake::awaiting_states`], batches are dropped until streams are
+    /// A state transfer starts. As with [`Intake::awaiting_transfer`], batches are dropped until streams are
     /// adopted.
-    AwaitsStates,
+    TransferStarted,
     /// A state transfer has applied these streams. They are empty if the log should be tried first.
     Adopted {
         /// The streams.
         streams: Streams,
     },
     /// The link with `peer` was lost: requests made there will not be answered.
-    Lost {
+    Disconnected {
         /// The disconnected peer.
         peer: RegionId,
     },
@@ -95,7 +95,7 @@ pub enum Input {
 
 /// A change that is ready for the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Handed {
+pub struct DeliveredChange {
     /// The sender. The leader accepts nothing from a removed peer, regardless of the author.
     pub sender: RegionId,
     /// The change.
@@ -106,9 +106,9 @@ pub struct Handed {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Leader: apply these changes in order.
-    Apply(Vec<Handed>),
+    Apply(Vec<DeliveredChange>),
     /// Network: request a range of one stream from `peer`.
-    Ask {
+    Request {
         /// The peer to ask.
         peer: RegionId,
         /// The stream.
@@ -123,12 +123,12 @@ pub enum Output {
         /// The sender of the batch.
         peer: RegionId,
         /// The reason for the refusal.
-        reason: Refusal,
+        reason: BatchRefusal,
     },
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct PendingFetch {
     peer: RegionId,
     up_to: u64,
     at_ms: u64,
@@ -141,21 +141,21 @@ pub struct Intake {
     limits: Limits,
     streams: BTreeMap<ReplicaId, Stream>,
     /// The changes delivered to the leader.
-    handed: VersionVector,
+    delivered: VersionVector,
     /// The sender and last sequence of changes dropped after a gap or for lack of space.
     dropped: BTreeMap<ReplicaId, (RegionId, u64)>,
-    asked: BTreeMap<ReplicaId, Asked>,
+    pending: BTreeMap<ReplicaId, PendingFetch>,
     /// The refused streams, and the time at which requests for each may resume.
     refused: BTreeMap<ReplicaId, u64>,
-    heard_at_ms: BTreeMap<RegionId, u64>,
+    last_message_ms: BTreeMap<RegionId, u64>,
     /// The time at which each stream's own region last shipped it.
     shipped_at_ms: BTreeMap<ReplicaId, u64>,
-    forgetting: Forgetting,
+    origin_losses: OriginLosses,
     holders: Holders,
     duplicates: u64,
     gaps: u64,
     /// True while batches are dropped until streams are adopted.
-    awaits_states: bool,
+    awaits_transfer: bool,
 }
 
 impl Intake {
@@ -165,17 +165,17 @@ impl Intake {
             own,
             limits,
             streams: streams.iter().map(|(id, at)| (id, Stream::new(at))).collect(),
-            handed: streams.vector(),
+            delivered: streams.vector(),
             dropped: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             refused: BTreeMap::new(),
-            heard_at_ms: BTreeMap::new(),
+            last_message_ms: BTreeMap::new(),
             shipped_at_ms: BTreeMap::new(),
-            forgetting: Forgetting::default(),
+            origin_losses: OriginLosses::default(),
             holders: Holders::default(),
             duplicates: 0,
             gaps: 0,
-            awaits_states: false,
+            awaits_transfer: false,
         }
     }
 
@@ -184,8 +184,8 @@ impl Intake {
     /// A region that may have lost acknowledged data needs this. The transferred states lack collected
     /// tombstones, so the log would resurrect deleted data.
     #[must_use]
-    pub fn awaiting_states(self) -> Self {
-        Self { awaits_states: true, ..self }
+    pub fn awaiting_transfer(self) -> Self {
+        Self { awaits_transfer: true, ..self }
     }
 
     /// Handles one event. `now_ms` is monotonic. Stamps are not checked, so a peer's wrong clock blocks no
@@ -194,43 +194,43 @@ impl Intake {
         let mut outputs = Vec::new();
         match input {
             Input::Received { peer, batch } => {
-                self.heard_at_ms.insert(peer, now_ms);
+                self.last_message_ms.insert(peer, now_ms);
                 if let Err(reason) = self.check(&batch) {
-                    if reason.is_of_the_stream() {
-                        self.refuses(now_ms, batch.origin);
+                    if reason.applies_to_any_sender() {
+                        self.record_refusal(now_ms, batch.origin);
                     }
                     return vec![Output::Refuse { peer, reason }];
                 }
-                if self.awaits_states {
+                if self.awaits_transfer {
                     let last = batch.changes.last().map_or(0, |sealed| sealed.change.dot.seq);
                     self.drop_up_to(peer, batch.origin, last);
                 } else {
-                    self.received(now_ms, peer, batch, &mut outputs);
+                    self.handle_batch(now_ms, peer, batch, &mut outputs);
                 }
             }
-            Input::Heard { peer, .. } if self.awaits_states => {
-                self.heard_at_ms.insert(peer, now_ms);
+            Input::Heartbeat { peer, .. } if self.awaits_transfer => {
+                self.last_message_ms.insert(peer, now_ms);
             }
-            Input::Heard { peer, vector } => {
-                self.heard_at_ms.insert(peer, now_ms);
-                self.forgetting.says(peer, &vector);
-                self.holders.shows(peer, &vector);
-                self.ask_for_the_dropped(now_ms, peer, &vector, &mut outputs);
-                self.ask_again_for_what_holds_back(now_ms, peer, &vector, &mut outputs);
-                self.ask_for_the_silent(now_ms, peer, &vector, &mut outputs);
+            Input::Heartbeat { peer, vector } => {
+                self.last_message_ms.insert(peer, now_ms);
+                self.origin_losses.record(peer, &vector);
+                self.holders.record_vector(peer, &vector);
+                self.request_dropped_from(now_ms, peer, &vector, &mut outputs);
+                self.request_dependencies_from(now_ms, peer, &vector, &mut outputs);
+                self.request_relay(now_ms, peer, &vector, &mut outputs);
             }
-            Input::OutOfLog(end) => self.ask_another(now_ms, end, &mut outputs),
-            Input::AwaitsStates => {
+            Input::OutOfLog(end) => self.redirect_request(now_ms, end, &mut outputs),
+            Input::TransferStarted => {
                 // The responses will be dropped, so these requests must be repeated later.
-                self.asked.clear();
-                self.awaits_states = true;
+                self.pending.clear();
+                self.awaits_transfer = true;
             }
             Input::Adopted { streams } => self.adopt(now_ms, &streams, &mut outputs),
-            Input::Lost { peer } => {
-                self.asked.retain(|_, asked| asked.peer != peer);
-                self.heard_at_ms.remove(&peer);
+            Input::Disconnected { peer } => {
+                self.pending.retain(|_, pending| pending.peer != peer);
+                self.last_message_ms.remove(&peer);
                 self.shipped_at_ms.retain(|origin, _| origin.region != peer);
-                self.holders.loses(peer);
+                self.holders.remove_peer(peer);
             }
         }
         outputs
@@ -241,28 +241,28 @@ impl Intake {
     /// All later delivered and held-back changes are dropped, because they may depend on `dot`. Other streams
     /// are requested again at once, as is the refused stream if only its sender was at fault. Otherwise that
     /// stream resumes with its region's next connection, and is not requested before the retry timeout.
-    pub fn go_back(
+    pub fn rewind(
         &mut self,
         now_ms: u64,
         (dot, sender): (Dot, RegionId),
         streams: &Streams,
     ) -> Vec<Output> {
-        let comes_again = sender == dot.replica.region || self.is_refused(now_ms, &dot.replica);
-        let given_up = core::mem::take(&mut self.streams);
+        let will_be_resent = sender == dot.replica.region || self.is_refused(now_ms, &dot.replica);
+        let discarded = core::mem::take(&mut self.streams);
         self.streams = streams.iter().map(|(id, at)| (id, Stream::new(at))).collect();
-        self.handed = streams.vector();
-        self.asked.clear();
-        if comes_again {
+        self.delivered = streams.vector();
+        self.pending.clear();
+        if will_be_resent {
             let peer = dot.replica.region;
-            self.asked.insert(dot.replica, Asked { peer, up_to: u64::MAX, at_ms: now_ms });
+            self.pending.insert(dot.replica, PendingFetch { peer, up_to: u64::MAX, at_ms: now_ms });
         }
         let mut out = Vec::new();
-        for (origin, stream) in given_up {
+        for (origin, stream) in discarded {
             let up_to = stream.accepted().seq;
-            let is_given_up = origin != dot.replica || !comes_again;
-            if is_given_up && up_to > self.stream_position(&origin).seq {
+            let needs_request = origin != dot.replica || !will_be_resent;
+            if needs_request && up_to > self.stream_position(&origin).seq {
                 self.drop_up_to(origin.region, origin, up_to);
-                self.ask(now_ms, origin.region, origin, up_to, &mut out);
+                self.request(now_ms, origin.region, origin, up_to, &mut out);
             }
         }
         out
@@ -283,7 +283,7 @@ impl Intake {
         self.gaps
     }
 
-    fn received(&mut self, now_ms: u64, peer: RegionId, batch: Batch, out: &mut Vec<Output>) {
+    fn handle_batch(&mut self, now_ms: u64, peer: RegionId, batch: Batch, out: &mut Vec<Output>) {
         let origin = batch.origin;
         let half = self.limits.held_back_bytes_max / 2;
         let was_full = self.held_bytes() > half;
@@ -295,7 +295,7 @@ impl Intake {
             self.gaps += 1;
             let last = first - 1 + batch.changes.len() as u64;
             self.drop_up_to(peer, origin, last);
-            self.ask(now_ms, peer, origin, last, out);
+            self.request(now_ms, peer, origin, last, out);
             return;
         }
         let known = batch.changes.iter().take_while(|s| s.change.dot.seq <= here).count();
@@ -304,8 +304,8 @@ impl Intake {
             self.refused.remove(&origin);
         }
         // A response does not prove that the origin is shipping the stream, unless it contains duplicates.
-        let is_asked = self.asked.get(&origin).is_some_and(|asked| asked.peer == peer);
-        let is_shipped = if is_asked { known > 0 } else { known < batch.changes.len() };
+        let is_requested = self.pending.get(&origin).is_some_and(|pending| pending.peer == peer);
+        let is_shipped = if is_requested { known > 0 } else { known < batch.changes.len() };
         if peer == origin.region && is_shipped {
             self.shipped_at_ms.insert(origin, now_ms);
         }
@@ -316,10 +316,10 @@ impl Intake {
         self.shed();
         // Wait until half of the space is free, or the same changes would be fetched and dropped repeatedly.
         if has_moved && was_full && self.held_bytes() <= half {
-            self.ask_again_for_the_dropped(now_ms, out);
+            self.request_all_dropped(now_ms, out);
         }
-        self.go_on_asking(now_ms, peer, origin, here, out);
-        self.ask_for_what_holds_back(now_ms, out);
+        self.continue_request(now_ms, peer, origin, here, out);
+        self.request_dependencies(now_ms, out);
     }
 
     /// Advances to the positions that a state transfer has reached.
@@ -327,18 +327,18 @@ impl Intake {
         for (origin, at) in streams.iter() {
             let stream = self.streams.entry(origin).or_default();
             stream.adopt(at);
-            self.handed.raise(origin, at.seq);
-            if self.asked.get(&origin).is_some_and(|asked| asked.up_to <= at.seq) {
-                self.asked.remove(&origin);
+            self.delivered.raise(origin, at.seq);
+            if self.pending.get(&origin).is_some_and(|pending| pending.up_to <= at.seq) {
+                self.pending.remove(&origin);
             }
         }
         // A refused stream may be acceptable from its new position.
         self.refused.clear();
         self.release(out);
-        if core::mem::take(&mut self.awaits_states) {
-            self.ask_again_for_the_dropped(now_ms, out);
+        if core::mem::take(&mut self.awaits_transfer) {
+            self.request_all_dropped(now_ms, out);
         }
-        self.ask_for_what_holds_back(now_ms, out);
+        self.request_dependencies(now_ms, out);
     }
 
     /// Delivers changes whose `deps` are met, until none is left. Returns true if it delivered any.
@@ -348,12 +348,12 @@ impl Intake {
             let before = ready.len();
             for (origin, stream) in &mut self.streams {
                 while let Some(deps) = stream.head().map(|head| Arc::clone(&head.change.deps)) {
-                    if missing(self.own, &self.handed, &deps).next().is_some() {
+                    if missing(self.own, &self.delivered, &deps).next().is_some() {
                         break;
                     }
-                    let Some(handed) = stream.pop() else { break };
-                    self.handed.raise(*origin, handed.sealed.change.dot.seq);
-                    ready.push(handed);
+                    let Some(delivered) = stream.pop() else { break };
+                    self.delivered.raise(*origin, delivered.sealed.change.dot.seq);
+                    ready.push(delivered);
                 }
             }
             if ready.len() == before {
@@ -390,10 +390,10 @@ impl Intake {
 /// only on changes that this replica has written.
 fn missing<'a>(
     own: ReplicaId,
-    handed: &'a VersionVector,
+    delivered: &'a VersionVector,
     deps: &'a VersionVector,
 ) -> impl Iterator<Item = (ReplicaId, u64)> + 'a {
-    deps.iter().filter(move |(origin, seq)| *origin != own && *seq > handed.get(origin))
+    deps.iter().filter(move |(origin, seq)| *origin != own && *seq > delivered.get(origin))
 }
 
 #[cfg(test)]

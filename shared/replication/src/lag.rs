@@ -33,7 +33,7 @@ impl Lag {
     }
 
     /// Records a `watermark` that the peer sent about `one_way_ms` ago. This region has applied `visible`.
-    pub fn heard(
+    pub fn record_heartbeat(
         &mut self,
         now_ms: u64,
         one_way_ms: u64,
@@ -49,11 +49,11 @@ impl Lag {
             });
         }
         self.waiting.push_back((now_ms.saturating_sub(one_way_ms), watermark));
-        self.visible(visible);
+        self.record_visible(visible);
     }
 
     /// Records that this region has applied `visible`.
-    pub fn visible(&mut self, visible: &VersionVector) {
+    pub fn record_visible(&mut self, visible: &VersionVector) {
         while let Some((at_ms, watermark)) = self.waiting.front()
             && visible.descends(watermark)
         {
@@ -81,48 +81,48 @@ mod tests {
     }
 
     #[test]
-    fn while_all_is_visible_it_is_the_one_way_delay_and_the_time_since_the_last_heartbeat() {
+    fn caught_up_lag_is_the_age_of_the_last_heartbeat() {
         let mut lag = Lag::new(0, 0);
-        lag.heard(1_000, 40, upto(5), &upto(5));
+        lag.record_heartbeat(1_000, 40, upto(5), &upto(5));
         assert_eq!(lag.at(1_000), 40);
         assert_eq!(lag.at(1_090), 130);
     }
 
     #[test]
-    fn it_rises_while_nothing_arrives() {
+    fn lag_rises_while_nothing_arrives() {
         let mut lag = Lag::new(0, 0);
-        lag.heard(1_000, 40, upto(5), &upto(5));
+        lag.record_heartbeat(1_000, 40, upto(5), &upto(5));
         assert_eq!(lag.at(11_000), 10_040);
     }
 
     #[test]
-    fn after_a_restart_it_goes_on_until_all_is_visible() {
+    fn lag_survives_a_restart() {
         let mut lag = Lag::new(10, 60_000);
         assert_eq!(lag.at(110), 60_100);
-        lag.heard(200, 40, upto(5), &upto(4));
+        lag.record_heartbeat(200, 40, upto(5), &upto(4));
         assert_eq!(lag.at(210), 60_200);
-        lag.visible(&upto(5));
+        lag.record_visible(&upto(5));
         assert_eq!(lag.at(210), 50);
     }
 
     #[test]
     fn heartbeats_alone_do_not_lower_it_while_data_is_missing() {
         let mut lag = Lag::new(0, 0);
-        lag.heard(1_000, 0, upto(5), &upto(5));
+        lag.record_heartbeat(1_000, 0, upto(5), &upto(5));
         for now in (1_100..3_000).step_by(100) {
-            lag.heard(now, 0, upto(6), &upto(5));
+            lag.record_heartbeat(now, 0, upto(6), &upto(5));
         }
         assert_eq!(lag.at(3_000), 2_000);
-        lag.visible(&upto(6));
+        lag.record_visible(&upto(6));
         assert_eq!(lag.at(3_000), 100);
     }
 
     #[test]
-    fn what_a_peer_has_lost_is_not_waited_for() {
+    fn changes_that_the_peer_lost_do_not_count() {
         let mut lag = Lag::new(0, 0);
-        lag.heard(1_000, 0, upto(37), &upto(32));
-        lag.heard(1_100, 0, upto(38), &upto(32));
-        lag.heard(9_000, 0, upto(32), &upto(32));
+        lag.record_heartbeat(1_000, 0, upto(37), &upto(32));
+        lag.record_heartbeat(1_100, 0, upto(38), &upto(32));
+        lag.record_heartbeat(9_000, 0, upto(32), &upto(32));
         assert_eq!(lag.at(9_000), 0);
     }
 
@@ -130,10 +130,10 @@ mod tests {
     fn a_long_wait_is_bounded_in_memory_and_never_understated() {
         let mut lag = Lag::new(0, 0);
         for now in 1..10_000 {
-            lag.heard(now, 0, upto(now), &VersionVector::new());
+            lag.record_heartbeat(now, 0, upto(now), &VersionVector::new());
         }
         assert!(lag.waiting.len() <= WAITING_MAX);
-        lag.visible(&upto(5_000));
+        lag.record_visible(&upto(5_000));
         assert!(lag.at(10_000) >= 5_000);
     }
 }

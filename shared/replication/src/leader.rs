@@ -5,29 +5,31 @@
 //! caller must journal a change before publishing or acknowledging it.
 
 mod applier;
-mod collecting;
 mod condition;
 mod decision;
-mod drafting;
-mod joining;
-mod letting_go;
+mod draft;
+mod horizon;
 mod members;
+mod prune;
+mod state_join;
 mod tables;
 
 use std::sync::Arc;
 
 use tombolo_causality::{Epoch, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{Delta, ItemLimits, ItemState, Operation, OperationError};
-use tombolo_resolvers::{Resolver, Shown, ShownValue, Written};
+use tombolo_resolvers::{Resolver, VisibleItem, VisibleValue, WriteId};
 
 pub use self::applier::Applier;
-pub use self::decision::{AppliedChange, Command, Condition, Decided, NotApplied, Refusal};
-pub use self::drafting::{CatalogCommand, Draft};
-pub use self::joining::{NotJoined, Reach, Voices};
+pub use self::decision::{
+    AppliedChange, ApplyError, Condition, Decided, ItemCommand, WriteRefusal,
+};
+pub use self::draft::{CatalogCommand, Draft};
 pub use self::members::MemberDecision;
+pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
-use crate::catch_up::{Adopted, RequestPlace};
-use crate::idempotency::{IdempotencyRecord, KeptRecord, Known, RequestIdentity};
+use crate::idempotency::{IdempotencyRecord, LedgerLookup, LedgerRecord, RequestIdentity};
+use crate::state_transfer::{Adopted, RecordPosition};
 use crate::{Body, Catalog, Change, Exceptions, ItemDelta, ItemKey, Streams, conflicts};
 
 /// The state machine that decides local writes and applies remote ones.
@@ -37,10 +39,10 @@ pub struct Leader {
     applier: Applier,
     /// The applied vector without the local stream, shared by the changes that depend on it.
     deps: Arc<VersionVector>,
-    cut: Arc<VersionVector>,
+    horizon: Arc<VersionVector>,
     limits: ItemLimits,
     /// The changes that have been here for the whole conflict retention period.
-    old: VersionVector,
+    expired_conflicts: VersionVector,
 }
 
 impl Leader {
@@ -50,9 +52,9 @@ impl Leader {
             replica,
             applier: recovered,
             deps: Arc::default(),
-            cut: Arc::default(),
+            horizon: Arc::default(),
             limits: ItemLimits::default(),
-            old: VersionVector::new(),
+            expired_conflicts: VersionVector::new(),
         };
         leader.refresh_deps();
         leader
@@ -89,20 +91,22 @@ impl Leader {
     pub fn repeated(
         &mut self,
         request: &RequestIdentity,
-    ) -> Result<Option<Arc<KeptRecord>>, Refusal> {
+    ) -> Result<Option<Arc<LedgerRecord>>, WriteRefusal> {
         match self.applier.recognize(request) {
-            Known::No => Ok(None),
-            Known::Done(kept) => Ok(Some(kept)),
-            Known::Reused => Err(Refusal::RequestNameReused),
-            Known::Full { room_in_ms } => Err(Refusal::TooManyNamedRequests { room_in_ms }),
+            LedgerLookup::New => Ok(None),
+            LedgerLookup::Done(kept) => Ok(Some(kept)),
+            LedgerLookup::Reused => Err(WriteRefusal::IdempotencyKeyReused),
+            LedgerLookup::Full { retry_after_ms } => {
+                Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms })
+            }
         }
     }
 
     /// Expires the idempotency records in `aged.requests` now, and the conflicts in `aged.conflicts` at their
     /// items' next writes. Returns the records to delete from storage.
-    pub fn forget(&mut self, aged: Aged) -> Vec<RequestPlace> {
-        self.old = aged.conflicts;
-        self.applier.forget_requests(aged.now_ms, &aged.requests)
+    pub fn expire(&mut self, expired: ExpiredChanges) -> Vec<RecordPosition> {
+        self.expired_conflicts = expired.conflicts;
+        self.applier.expire_requests(expired.now_ms, &expired.requests)
     }
 
     /// Returns true if another replica is the home of `item`, or a takeover is in progress.
@@ -115,23 +119,23 @@ impl Leader {
     pub fn decide(
         &mut self,
         now_ms: u64,
-        command: Command,
+        command: ItemCommand,
         state: Option<&ItemState>,
-    ) -> Result<Decided, Refusal> {
+    ) -> Result<Decided, WriteRefusal> {
         if !self.is_member() {
-            return Err(Refusal::NotAMember);
+            return Err(WriteRefusal::NotAMember);
         }
-        let Command { item, operation, condition, request, span, claim } = command;
+        let ItemCommand { item, operation, condition, request, span, claim } = command;
         let definition = self.catalog().by_id(&item.table);
-        let definition = definition.ok_or(Refusal::NoSuchTable)?.clone();
+        let definition = definition.ok_or(WriteRefusal::NoSuchTable)?.clone();
         let resolver = definition.shape.resolver.resolver();
         let mut state = match state {
             Some(state) => state.clone(),
             None => ItemState::new(definition.shape.data_type),
         };
-        let cut = self.catalog().cut_in(&item.table);
-        state.forget(cut);
-        let existed = resolver.shown(&state).is_value();
+        let horizon = self.catalog().horizon_in(&item.table);
+        state.collect_tombstones(horizon);
+        let existed = resolver.visible(&state).exists();
         let settles = match &operation {
             Operation::Settle(settlement) => Some((settlement.clone(), state.clone())),
             _ => None,
@@ -139,12 +143,12 @@ impl Leader {
         // A deleted item can still have conflicts, and settling them may be conditional on its version.
         let has_version =
             existed || settles.is_some() && matches!(condition, Some(Condition::Versions(_)));
-        let is_present = |version: &VersionVector| state.has_version(version, cut);
+        let is_present = |version: &VersionVector| state.has_version(version, horizon);
         let present = (state.context(), &is_present as condition::IsPresent<'_>);
         let version = condition::check(condition, definition.shape.resolver, present, has_version)?;
         let is_put = matches!(operation, Operation::Put(_));
-        let tells_value = match operation {
-            Operation::Put(_) => definition.shape.resolver.ranks(),
+        let returns_value = match operation {
+            Operation::Put(_) => definition.shape.resolver.ranks_values(),
             Operation::Delete | Operation::Settle(_) => false,
             _ => true,
         };
@@ -152,12 +156,12 @@ impl Leader {
         let delta = self.delta(resolver, basis, operation, request.is_some())?;
         let epoch = Epoch { reign: definition.reign.epoch, claim };
         let floor = state.latest_stamp().unwrap_or_default().in_epoch(epoch);
-        let written = self.next_name(now_ms, Some(floor))?;
+        let written = self.allocate_dot(now_ms, Some(floor))?;
         resolver.join(&mut state, written, &delta);
         // The returned version covers all siblings, so the client must see them before it writes on that
         // version.
-        let tells_value =
-            tells_value || is_put && matches!(resolver.shown(&state), Shown::Siblings(_));
+        let returns_value =
+            returns_value || is_put && matches!(resolver.visible(&state), VisibleItem::Siblings(_));
         let settled = settles.and_then(|(settlement, before)| {
             conflicts::settled(&item, (&before, &state), definition.shape.resolver, &settlement)
         });
@@ -165,11 +169,12 @@ impl Leader {
         let mut change = self.change(written, Body::Items(vec![ItemDelta { table, key, delta }]));
         change.span = span;
         let resolver = definition.shape.resolver;
-        let mut decided = Decided { change, item, state, resolver, existed, tells_value, settled };
+        let mut decided =
+            Decided { change, item, state, resolver, existed, returns_value, settled };
         if let Some(RequestIdentity { request, .. }) = request {
-            let answer = decided.given();
-            decided.change.idempotency = Some(IdempotencyRecord { request, answer });
-            self.applier.remember(&decided.change);
+            let response = decided.recorded_response();
+            decided.change.idempotency = Some(IdempotencyRecord { request, response });
+            self.applier.record_response(&decided.change);
         }
         Ok(decided)
     }
@@ -180,28 +185,29 @@ impl Leader {
         resolver: &dyn Resolver,
         (state, version): (&ItemState, Option<&VersionVector>),
         operation: Operation,
-        is_named: bool,
+        is_idempotent: bool,
     ) -> Result<Delta, OperationError> {
         let mut limits = self.limits;
-        let mut remembered = 0;
-        if is_named {
+        let mut recorded_bytes = 0;
+        if is_idempotent {
             // The remaining siblings are recorded with the response, which is part of the change.
             limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
-            remembered = set_bytes(resolver, state, &operation);
+            recorded_bytes = set_bytes(resolver, state, &operation);
         }
         let mut delta = resolver.operate(state, self.replica, operation, version, &limits)?;
         let bytes_max = limits.value_bytes_max;
         // Concurrent additions may have grown the set beyond the limit for one region.
-        if remembered > 0 && remembered + delta.bytes() > ItemLimits::CHANGE_VALUES_MAX * bytes_max
+        if recorded_bytes > 0
+            && recorded_bytes + delta.bytes() > ItemLimits::CHANGE_VALUES_MAX * bytes_max
         {
             return Err(OperationError::TooLarge { bytes_max });
         }
-        letting_go::let_go(resolver, state, &mut delta, &self.old, &self.limits);
-        if self.applier.cut().get(&self.replica) > 0 {
-            delta.begin_anew(state, &self.replica);
+        prune::prune_conflicts(resolver, state, &mut delta, &self.expired_conflicts, &self.limits);
+        if self.applier.horizon().get(&self.replica) > 0 {
+            delta.restart_unknown_tally(state, &self.replica);
         }
         let max = Delta::REPLACED_MAX;
-        if delta.most_named() > max {
+        if delta.longest_dot_list() > max {
             Err(OperationError::TooManyReplaced { max })
         } else {
             Ok(delta)
@@ -214,10 +220,10 @@ impl Leader {
         &mut self,
         change: &Change,
         state: impl FnMut(&ItemKey) -> Result<Option<Arc<ItemState>>, E>,
-    ) -> Result<AppliedChange, NotApplied<E>> {
+    ) -> Result<AppliedChange, ApplyError<E>> {
         let seq = change.deps.get(&self.replica);
         if seq > self.applied().get(&self.replica) {
-            return Err(NotApplied::OwnFuture { dot: change.dot, seq });
+            return Err(ApplyError::OwnFuture { dot: change.dot, seq });
         }
         let applied = self.applier.apply(change, state)?;
         if applied.is_new {
@@ -227,13 +233,13 @@ impl Leader {
     }
 
     /// Replaces the catalog with one from a state transfer.
-    pub fn take_catalog(&mut self, catalog: Arc<Catalog>) {
-        self.applier.take_catalog(catalog);
+    pub fn replace_catalog(&mut self, catalog: Arc<Catalog>) {
+        self.applier.replace_catalog(catalog);
     }
 
     /// Adds an idempotency record from another region.
-    pub fn keep(&mut self, kept: KeptRecord) {
-        self.applier.keep(kept);
+    pub fn insert_record(&mut self, kept: LedgerRecord) {
+        self.applier.insert_record(kept);
     }
 
     /// Returns the quarantined changes, including staged ones.
@@ -250,23 +256,23 @@ impl Leader {
 
     /// Allocates the next dot, and a stamp later than `seen`. The caller must not refuse the command
     /// afterwards.
-    fn next_name(
+    fn allocate_dot(
         &mut self,
         now_ms: u64,
         seen: Option<HybridTimestamp>,
-    ) -> Result<Written, Refusal> {
+    ) -> Result<WriteId, WriteRefusal> {
         if self.deps.len() >= Streams::REPLICAS_MAX {
-            return Err(Refusal::TooManyReplicas);
+            return Err(WriteRefusal::TooManyReplicas);
         }
         Ok(self.applier.author(self.replica, now_ms, seen))
     }
 
-    fn change(&self, written: Written, body: Body) -> Change {
+    fn change(&self, written: WriteId, body: Body) -> Change {
         Change {
             dot: written.dot,
             stamp: written.stamp,
             deps: self.deps.clone(),
-            cut: self.cut.clone(),
+            horizon: self.horizon.clone(),
             body,
             idempotency: None,
             span: None,
@@ -281,7 +287,7 @@ impl Leader {
 
 /// The changes that have outlived their retention periods here, regardless of their stamps.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Aged {
+pub struct ExpiredChanges {
     /// The confirmed time, in ms since 1970.
     pub now_ms: u64,
     /// The changes whose idempotency records have expired.
@@ -292,8 +298,8 @@ pub struct Aged {
 
 /// Returns the size of the set that the response to an element operation includes, or 0 for other operations.
 fn set_bytes(resolver: &dyn Resolver, state: &ItemState, operation: &Operation) -> usize {
-    match (operation, resolver.shown(state).value()) {
-        (Operation::Elements { .. }, Some(ShownValue::Set(set))) => {
+    match (operation, resolver.visible(state).value()) {
+        (Operation::Elements { .. }, Some(VisibleValue::Set(set))) => {
             set.elements().map(|element| element.text().as_str().len() + 1).sum()
         }
         _ => 0,

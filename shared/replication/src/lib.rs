@@ -12,7 +12,6 @@
 
 pub mod acknowledgements;
 mod catalog;
-pub mod catch_up;
 mod chain;
 mod change;
 pub mod circuit_breaker;
@@ -38,6 +37,7 @@ mod reign;
 pub mod retention;
 pub mod shipper;
 mod span_context;
+pub mod state_transfer;
 mod strategy;
 mod table;
 mod timeline;
@@ -45,17 +45,18 @@ mod timeline;
 pub use catalog::Catalog;
 pub use chain::{RunningHash, StreamPosition, Streams};
 pub use change::{Body, Change, ItemDelta, SealedChange};
-pub use collection::Collected;
+pub use collection::AgreedHorizon;
 pub use conflicts::{ConflictId, ConflictIdError, ConflictRecord, RecordedWrite, conflicts};
 pub use consistency::{Consistency, UnknownConsistency};
 pub use digest::{Digest, Digester};
-pub use exceptions::{Exceptions, SetAside};
-pub use history::{HistoryWrite, Wrote, history};
+pub use exceptions::{Exceptions, QuarantineReason};
+pub use history::{HistoryWrite, WriteEffect, history};
 pub use idempotency::IdempotencyRecord;
 pub use key::{ItemKey, Key, KeyError, TableId, TableName, TableNameError};
 pub use membership::{
-    Admission, Attendance, Before, Levelling, LifeIsOver, Member, MemberAddress,
-    MemberAddressError, MemberCommand, Membership, MembershipFlaw, Plan as MemberPlan, Removed,
+    Admission, InvalidMembership, LinkChanges, Member, MemberAddress, MemberAddressError,
+    MemberCommand, Membership, Plan as MemberPlan, Prerequisite, RemovalConvergence, Removed,
+    RemovedIncarnation,
 };
 pub use reign::{
     Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, Takeover, successor,
@@ -63,4 +64,4 @@ pub use reign::{
 pub use span_context::SpanContext;
 pub use strategy::{AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority};
 pub use table::{TableDefinition, TableShape};
-pub use timeline::{Mark, Timeline};
+pub use timeline::{Timeline, TimelineMark};

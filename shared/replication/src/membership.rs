@@ -11,16 +11,16 @@
 //! items whose tombstones the others have collected.
 
 mod agreement;
-mod attendance;
+mod convergence;
 mod decision;
-mod levelling;
+mod link_changes;
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
-pub use self::agreement::Before;
-pub use self::attendance::Attendance;
+pub use self::agreement::Prerequisite;
+pub use self::convergence::RemovalConvergence;
 pub use self::decision::{MemberCommand, Plan};
-pub use self::levelling::Levelling;
+pub use self::link_changes::LinkChanges;
 
 /// A member's unresolved `host:port`. Port 0 means unknown, and appears only in a region's settings for
 /// itself.
@@ -38,12 +38,12 @@ impl MemberAddress {
 
     /// Validates the form and length of `text`.
     pub fn new(text: &str) -> Result<Self, MemberAddressError> {
-        let is_kept = text.len() <= Self::ADDRESS_BYTES_MAX
+        let is_valid = text.len() <= Self::ADDRESS_BYTES_MAX
             && text.bytes().all(|b| b.is_ascii_graphic())
             && text
                 .rsplit_once(':')
                 .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
-        if is_kept { Ok(Self(text.to_owned())) } else { Err(MemberAddressError) }
+        if is_valid { Ok(Self(text.to_owned())) } else { Err(MemberAddressError) }
     }
 
     /// The address.
@@ -87,7 +87,7 @@ pub enum Admission {
     Member,
     /// The region was added and has an empty directory. It needs a state transfer first, because the log also
     /// covers its earlier incarnations.
-    Newcomer,
+    Joining,
     /// The region is not a known member, but may become one.
     Unknown,
     /// The directory belongs to a removed incarnation and is never admitted again.
@@ -97,7 +97,7 @@ pub enum Admission {
 /// The error for a peer that runs on the directory of a removed incarnation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{region} runs on the directory of a life that was removed")]
-pub struct LifeIsOver {
+pub struct RemovedIncarnation {
     /// The region.
     pub region: RegionId,
 }
@@ -105,7 +105,7 @@ pub struct LifeIsOver {
 /// The error for an invalid membership list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a list of members breaks the rule: {rule}")]
-pub struct MembershipFlaw {
+pub struct InvalidMembership {
     /// The violated rule.
     pub rule: &'static str,
 }
@@ -128,8 +128,8 @@ impl Membership {
         epoch: u64,
         members: Vec<Member>,
         removed: Vec<Removed>,
-    ) -> Result<Self, MembershipFlaw> {
-        let rule = |rule| Err(MembershipFlaw { rule });
+    ) -> Result<Self, InvalidMembership> {
+        let rule = |rule| Err(InvalidMembership { rule });
         if epoch == 0 {
             return rule("its epoch is not that of the settings");
         }
@@ -164,7 +164,7 @@ impl Membership {
     }
 
     /// Returns the region that sequences table and membership changes.
-    pub fn orderer(&self) -> Option<RegionId> {
+    pub fn sequencer(&self) -> Option<RegionId> {
         self.members.first().map(|member| member.region)
     }
 
@@ -184,7 +184,7 @@ impl Membership {
             return match member.since {
                 None => Admission::Member,
                 Some(since) if vector.contains(&since) => Admission::Member,
-                Some(_) if vector.is_empty() => Admission::Newcomer,
+                Some(_) if vector.is_empty() => Admission::Joining,
                 Some(_) => Admission::Removed,
             };
         }
@@ -199,15 +199,19 @@ impl Membership {
     }
 
     /// Returns true if `vector` lacks the addition of a current member.
-    pub fn has_news_for(&self, vector: &VersionVector) -> bool {
+    pub fn has_additions_beyond(&self, vector: &VersionVector) -> bool {
         self.members.iter().filter_map(|member| member.since).any(|since| !vector.contains(&since))
     }
 
     /// Checks that a dialled `region` with `vector` does not run on a removed incarnation's directory.
-    pub fn check_life(&self, region: RegionId, vector: &VersionVector) -> Result<(), LifeIsOver> {
+    pub fn check_incarnation(
+        &self,
+        region: RegionId,
+        vector: &VersionVector,
+    ) -> Result<(), RemovedIncarnation> {
         match self.admission(region, vector) {
-            Admission::Removed => Err(LifeIsOver { region }),
-            Admission::Member | Admission::Newcomer | Admission::Unknown => Ok(()),
+            Admission::Removed => Err(RemovedIncarnation { region }),
+            Admission::Member | Admission::Joining | Admission::Unknown => Ok(()),
         }
     }
 }

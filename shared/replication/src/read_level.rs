@@ -25,14 +25,14 @@ pub trait ReadLevel {
     }
 
     /// The regions that vouch for an answer about a table of `strategy`.
-    fn source(&self, _strategy: Strategy, _members: usize) -> Source {
-        Source::Any
+    fn source(&self, _strategy: Strategy, _members: usize) -> ReadSource {
+        ReadSource::Any
     }
 }
 
 /// The regions that vouch for an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum ReadSource {
     /// Any one region that has applied the required changes.
     Any,
     /// This many regions, the coordinator included.

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The required changes are fixed when the request starts. Only a view that contains all of them may respond,
-//! except for changes that are [lost](ReadRouter::let_go). Staleness is measured for each view ([`Shown`]). A
+//! except for changes that are [lost](ReadRouter::waive_lost). Staleness is measured for each view ([`LocalView`]). A
 //! peer checks a forwarded request against the same requirements and never forwards it again.
 
 mod lost;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 
-pub use self::lost::Here;
+pub use self::lost::RoutingContext;
 use crate::Consistency;
 
 /// Returns the changes that a region must have applied to serve a request of `session`.
@@ -34,7 +34,7 @@ pub enum Hop {
 
 /// The view of this region.
 #[derive(Clone, Copy, Debug)]
-pub struct Shown<'a> {
+pub struct LocalView<'a> {
     /// The visible changes.
     pub vector: &'a VersionVector,
     /// An upper bound for the age of acknowledged writes that are missing in it, in ms.
@@ -43,7 +43,7 @@ pub struct Shown<'a> {
 
 /// A peer as the router sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Peer {
+pub struct ReadCandidate {
     /// Its name.
     pub region: RegionId,
     /// Its current replica, once all changes sent by earlier incarnations have arrived and their holders have
@@ -59,7 +59,7 @@ pub struct Peer {
 
 /// The next step for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Route {
+pub enum RoutingDecision {
     /// Answer it here and now.
     Serve,
     /// Route again when more changes are visible, or at the deadline.
@@ -108,9 +108,9 @@ impl ReadRouter {
     }
 
     /// Returns true if this view may serve the request.
-    pub fn is_met_by(&self, shown: Shown<'_>) -> bool {
-        self.has_required(shown.vector)
-            && self.staleness_ms_max.is_none_or(|max| shown.staleness_ms <= max)
+    pub fn is_met_by(&self, view: LocalView<'_>) -> bool {
+        self.has_required(view.vector)
+            && self.staleness_ms_max.is_none_or(|max| view.staleness_ms <= max)
     }
 
     /// Returns true if `vector` contains all required changes, regardless of staleness.
@@ -122,22 +122,22 @@ impl ReadRouter {
     pub fn route(
         &self,
         now_ms: u64,
-        shown: Shown<'_>,
-        peers: impl IntoIterator<Item = Peer>,
-    ) -> Route {
-        if self.is_met_by(shown) {
-            return Route::Serve;
+        view: LocalView<'_>,
+        peers: impl IntoIterator<Item = ReadCandidate>,
+    ) -> RoutingDecision {
+        if self.is_met_by(view) {
+            return RoutingDecision::Serve;
         }
         if now_ms < self.until_ms {
-            return Route::Wait { until_ms: self.until_ms };
+            return RoutingDecision::Wait { until_ms: self.until_ms };
         }
         if self.hop == Hop::Forwarded {
-            return Route::Refuse;
+            return RoutingDecision::Refuse;
         }
-        let able = peers.into_iter().filter(|peer| self.can_ask(peer));
+        let eligible = peers.into_iter().filter(|peer| self.is_eligible(peer));
         // A peer with an unknown round-trip time ranks last.
-        let nearest = able.min_by_key(|peer| (peer.rtt_us.unwrap_or(u64::MAX), peer.region));
-        nearest.map_or(Route::Refuse, |peer| Route::Forward { to: peer.region })
+        let nearest = eligible.min_by_key(|peer| (peer.rtt_us.unwrap_or(u64::MAX), peer.region));
+        nearest.map_or(RoutingDecision::Refuse, |peer| RoutingDecision::Forward { to: peer.region })
     }
 
     /// Excludes a peer that failed to serve the request.
@@ -149,7 +149,7 @@ impl ReadRouter {
     ///
     /// A peer is assumed to have its own region's writes even without a report. It verifies that itself,
     /// along with its staleness.
-    fn can_ask(&self, peer: &Peer) -> bool {
+    fn is_eligible(&self, peer: &ReadCandidate) -> bool {
         let has = |(replica, seq): (ReplicaId, u64)| {
             replica.region == peer.region || seq <= peer.vector.get(&replica)
         };

@@ -12,38 +12,38 @@
 //!
 //! The outstanding spans, the items per span and the rounds are bounded. The caller handles all timing.
 
+mod conclusion;
 mod findings;
 mod messages;
-mod patience;
+mod round;
 mod span;
 mod steps;
 mod survey;
 #[cfg(test)]
 mod tests;
-mod turn;
+mod timeout;
 mod verdict;
-mod whole;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
 
+pub use self::conclusion::{ComparisonContext, Conclusion};
 pub use self::findings::Findings;
-pub use self::messages::{Compare, Compared, Comparison, Held, Offer, Offered};
-pub use self::patience::{Patience, WAIT_MS_MAX};
+pub use self::messages::{Compare, Compared, Comparison, ItemCopy, Offer, Offered};
+use self::round::{RepairRound, RepairStep, SuspectItems};
 use self::span::differing;
-pub use self::span::{Listed, Span};
+pub use self::span::{ItemDigest, Span};
 pub use self::steps::{Input, Limits, Listing, Output};
-pub use self::survey::{Ended, Survey};
-use self::turn::{Doubtful, Step, Turn};
-pub use self::verdict::{Seen, Verdict, to_join, verdict};
-pub use self::whole::{Conclusion, Whole};
+pub use self::survey::{ComparisonOutcome, Survey};
+pub use self::timeout::{LogTimeout, WAIT_MS_MAX};
+pub use self::verdict::{ItemVerdict, ObservedCopy, to_join, verdict};
 use crate::{Digest, TableId};
 
 /// The error for a response that does not match its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{what} does not fit what was asked")]
-pub struct Misfit {
+pub struct UnexpectedResponse {
     /// The kind of response.
     pub what: &'static str,
 }
@@ -54,7 +54,7 @@ enum Absence {
     /// The drop may be in flight, so the reconciler waits for the peer's vector.
     Awaited,
     /// The wait has ended, and the table is compared again.
-    AskedAgain,
+    Retried,
     /// The peer has lost the table.
     Certain,
 }
@@ -63,14 +63,14 @@ enum Absence {
 #[derive(Debug)]
 pub struct Reconciler {
     limits: Limits,
-    speaks_for: Vec<RegionId>,
+    authority: Vec<RegionId>,
     /// The changes that only the peer has quarantined. It joins no state that may include them.
-    unwelcome: Vec<Dot>,
+    peer_only_quarantined: Vec<Dot>,
     spans: VecDeque<Span>,
     is_reading: bool,
-    asked: VecDeque<(u64, Listing)>,
-    doubtful: VecDeque<Doubtful>,
-    turn: Option<Turn>,
+    pending: VecDeque<(u64, Listing)>,
+    suspects: VecDeque<SuspectItems>,
+    round: Option<RepairRound>,
     absent: BTreeMap<TableId, Absence>,
     requests: u64,
     findings: Findings,
@@ -81,17 +81,17 @@ impl Reconciler {
     pub fn new(
         limits: Limits,
         tables: impl IntoIterator<Item = TableId>,
-        speaks_for: Vec<RegionId>,
+        authority: Vec<RegionId>,
     ) -> Self {
         Self {
             limits,
-            speaks_for,
-            unwelcome: Vec::new(),
+            authority,
+            peer_only_quarantined: Vec::new(),
             spans: tables.into_iter().map(Span::of).collect(),
             is_reading: false,
-            asked: VecDeque::new(),
-            doubtful: VecDeque::new(),
-            turn: None,
+            pending: VecDeque::new(),
+            suspects: VecDeque::new(),
+            round: None,
             absent: BTreeMap::new(),
             requests: 0,
             findings: Findings::default(),
@@ -100,65 +100,69 @@ impl Reconciler {
 
     /// Sets the changes that only the peer has quarantined.
     #[must_use]
-    pub fn with_unwelcome(self, unwelcome: Vec<Dot>) -> Self {
-        Self { unwelcome, ..self }
+    pub fn with_peer_only_quarantined(self, peer_only_quarantined: Vec<Dot>) -> Self {
+        Self { peer_only_quarantined, ..self }
     }
 
     /// Returns the initial actions.
     pub fn begin(&mut self) -> Vec<Output> {
         let mut outputs = Vec::new();
-        self.go_on(&mut outputs);
+        self.advance(&mut outputs);
         outputs
     }
 
     /// Handles one event.
-    pub fn handle(&mut self, input: Input) -> Result<Vec<Output>, Misfit> {
+    pub fn handle(&mut self, input: Input) -> Result<Vec<Output>, UnexpectedResponse> {
         let mut outputs = Vec::new();
-        let out_of_turn = Misfit { what: "an answer" };
+        let unexpected = UnexpectedResponse { what: "an answer" };
         match input {
             Input::Read { listing, rest } => outputs.extend(self.read(listing, rest)),
             Input::Compared(compared) => outputs.extend(self.compared(compared)?),
             Input::Awaited { table } => {
-                self.absent.insert(table, Absence::AskedAgain);
+                self.absent.insert(table, Absence::Retried);
                 self.spans.push_back(Span::of(table));
             }
-            Input::Loaded { vector, cut, items } => {
-                let offer = (self.next_request(), self.speaks_for.clone());
-                let turn = self.turn.as_mut().ok_or(out_of_turn)?;
-                outputs.push(turn.loaded(offer, (vector, cut), items)?);
+            Input::Loaded { vector, horizon, items } => {
+                let offer = (self.next_request(), self.authority.clone());
+                let round = self.round.as_mut().ok_or(unexpected)?;
+                outputs.push(round.loaded(offer, (vector, horizon), items)?);
             }
             Input::Offered(offered) => {
-                let turn = self.turn.as_mut().ok_or(out_of_turn)?;
-                outputs.extend(turn.offered(offered, &self.unwelcome, &mut self.findings)?);
+                let round = self.round.as_mut().ok_or(unexpected)?;
+                outputs.extend(round.offered(
+                    offered,
+                    &self.peer_only_quarantined,
+                    &mut self.findings,
+                )?);
             }
             Input::Joined { left_over } => {
-                if let Some(turn) = &mut self.turn {
-                    turn.joined(left_over, &mut self.findings);
+                if let Some(round) = &mut self.round {
+                    round.joined(left_over, &mut self.findings);
                 }
             }
         }
-        self.go_on(&mut outputs);
+        self.advance(&mut outputs);
         Ok(outputs)
     }
 
-    fn go_on(&mut self, out: &mut Vec<Output>) {
-        let under_way = self.asked.len() + self.doubtful.len();
+    fn advance(&mut self, out: &mut Vec<Output>) {
+        let outstanding = self.pending.len() + self.suspects.len();
         if !self.is_reading
-            && under_way < self.limits.spans_max
+            && outstanding < self.limits.spans_max
             && let Some(span) = self.spans.pop_front()
         {
             self.is_reading = true;
             out.push(Output::Read(span));
         }
-        while let Some(mut turn) = self.turn.take().or_else(|| self.next_turn()) {
-            match turn.next() {
-                Step::Over => {
-                    let again = turn.over(self.limits.rounds_max, &mut self.findings);
-                    self.doubtful.extend(again);
+        while let Some(mut round) = self.round.take().or_else(|| self.next_round()) {
+            match round.next() {
+                RepairStep::Finished => {
+                    let again = round.finish(self.limits.rounds_max, &mut self.findings);
+                    self.suspects.extend(again);
                 }
                 step => {
-                    self.turn = Some(turn);
-                    if let Step::Load(load) = step {
+                    self.round = Some(round);
+                    if let RepairStep::Load(load) = step {
                         out.push(load);
                     }
                     break;
@@ -166,7 +170,7 @@ impl Reconciler {
             }
         }
         let awaits = self.absent.values().any(|absence| *absence == Absence::Awaited);
-        let is_idle = !self.is_reading && self.asked.is_empty() && self.turn.is_none();
+        let is_idle = !self.is_reading && self.pending.is_empty() && self.round.is_none();
         if is_idle && let Some(span) = self.spans.pop_front() {
             // The rounds that filled the window have ended without a request, so no input will follow.
             self.is_reading = true;
@@ -176,8 +180,8 @@ impl Reconciler {
         }
     }
 
-    fn next_turn(&mut self) -> Option<Turn> {
-        self.doubtful.pop_front().map(Turn::new)
+    fn next_round(&mut self) -> Option<RepairRound> {
+        self.suspects.pop_front().map(RepairRound::new)
     }
 
     fn read(&mut self, listing: Option<Listing>, rest: Option<Span>) -> Option<Output> {
@@ -192,15 +196,18 @@ impl Reconciler {
             span: listing.span.clone(),
             digest: Digest::of_items(&listing.items),
         };
-        self.asked.push_back((compare.request, listing));
+        self.pending.push_back((compare.request, listing));
         Some(Output::Compare(compare))
     }
 
-    fn compared(&mut self, compared: Compared) -> Result<Option<Output>, Misfit> {
+    fn compared(&mut self, compared: Compared) -> Result<Option<Output>, UnexpectedResponse> {
         let Compared { request, vector, answer } = compared;
-        let misfit = Misfit { what: "a comparison" };
-        let (_, mut listing) =
-            self.asked.pop_front().filter(|(asked, _)| *asked == request).ok_or(misfit)?;
+        let unexpected = UnexpectedResponse { what: "a comparison" };
+        let (_, mut listing) = self
+            .pending
+            .pop_front()
+            .filter(|(pending, _)| *pending == request)
+            .ok_or(unexpected)?;
         self.findings.spans += 1;
         let table = listing.span.table;
         match answer {
@@ -213,16 +220,16 @@ impl Reconciler {
                     listing.span.contains(up_to) && last.is_none_or(|last| last <= up_to)
                 });
                 if !are_within || !reaches {
-                    return Err(misfit);
+                    return Err(unexpected);
                 }
                 if let Some(up_to) = &up_to {
-                    self.spans.extend(listing.span.cut(up_to));
+                    self.spans.extend(listing.span.split_after(up_to));
                 }
                 let ours = listing.items.partition_point(|(key, _)| listing.span.contains(key));
                 let (keys, compared) = differing(&listing.items[..ours], &items);
                 self.findings.compared_items += compared;
                 let keys = keys.into();
-                self.doubtful.push_back(Doubtful { table, keys, vector, rounds: 0 });
+                self.suspects.push_back(SuspectItems { table, keys, vector, rounds: 0 });
             }
         }
         Ok(None)
@@ -240,7 +247,7 @@ impl Reconciler {
                 self.absent.insert(table, Absence::Awaited);
                 Some(Output::Await { table, vector })
             }
-            Some(Absence::AskedAgain) => {
+            Some(Absence::Retried) => {
                 self.absent.insert(table, Absence::Certain);
                 self.findings.missing_tables += 1;
                 None

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn what_every_peer_has_acknowledged_may_go() {
+    fn fully_acknowledged_segments_are_released() {
         let peers = [upto(250), upto(300)];
         assert_eq!(release_before(&segments(), 4, 10, 4, &peers, 1_000), 3);
         assert_eq!(release_before(&segments(), 4, 10, 4, &[], 1_000), 4);
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_in_redb_never_goes() {
+    fn unmaterialized_segments_are_never_released() {
         let peers = [upto(300)];
         assert_eq!(release_before(&segments(), 4, 10, 2, &peers, 0), 2);
         assert_eq!(release_before(&segments(), 4, 10, 1, &peers, 0), 1);

@@ -30,7 +30,7 @@ pub enum Input {
         vector: VersionVector,
     },
     /// The peer requests missing changes.
-    Asked {
+    Requested {
         /// The stream.
         origin: ReplicaId,
         /// The last sequence that the peer has.
@@ -43,7 +43,7 @@ pub enum Input {
         /// The stream read.
         origin: ReplicaId,
         /// The end and size of the batch.
-        read: Read,
+        read: BatchExtent,
     },
     /// The answer to [`Output::Load`] if the journal does not hold the changes.
     Released {
@@ -56,7 +56,7 @@ pub enum Input {
 
 /// The end and size of one batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Read {
+pub struct BatchExtent {
     /// The last sequence in the batch.
     pub last: u64,
     /// The size that counts against the window.
@@ -98,12 +98,12 @@ struct Window {
     /// The last sequence sent.
     sent: u64,
     /// The unacknowledged batches.
-    in_flight: VecDeque<Read>,
+    in_flight: VecDeque<BatchExtent>,
     in_flight_bytes: usize,
 }
 
 impl Window {
-    fn send(&mut self, read: Read) {
+    fn send(&mut self, read: BatchExtent) {
         self.sent = self.sent.max(read.last);
         self.in_flight.push_back(read);
         self.in_flight_bytes += read.bytes;
@@ -123,7 +123,7 @@ pub struct Shipper {
     region: RegionId,
     limits: Limits,
     /// The change that added the peer. A peer without it needs a state transfer first.
-    begins_with: Option<Dot>,
+    peer_added_by: Option<Dot>,
     /// This region's durable changes.
     tail: VersionVector,
     /// The peer's durable changes.
@@ -138,7 +138,7 @@ impl Shipper {
         Self {
             region,
             limits,
-            begins_with: None,
+            peer_added_by: None,
             tail,
             acknowledged: VersionVector::new(),
             windows: BTreeMap::new(),
@@ -149,8 +149,8 @@ impl Shipper {
     /// Sets the change that added the peer, if any. The log is reported as truncated until the peer has that
     /// change.
     #[must_use]
-    pub fn beginning_with(self, since: Option<Dot>) -> Self {
-        Self { begins_with: since, ..self }
+    pub fn with_peer_added_by(self, since: Option<Dot>) -> Self {
+        Self { peer_added_by: since, ..self }
     }
 
     /// Handles one event. The first must be the peer's acknowledgement.
@@ -158,7 +158,9 @@ impl Shipper {
         match input {
             Input::Acknowledged { vector } => self.acknowledge(&vector),
             Input::Appended { vector } => self.tail.join(&vector),
-            Input::Asked { origin, after, up_to } => return self.answer(origin, after, up_to),
+            Input::Requested { origin, after, up_to } => {
+                return self.serve_request(origin, after, up_to);
+            }
             Input::Loaded { origin, read } => {
                 // Relayed streams need no window, because the peer requests each batch.
                 if origin.region == self.region {
@@ -190,7 +192,7 @@ impl Shipper {
 
     /// Picks the next batch from the local streams.
     fn next(&mut self) -> Option<Output> {
-        if self.is_newcomer() {
+        if self.is_joining() {
             let (origin, _) = self.own_streams().next()?;
             return self.refuse_log(origin, self.acknowledged.get(&origin));
         }
@@ -207,8 +209,8 @@ impl Shipper {
     }
 
     /// Serves a request as far as the local log reaches.
-    fn answer(&self, origin: ReplicaId, after: u64, up_to: u64) -> Option<Output> {
-        if self.is_newcomer() {
+    fn serve_request(&self, origin: ReplicaId, after: u64, up_to: u64) -> Option<Output> {
+        if self.is_joining() {
             return Some(Output::NotHeld { origin, after });
         }
         // The request may be stale. Skip changes acknowledged since, which the log may have released.
@@ -217,14 +219,14 @@ impl Shipper {
         (after < up_to).then_some(Output::Load { origin, after, up_to })
     }
 
-    fn is_newcomer(&self) -> bool {
-        self.begins_with.is_some_and(|since| !self.acknowledged.contains(&since))
+    fn is_joining(&self) -> bool {
+        self.peer_added_by.is_some_and(|since| !self.acknowledged.contains(&since))
     }
 
     /// Reports once that the local streams cannot be shipped.
     fn refuse_log(&mut self, origin: ReplicaId, after: u64) -> Option<Output> {
-        let is_said = core::mem::replace(&mut self.needs_snapshot, true);
-        (!is_said).then_some(Output::NeedsSnapshot { origin, after })
+        let is_reported = core::mem::replace(&mut self.needs_snapshot, true);
+        (!is_reported).then_some(Output::NeedsSnapshot { origin, after })
     }
 
     fn own_streams(&self) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
@@ -232,7 +234,7 @@ impl Shipper {
     }
 
     fn acknowledge(&mut self, vector: &VersionVector) {
-        let was_newcomer = self.is_newcomer();
+        let was_joining = self.is_joining();
         // A peer that advanced by relay or state transfer may be within the log again.
         let own = |(replica, seq): (ReplicaId, u64)| {
             replica.region == self.region && seq > self.acknowledged.get(&replica)
@@ -241,7 +243,7 @@ impl Shipper {
             self.needs_snapshot = false;
         }
         self.acknowledged.join(vector);
-        if was_newcomer && !self.is_newcomer() {
+        if was_joining && !self.is_joining() {
             self.needs_snapshot = false;
         }
         for (origin, window) in &mut self.windows {
@@ -278,11 +280,11 @@ mod tests {
     }
 
     fn loaded(region: &str, last: u64, bytes: usize) -> Input {
-        Input::Loaded { origin: replica(region), read: Read { last, bytes } }
+        Input::Loaded { origin: replica(region), read: BatchExtent { last, bytes } }
     }
 
     #[test]
-    fn it_starts_where_the_peer_has_acknowledged() {
+    fn shipping_starts_after_the_acknowledged_sequence() {
         let mut shipper = shipper(&[("a", 9), ("b", 5)]);
         assert_eq!(shipper.handle(acknowledged(&[("a", 4)])), load("a", 4, 9));
         assert_eq!(shipper.handle(loaded("a", 7, 10)), load("a", 7, 9));
@@ -300,15 +302,16 @@ mod tests {
 
     /// The peer may hold the later incarnation's changes back until the earlier one's arrive.
     #[test]
-    fn a_life_of_the_region_does_not_wait_for_the_window_of_another() {
-        let lives = [1, 2].map(|life| ReplicaId::new(replica("a").region, Incarnation(life)));
-        let [later, earlier] = lives;
+    fn each_incarnation_has_its_own_window() {
+        let incarnations =
+            [1, 2].map(|incarnation| ReplicaId::new(replica("a").region, Incarnation(incarnation)));
+        let [later, earlier] = incarnations;
         let mut shipper = shipper(&[]);
         shipper.handle(acknowledged(&[]));
         let tail = [(later, 9), (earlier, 5)].into_iter().collect();
         let load = |origin, after, up_to| Some(Output::Load { origin, after, up_to });
         let loaded = |origin, last| {
-            let read = Read { last, bytes: 100 };
+            let read = BatchExtent { last, bytes: 100 };
             Input::Loaded { origin, read }
         };
         assert_eq!(shipper.handle(Input::Appended { vector: tail }), load(later, 0, 9));
@@ -322,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_lost_connection_only_what_was_not_acknowledged_is_sent_again() {
+    fn a_new_connection_resends_only_unacknowledged_changes() {
         let mut before = shipper(&[("a", 9)]);
         assert_eq!(before.handle(acknowledged(&[])), load("a", 0, 9));
         assert_eq!(before.handle(loaded("a", 9, 50)), None);
@@ -335,24 +338,24 @@ mod tests {
     fn another_origin_is_relayed_when_asked_for_and_only_then() {
         let mut shipper = shipper(&[("a", 1), ("b", 8)]);
         assert_eq!(shipper.handle(acknowledged(&[("a", 1)])), None);
-        let ask = Input::Asked { origin: replica("b"), after: 3, up_to: 99 };
-        assert_eq!(shipper.handle(ask), load("b", 3, 8));
+        let request = Input::Requested { origin: replica("b"), after: 3, up_to: 99 };
+        assert_eq!(shipper.handle(request), load("b", 3, 8));
         assert_eq!(shipper.handle(loaded("b", 8, 500)), None);
         assert_eq!(shipper.in_flight_bytes(), 0);
     }
 
     /// The log may have released the acknowledged changes, and loading them would report a false truncation.
     #[test]
-    fn who_has_asked_before_it_had_it_is_sent_the_rest() {
+    fn a_stale_request_skips_acknowledged_changes() {
         let mut shipper = shipper(&[("a", 9), ("b", 8)]);
         assert_eq!(shipper.handle(acknowledged(&[("a", 9), ("b", 5)])), None);
-        let ask = |name, up_to| Input::Asked { origin: replica(name), after: 3, up_to };
-        assert_eq!(shipper.handle(ask("a", 9)), None);
-        assert_eq!(shipper.handle(ask("b", 8)), load("b", 5, 8));
+        let request = |name, up_to| Input::Requested { origin: replica(name), after: 3, up_to };
+        assert_eq!(shipper.handle(request("a", 9)), None);
+        assert_eq!(shipper.handle(request("b", 8)), load("b", 5, 8));
     }
 
     #[test]
-    fn what_the_journal_no_longer_holds_is_reported_once() {
+    fn a_truncated_local_stream_is_reported_once() {
         let mut shipper = shipper(&[("a", 9)]);
         assert_eq!(shipper.handle(acknowledged(&[])), load("a", 0, 9));
         let (origin, after) = (replica("a"), 0);
@@ -363,10 +366,10 @@ mod tests {
         assert!(shipper.needs_snapshot());
 
         // For a relayed stream every request gets a report, because other peers may have the changes.
-        let ask = || Input::Asked { origin: replica("b"), after: 3, up_to: 9 };
+        let request = || Input::Requested { origin: replica("b"), after: 3, up_to: 9 };
         shipper.handle(Input::Appended { vector: vector(&[("b", 9)]) });
         for _ in 0..2 {
-            assert_eq!(shipper.handle(ask()), load("b", 3, 9));
+            assert_eq!(shipper.handle(request()), load("b", 3, 9));
             let (origin, after) = (replica("b"), 3);
             let not_held = Some(Output::NotHeld { origin, after });
             assert_eq!(shipper.handle(Input::Released { origin, after }), not_held);
@@ -378,18 +381,18 @@ mod tests {
     }
 
     #[test]
-    fn to_a_newcomer_nothing_is_shipped_before_it_knows_of_its_addition() {
+    fn a_joining_region_gets_no_batches_before_its_addition() {
         let since = Some(Dot::new(replica("b"), 5));
-        let mut shipper = shipper(&[("a", 9), ("b", 8)]).beginning_with(since);
+        let mut shipper = shipper(&[("a", 9), ("b", 8)]).with_peer_added_by(since);
         let origin = replica("a");
         assert_eq!(
             shipper.handle(acknowledged(&[])),
             Some(Output::NeedsSnapshot { origin, after: 0 })
         );
         assert_eq!(shipper.handle(Input::Appended { vector: vector(&[("a", 10)]) }), None);
-        let ask = Input::Asked { origin: replica("b"), after: 0, up_to: 8 };
+        let request = Input::Requested { origin: replica("b"), after: 0, up_to: 8 };
         let not_held = Output::NotHeld { origin: replica("b"), after: 0 };
-        assert_eq!(shipper.handle(ask), Some(not_held));
+        assert_eq!(shipper.handle(request), Some(not_held));
         // The peer adopted a donor's state that had no changes of this region.
         assert_eq!(shipper.handle(acknowledged(&[("b", 5)])), load("a", 0, 10));
         assert!(!shipper.needs_snapshot());

@@ -58,18 +58,18 @@ impl TableDefinition {
     ///
     /// Under `max` and `min` they are kept forever: a deletion starts a generation that ranks all later
     /// writes, including those that arrive in a peer's state.
-    pub fn forgets_removals(&self) -> bool {
-        !self.shape.resolver.ranks()
+    pub fn collects_tombstones(&self) -> bool {
+        !self.shape.resolver.ranks_values()
     }
 
     /// Returns the change that last defined or altered the table.
-    pub fn settled_by(&self) -> Dot {
+    pub fn last_changed_by(&self) -> Dot {
         self.altered.unwrap_or(self.id.0)
     }
 
     /// Returns the table's version, in the same form as an item's.
     pub fn version(&self) -> VersionVector {
-        let Dot { replica, seq } = self.settled_by();
+        let Dot { replica, seq } = self.last_changed_by();
         [(replica, seq)].into_iter().collect()
     }
 }

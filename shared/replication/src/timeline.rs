@@ -18,7 +18,7 @@ const AGE_PER_GAP: u64 = 4;
 
 /// The changes that a region had applied at some time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mark {
+pub struct TimelineMark {
     /// The clocks at that time.
     pub clocks: Clocks,
     /// The changes applied by then.
@@ -29,7 +29,7 @@ pub struct Mark {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Timeline {
     /// Oldest first.
-    marks: Vec<Mark>,
+    marks: Vec<TimelineMark>,
 }
 
 impl Timeline {
@@ -37,12 +37,12 @@ impl Timeline {
     pub const MARKS_MAX: usize = 256;
 
     /// Restores a timeline from stored marks, oldest first.
-    pub fn from_marks(marks: Vec<Mark>) -> Self {
+    pub fn from_marks(marks: Vec<TimelineMark>) -> Self {
         Self { marks }
     }
 
     /// The marks, the oldest first.
-    pub fn marks(&self) -> &[Mark] {
+    pub fn marks(&self) -> &[TimelineMark] {
         &self.marks
     }
 
@@ -52,7 +52,7 @@ impl Timeline {
         if self.marks.last().is_some_and(|last| last.applied == *applied) {
             return false;
         }
-        self.marks.push(Mark { clocks: now.clone(), applied: applied.clone() });
+        self.marks.push(TimelineMark { clocks: now.clone(), applied: applied.clone() });
         let too_old = self.older_than(now, age_ms_max);
         self.marks.drain(..too_old.saturating_sub(1));
         self.thin(now);
@@ -75,7 +75,7 @@ impl Timeline {
     fn ages(&self, now: &Clocks) -> impl Iterator<Item = u64> {
         (0..self.marks.len()).scan(u64::MAX, |least, at| {
             // A mark from other members' time may share too few clocks. It is as old as a later one, at least.
-            let age = self.marks[at..].iter().find_map(|mark| now.passed_since(&mark.clocks));
+            let age = self.marks[at..].iter().find_map(|mark| now.elapsed_since(&mark.clocks));
             *least = age.unwrap_or(0).min(*least);
             Some(*least)
         })
@@ -111,10 +111,10 @@ mod tests {
     }
 
     /// Returns readings for the clocks of `a`, `b` and so on.
-    fn clocks(shown: &[u64]) -> Clocks {
+    fn clocks(readings: &[u64]) -> Clocks {
         let named = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).into_iter();
-        let is_alone = shown.len() == 1;
-        Clocks::new(named.zip(shown.iter().copied()), is_alone)
+        let is_alone = readings.len() == 1;
+        Clocks::new(named.zip(readings.iter().copied()), is_alone)
     }
 
     #[test]
@@ -174,7 +174,7 @@ mod tests {
 
     /// A mark every minute for two months.
     #[test]
-    fn marks_are_few_and_tell_an_age_to_a_third() {
+    fn few_marks_give_ages_within_a_third() {
         let (mut timeline, age_ms_max) = (Timeline::default(), 30 * DAY_MS);
         let step_ms = 60_000;
         let steps = 60 * DAY_MS / step_ms;
@@ -186,9 +186,9 @@ mod tests {
         for age_ms in [10 * step_ms, DAY_MS, 7 * DAY_MS, 30 * DAY_MS] {
             let known = timeline.applied_before(&at(steps), age_ms).unwrap();
             let seq = known.iter().map(|(_, seq)| seq).sum::<u64>();
-            let told_ms = (steps - seq) * step_ms;
-            assert!(told_ms >= age_ms, "never taken for older: {told_ms} {age_ms}");
-            assert!(told_ms <= age_ms + age_ms / 3 + 2 * step_ms, "{told_ms} {age_ms}");
+            let actual_ms = (steps - seq) * step_ms;
+            assert!(actual_ms >= age_ms, "never taken for older: {actual_ms} {age_ms}");
+            assert!(actual_ms <= age_ms + age_ms / 3 + 2 * step_ms, "{actual_ms} {age_ms}");
         }
     }
 }

@@ -7,29 +7,29 @@ mod pair;
 #[path = "conflicts/settled.rs"]
 mod settled;
 
-use tombolo_datatypes::{DataType, ItemLimits, Operation, Verdict};
-use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
+use tombolo_datatypes::{DataType, ItemLimits, Operation, SettleAction};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
-use crate::pair::{add, element, pair, put, remove, settle, told};
+use crate::pair::{add, element, pair, put, remove, settle, summary};
 
 #[test]
 fn a_register_that_lost_is_recorded_restored_and_dismissed() {
     let mut pair = pair(DataType::Register, ResolverKind::LastWriteWins, ItemLimits::default());
     pair.contend(put("1"), put("2"));
-    assert_eq!(pair.told(), [told("", Some("1"), Some("2"))]);
+    assert_eq!(pair.summary(), [summary("", Some("1"), Some("2"))]);
     let record = pair.records().remove(0);
-    pair.at_a(settle(&record, Verdict::Restore));
-    assert_eq!(pair.told(), []);
+    pair.at_a(settle(&record, SettleAction::Restore));
+    assert_eq!(pair.summary(), []);
     pair.contend(put("3"), Operation::Delete);
-    let [(_, lost, kept)] = &*pair.told() else { panic!("one conflict") };
+    let [(_, lost, kept)] = &*pair.summary() else { panic!("one conflict") };
     assert!(lost.is_none() != kept.is_none(), "one is a deletion");
     let record = pair.records().pop().unwrap();
-    pair.at_a(settle(&record, Verdict::Dismiss));
-    assert_eq!(pair.told(), []);
+    pair.at_a(settle(&record, SettleAction::Dismiss));
+    assert_eq!(pair.summary(), []);
 }
 
 #[test]
-fn a_write_on_a_version_replaces_all_that_it_names_and_another_what_is_shown() {
+fn only_a_conditional_write_replaces_losing_writes() {
     let cases = [
         (DataType::Register, ResolverKind::LastWriteWins, put("1"), put("2"), put("3")),
         (DataType::Flag, ResolverKind::EnableWins, put("true"), put("false"), put("true")),
@@ -40,14 +40,14 @@ fn a_write_on_a_version_replaces_all_that_it_names_and_another_what_is_shown() {
         let mut pair = pair(data_type, resolver, ItemLimits::default());
         pair.contend(one, other);
         pair.at_a(then.clone());
-        assert_eq!(pair.told().len(), 1, "{resolver}: what has lost was not shown");
-        pair.at_a_on_it(then);
-        assert_eq!(pair.told(), [], "{resolver}");
+        assert_eq!(pair.summary().len(), 1, "{resolver}: what has lost was not shown");
+        pair.at_a_conditionally(then);
+        assert_eq!(pair.summary(), [], "{resolver}");
     }
 }
 
 #[test]
-fn an_id_is_the_same_for_ever() {
+fn conflict_ids_are_stable() {
     let mut pair = pair(DataType::Register, ResolverKind::LastWriteWins, ItemLimits::default());
     pair.contend(put("1"), put("2"));
     assert_eq!(pair.records()[0].id.to_string(), ID);
@@ -57,41 +57,42 @@ fn an_id_is_the_same_for_ever() {
 const ID: &str = "716d97e91452ffc167a72f7e1bb42cf5";
 
 #[test]
-fn of_a_set_the_losing_side_is_recorded_by_element() {
+fn a_set_records_conflicts_by_element() {
     let mut adding = pair(DataType::Set, ResolverKind::AddWins, ItemLimits::default());
     adding.at_a(add("\"a/b\""));
     adding.contend(add("\"a/b\""), remove("\"a/b\""));
-    assert_eq!(adding.told(), [told("/\"a~1b\"", None, Some("\"a/b\""))]);
+    assert_eq!(adding.summary(), [summary("/\"a~1b\"", None, Some("\"a/b\""))]);
 
     let mut removing = pair(DataType::Set, ResolverKind::RemoveWins, ItemLimits::default());
     removing.at_a(add("1"));
     removing.contend(add("1"), remove("1"));
-    assert_eq!(removing.told(), [told("/1", Some("1"), None)]);
+    assert_eq!(removing.summary(), [summary("/1", Some("1"), None)]);
     let record = removing.records().remove(0);
-    removing.at_a(settle(&record, Verdict::Restore));
-    assert_eq!(removing.told(), []);
+    removing.at_a(settle(&record, SettleAction::Restore));
+    assert_eq!(removing.summary(), []);
     let state = &removing.b.states[&removing.item];
-    let Shown::Value(ShownValue::Set(set), _) = removing.resolver.resolver().shown(state) else {
+    let VisibleItem::Value(VisibleValue::Set(set), _) = removing.resolver.resolver().visible(state)
+    else {
         panic!("the set exists");
     };
     assert_eq!(set.elements().cloned().collect::<Vec<_>>(), [element("1")]);
 }
 
 #[test]
-fn of_a_flag_the_losing_side_is_recorded() {
+fn a_flag_records_the_losing_write() {
     for (resolver, wins) in [(ResolverKind::EnableWins, true), (ResolverKind::DisableWins, false)] {
         let mut pair = pair(DataType::Flag, resolver, ItemLimits::default());
         pair.contend(Operation::Switch(true), Operation::Switch(false));
         let (lost, kept) = ((!wins).to_string(), wins.to_string());
-        assert_eq!(pair.told(), [told("", Some(&lost), Some(&kept))]);
+        assert_eq!(pair.summary(), [summary("", Some(&lost), Some(&kept))]);
         pair.at_a(Operation::Delete);
-        assert_eq!(pair.told(), []);
+        assert_eq!(pair.summary(), []);
         assert_eq!(pair.a.digest().1, 0, "nothing is left of it");
     }
 }
 
 #[test]
-fn what_is_beyond_the_number_is_let_go_by_the_next_writer() {
+fn the_next_write_prunes_excess_conflicts() {
     let limits = ItemLimits { conflicts_max: 2, ..ItemLimits::default() };
     let mut pair = pair(DataType::Register, ResolverKind::LastWriteWins, limits);
     for value in ["1", "2", "3", "4"] {
@@ -100,12 +101,12 @@ fn what_is_beyond_the_number_is_let_go_by_the_next_writer() {
     // The last round adds a conflict that neither writer has seen.
     assert_eq!(pair.records().len(), 3);
     pair.at_a(put("5"));
-    let lost: Vec<_> = pair.told().into_iter().map(|(_, lost, _)| lost.unwrap()).collect();
+    let lost: Vec<_> = pair.summary().into_iter().map(|(_, lost, _)| lost.unwrap()).collect();
     assert_eq!(lost, ["3", "4"]);
 }
 
 #[test]
-fn what_is_too_long_or_too_old_is_let_go_as_well() {
+fn oversized_and_expired_conflicts_are_pruned() {
     let limits = ItemLimits { conflict_bytes_max: 2_000, ..ItemLimits::default() };
     let mut long = pair(DataType::Register, ResolverKind::LastWriteWins, limits);
     let text = format!("\"{}\"", "x".repeat(1_500));
@@ -114,32 +115,33 @@ fn what_is_too_long_or_too_old_is_let_go_as_well() {
         long.contend(put("1"), put(&text));
     }
     long.at_a(put("2"));
-    let bytes: usize = long.told().into_iter().map(|(_, lost, _)| lost.unwrap().len() + 64).sum();
+    let bytes: usize =
+        long.summary().into_iter().map(|(_, lost, _)| lost.unwrap().len() + 64).sum();
     assert!(bytes <= 2_000, "{bytes}");
-    assert!(!long.told().is_empty());
+    assert!(!long.summary().is_empty());
 
     let mut old = pair(DataType::Register, ResolverKind::LastWriteWins, ItemLimits::default());
-    old.a.ages();
+    old.a.expire_conflicts();
     old.contend(put("1"), put("2"));
     old.at_a(put("3"));
-    assert_eq!(old.told().len(), 1);
-    old.a.ages();
+    assert_eq!(old.summary().len(), 1);
+    old.a.expire_conflicts();
     old.at_a(put("4"));
-    assert_eq!(old.told(), []);
+    assert_eq!(old.summary(), []);
 }
 
 /// A stamp from a clock that is a month behind does not make a conflict old.
 #[test]
-fn what_lost_under_a_clock_that_was_behind_is_kept_like_any_other() {
+fn an_old_stamp_does_not_expire_a_conflict() {
     let mut pair = pair(DataType::Register, ResolverKind::LastWriteWins, ItemLimits::default());
     pair.a.now_ms += 40 * 86_400_000;
     pair.contend(put("1"), put("2"));
     pair.at_a(put("3"));
-    assert_eq!(pair.told(), [told("", Some("2"), Some("3"))]);
+    assert_eq!(pair.summary(), [summary("", Some("2"), Some("3"))]);
 }
 
 #[test]
-fn a_digest_covers_what_lives_and_not_what_is_only_remembered() {
+fn a_digest_covers_live_data_but_no_tombstones() {
     let mut pair = pair(DataType::Set, ResolverKind::AddWins, ItemLimits::default());
     pair.at_a(add("1"));
     let before = pair.a.digest();

@@ -5,17 +5,17 @@
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     DataType, Delta, Element, Entry, ItemLimits, ItemState, JsonText, Live, Operation,
-    OperationError, RegisterState, TypeState, Written,
+    OperationError, RegisterState, TypeState, WriteId,
 };
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
-use tombolo_replication::leader::{Applier, Command, Leader, Refusal};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
+use tombolo_replication::leader::{Applier, ItemCommand, Leader, WriteRefusal};
 use tombolo_replication::{
     Catalog, Consistency, ItemKey, Key, Strategy, Streams, TableId, TableName, TableShape,
 };
 use tombolo_resolvers::ResolverKind;
 
-fn replica(life: u64) -> ReplicaId {
-    ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(life))
+fn replica(incarnation: u64) -> ReplicaId {
+    ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(incarnation))
 }
 
 /// Returns the leader of a region's first incarnation, which has applied `others`.
@@ -38,7 +38,7 @@ fn name(nth: usize) -> TableName {
 }
 
 #[test]
-fn one_table_more_than_there_may_be_is_refused_until_one_is_dropped() {
+fn a_table_beyond_the_limit_is_refused_until_one_is_dropped() {
     let mut leader = leader(VersionVector::new());
     let shape = register(ResolverKind::LastWriteWins);
     for nth in 0..Catalog::TABLES_MAX {
@@ -46,7 +46,7 @@ fn one_table_more_than_there_may_be_is_refused_until_one_is_dropped() {
     }
     let one_more = name(Catalog::TABLES_MAX);
     let refused = leader.define(1_000, &one_more, &shape);
-    assert_eq!(refused.unwrap_err(), Refusal::TooManyTables);
+    assert_eq!(refused.unwrap_err(), WriteRefusal::TooManyTables);
     // Repeating an existing definition adds no table.
     assert_eq!(leader.define(1_000, &name(0), &shape).unwrap(), None);
     leader.drop_table(1_000, "t0").unwrap();
@@ -55,26 +55,26 @@ fn one_table_more_than_there_may_be_is_refused_until_one_is_dropped() {
 
 /// A vector that cannot be encoded would stop the process, and again at every restart.
 #[test]
-fn a_region_writes_as_the_last_replica_that_there_may_be_and_not_as_one_more() {
+fn a_replica_beyond_the_limit_cannot_write() {
     let shape = register(ResolverKind::LastWriteWins);
     let others = |count| (0..count).map(|nth| (replica(2 + nth), 1)).collect::<VersionVector>();
     let max = Streams::REPLICAS_MAX as u64;
     assert!(leader(others(max - 1)).define(1_000, &name(0), &shape).unwrap().is_some());
     let mut one_more = leader(others(max));
     let refused = one_more.define(1_000, &name(0), &shape);
-    assert_eq!(refused.unwrap_err(), Refusal::TooManyReplicas);
+    assert_eq!(refused.unwrap_err(), WriteRefusal::TooManyReplicas);
     assert_eq!(*one_more.applied(), others(max));
 }
 
 /// Partitioned regions can accumulate this many siblings between them.
 #[test]
-fn a_write_replaces_as_many_siblings_as_one_may_name_and_not_one_more() {
+fn a_write_replaces_a_bounded_number_of_siblings() {
     let mut leader = leader(VersionVector::new());
     let defined = leader.define(1_000, &name(0), &register(ResolverKind::Siblings));
     let table = TableId(defined.unwrap().unwrap().dot);
     let siblings = |count| {
         let written = (1..=count).map(|seq| {
-            let written = Written { stamp: HybridTimestamp::ZERO, dot: Dot::new(replica(2), seq) };
+            let written = WriteId { stamp: HybridTimestamp::ZERO, dot: Dot::new(replica(2), seq) };
             Entry::new(written, Some(JsonText::from(1)).into())
         });
         let live = Live::from_entries(written.collect());
@@ -83,18 +83,18 @@ fn a_write_replaces_as_many_siblings_as_one_may_name_and_not_one_more() {
     };
     let item = ItemKey { table, key: Key::new("k").unwrap() };
     let mut put = |count| {
-        let command = Command::new(item.clone(), Operation::Put(JsonText::from(2)));
+        let command = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(2)));
         leader.decide(1_000, command, Some(&siblings(count)))
     };
     let max = Delta::REPLACED_MAX;
-    let refused = Refusal::Operation(OperationError::TooManyReplaced { max });
+    let refused = WriteRefusal::Operation(OperationError::TooManyReplaced { max });
     assert_eq!(put(max as u64 + 1).unwrap_err(), refused);
     assert_eq!(put(max as u64).unwrap().change.dot, Dot::new(replica(1), 2));
 }
 
 /// Partitioned regions can grow a set this large. A change that fits in no frame would block its stream.
 #[test]
-fn what_a_named_change_would_remember_of_a_long_set_is_bounded() {
+fn the_recorded_response_for_a_large_set_is_bounded() {
     let mut leader = leader(VersionVector::new());
     let set = TableShape {
         data_type: DataType::Set,
@@ -105,7 +105,7 @@ fn what_a_named_change_would_remember_of_a_long_set_is_bounded() {
     let item = ItemKey { table, key: Key::new("k").unwrap() };
     let elements: Vec<_> = (1_000..2_000).map(|n| n.to_string()).collect();
     let listed = JsonText::parse(format!("[{}]", elements.join(",")).as_bytes()).unwrap();
-    let put = Command::new(item.clone(), Operation::Put(listed));
+    let put = ItemCommand::new(item.clone(), Operation::Put(listed));
     let state = leader.decide(1_000, put, None).unwrap().state;
 
     let bytes_max = 500;
@@ -114,10 +114,11 @@ fn what_a_named_change_would_remember_of_a_long_set_is_bounded() {
     let mut remove = |request| {
         let removed = vec![Element::new(&JsonText::from(1_000)).unwrap()];
         let operation = Operation::Elements { added: Vec::new(), removed };
-        let command = Command { request, ..Command::new(item.clone(), operation) };
+        let command = ItemCommand { request, ..ItemCommand::new(item.clone(), operation) };
         leader.decide(1_000, command, Some(&state)).map(|_| ())
     };
-    let named = NamedRequest { name: RequestName([1; 16]), hash: RequestHash([1; 16]) };
-    assert_eq!(remove(Some(named.into())), Err(OperationError::TooLarge { bytes_max }.into()));
+    let idempotent =
+        IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
+    assert_eq!(remove(Some(idempotent.into())), Err(OperationError::TooLarge { bytes_max }.into()));
     assert_eq!(remove(None), Ok(()));
 }

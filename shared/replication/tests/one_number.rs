@@ -7,15 +7,15 @@
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::{
-    DataType, Delta, DeltaBody, Element, ItemState, JsonText, Presence, RegisterDelta, SetDelta,
-    Touch,
+    DataType, Delta, DeltaBody, Element, ElementDelta, ItemState, JsonText, Presence,
+    RegisterDelta, SetDelta,
 };
 use tombolo_replication::Digester;
-use tombolo_resolvers::{ResolverKind, Shown, ShownValue, Written};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue, WriteId};
 
-fn written(seq: u64) -> Written {
+fn written(seq: u64) -> WriteId {
     let replica = ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(7));
-    Written { stamp: HybridTimestamp::new(1_000 + seq, 0), dot: Dot::new(replica, seq) }
+    WriteId { stamp: HybridTimestamp::new(1_000 + seq, 0), dot: Dot::new(replica, seq) }
 }
 
 /// The item after `deltas`, one change each.
@@ -34,8 +34,8 @@ fn digest(state: &ItemState) -> String {
 }
 
 fn shown(kind: ResolverKind, state: &ItemState) -> String {
-    match kind.resolver().shown(state) {
-        Shown::Value(value @ (ShownValue::Set(_) | ShownValue::Json(_)), _) => {
+    match kind.resolver().visible(state) {
+        VisibleItem::Value(value @ (VisibleValue::Set(_) | VisibleValue::Json(_)), _) => {
             value.to_json().as_str().to_owned()
         }
         other => format!("{other:?}"),
@@ -44,7 +44,7 @@ fn shown(kind: ResolverKind, state: &ItemState) -> String {
 
 #[test]
 fn a_set_that_holds_a_number_twice_shows_it_once_and_is_digested_as_before() {
-    let touch = |presence| Touch { replaced: Vec::new(), presence: Some(presence) };
+    let touch = |presence| ElementDelta { replaced: Vec::new(), presence: Some(presence) };
     let set = |elements: &[(&str, Presence)]| {
         let touched =
             elements.iter().map(|(text, side)| (Element::from_checked(text), touch(*side)));
@@ -63,16 +63,16 @@ fn a_set_that_holds_a_number_twice_shows_it_once_and_is_digested_as_before() {
 }
 
 #[test]
-fn a_largest_number_that_was_written_twice_stands_in_the_same_digits_and_is_digested_as_before() {
+fn equal_numbers_under_max_and_min_keep_their_digits_and_digest() {
     let put = |text: &str| {
         let value = JsonText::parse(text.as_bytes()).unwrap();
         DeltaBody::Register(RegisterDelta(Some(Some(value).into())))
     };
     let (data_type, deltas) = (DataType::Register, vec![put("5.0"), put("5"), put("4")]);
-    for (kind, stands, conflicts) in [(ResolverKind::Max, "5.0", 1), (ResolverKind::Min, "4", 2)] {
+    for (kind, winner, conflicts) in [(ResolverKind::Max, "5.0", 1), (ResolverKind::Min, "4", 2)] {
         let state = state(data_type, kind, deltas.clone());
-        assert_eq!(shown(kind, &state), stands);
-        assert_eq!(kind.resolver().conflicts(&state), conflicts);
+        assert_eq!(shown(kind, &state), winner);
+        assert_eq!(kind.resolver().conflict_count(&state), conflicts);
         assert_eq!(digest(&state), "b57cfd1d9feb399a259fb762f2c863fc");
     }
 }

@@ -8,11 +8,11 @@ use core::cmp::Ordering;
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
-    Basis, Delta, Entry, ItemState, JsonText, Presence, TypeState, Write, Written,
+    Basis, Delta, Entry, ItemState, JsonText, Presence, TypeState, Write, WriteId,
 };
 
-use crate::shown::has_lost;
-use crate::{Lost, Reason, Resolver, Shown, Told, keeping};
+use crate::visible::has_lost;
+use crate::{LossReason, LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
 
 /// The `max` and `min` resolvers.
 #[derive(Clone, Copy, Debug)]
@@ -24,15 +24,15 @@ pub(crate) enum Extreme {
 }
 
 impl Extreme {
-    fn order(self) -> keeping::Order {
+    fn order(self) -> permanent_winner::WriteOrder {
         match self {
             Self::Max => |one, other| order(one, other, JsonText::cmp_value),
             Self::Min => |one, other| order(one, other, |one, other| other.cmp_value(one)),
         }
     }
 
-    fn standing(self, state: &ItemState) -> Option<&Entry<Write>> {
-        keeping::standing(state, self.order())
+    fn winner(self, state: &ItemState) -> Option<&Entry<Write>> {
+        permanent_winner::winner(state, self.order())
     }
 }
 
@@ -52,57 +52,57 @@ fn order(
 }
 
 /// True if both writes are deletions or have equivalent values.
-fn wrote_the_same(one: &Write, other: &Write) -> bool {
+fn are_equivalent(one: &Write, other: &Write) -> bool {
     match (&one.value, &other.value) {
-        (Some(one), Some(other)) => one.means(other),
+        (Some(one), Some(other)) => one.is_equivalent(other),
         (one, other) => one.is_none() && other.is_none(),
     }
 }
 
 impl Resolver for Extreme {
-    fn join(&self, state: &mut ItemState, written: Written, delta: &Delta) -> bool {
-        keeping::join(state, self.order(), written, delta)
+    fn join(&self, state: &mut ItemState, written: WriteId, delta: &Delta) -> bool {
+        permanent_winner::join(state, self.order(), written, delta)
     }
 
     fn join_states(&self, state: &mut ItemState, other: &ItemState) {
-        keeping::join_states(state, self.order(), other);
+        permanent_winner::join_states(state, self.order(), other);
     }
 
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        self.standing(state).map_or(Shown::Nothing, |write| Told::of(write).shown())
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        self.winner(state).map_or(VisibleItem::Absent, |write| WriteView::new(write).visible())
     }
 
     /// Returns the winner and the live writes of the same value.
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        let (TypeState::Register(register), Some(stands)) = (state.value(), self.standing(state))
+        let (TypeState::Register(register), Some(winner)) = (state.value(), self.winner(state))
         else {
             return Vec::new();
         };
-        let mut dots = register.live.dots(|write| wrote_the_same(write, &stands.value));
-        if let Err(at) = dots.binary_search(&stands.dot) {
-            dots.insert(at, stands.dot);
+        let mut dots = register.live.dots(|write| are_equivalent(write, &winner.value));
+        if let Err(at) = dots.binary_search(&winner.dot) {
+            dots.insert(at, winner.dot);
         }
         dots
     }
 
-    fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
-        let (TypeState::Register(register), Some(stands)) = (state.value(), self.standing(state))
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
+        let (TypeState::Register(register), Some(winner)) = (state.value(), self.winner(state))
         else {
             return Vec::new();
         };
         let beyond = match self {
-            Self::Max => Reason::LowerThanStanding,
-            Self::Min => Reason::HigherThanStanding,
+            Self::Max => LossReason::LowerThanWinner,
+            Self::Min => LossReason::HigherThanWinner,
         };
-        let (kept, present) = (Told::of(stands), stands.generation());
-        let differs = |write: &Entry<Write>| !wrote_the_same(&write.value, &stands.value);
+        let (kept, current) = (WriteView::new(winner), winner.generation());
+        let differs = |write: &Entry<Write>| !are_equivalent(&write.value, &winner.value);
         let all = register.live.outcomes();
         let losers = all.filter(|(write, outcome)| has_lost(*outcome, differs(write)));
         losers
             .map(|(write, outcome)| {
-                let is_present = write.generation() == present;
-                let reason = if is_present { beyond } else { Reason::EarlierGeneration };
-                Lost { element: None, lost: Told::of(write), kept, reason, outcome }
+                let is_current = write.generation() == current;
+                let reason = if is_current { beyond } else { LossReason::EarlierGeneration };
+                LostWrite { element: None, lost: WriteView::new(write), kept, reason, outcome }
             })
             .collect()
     }
@@ -110,8 +110,8 @@ impl Resolver for Extreme {
     fn basis(&self, state: &ItemState) -> Basis {
         Basis {
             ctx: self.replaces(state),
-            is_shown: self.shown(state).is_value(),
-            generation: self.standing(state).and_then(Entry::generation),
+            is_visible: self.visible(state).exists(),
+            generation: self.winner(state).and_then(Entry::generation),
             wins: Presence::Added,
             version: None,
         }

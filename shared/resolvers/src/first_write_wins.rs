@@ -7,48 +7,48 @@
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
     Basis, Delta, Entry, ItemLimits, ItemState, Operation, OperationError, TypeState, Write,
-    Written,
+    WriteId,
 };
 
-use crate::{Lost, Resolver, Shown, Told, keeping};
+use crate::{LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
 
 /// The `first_write_wins` resolver.
 #[derive(Debug)]
 pub(crate) struct FirstWriteWins;
 
-const ORDER: keeping::Order = |one, other| {
+const ORDER: permanent_winner::WriteOrder = |one, other| {
     one.stamp.epoch().cmp(&other.stamp.epoch()).then(other.written().cmp(&one.written()))
 };
 
-fn standing(state: &ItemState) -> Option<&Entry<Write>> {
-    keeping::standing(state, ORDER)
+fn winner(state: &ItemState) -> Option<&Entry<Write>> {
+    permanent_winner::winner(state, ORDER)
 }
 
 impl Resolver for FirstWriteWins {
-    fn join(&self, state: &mut ItemState, written: Written, delta: &Delta) -> bool {
-        keeping::join(state, ORDER, written, delta)
+    fn join(&self, state: &mut ItemState, written: WriteId, delta: &Delta) -> bool {
+        permanent_winner::join(state, ORDER, written, delta)
     }
 
     fn join_states(&self, state: &mut ItemState, other: &ItemState) {
-        keeping::join_states(state, ORDER, other);
+        permanent_winner::join_states(state, ORDER, other);
     }
 
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        standing(state).map_or(Shown::Nothing, |write| Told::of(write).shown())
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        winner(state).map_or(VisibleItem::Absent, |write| WriteView::new(write).visible())
     }
 
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        standing(state).map(|write| write.dot).into_iter().collect()
+        winner(state).map(|write| write.dot).into_iter().collect()
     }
 
-    fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
-        let (TypeState::Register(register), Some(first)) = (state.value(), standing(state)) else {
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
+        let (TypeState::Register(register), Some(first)) = (state.value(), winner(state)) else {
             return Vec::new();
         };
-        Lost::beside(first, register)
+        LostWrite::against(first, register)
     }
 
-    fn permit(
+    fn check_operation(
         &self,
         _: &ItemState,
         operation: &Operation,
@@ -57,7 +57,7 @@ impl Resolver for FirstWriteWins {
     ) -> Result<(), OperationError> {
         match operation {
             Operation::Delete => Err(OperationError::Immutable),
-            Operation::Put(_) if basis.is_shown => Err(OperationError::AlreadyWritten),
+            Operation::Put(_) if basis.is_visible => Err(OperationError::AlreadyWritten),
             _ => Ok(()),
         }
     }

@@ -4,8 +4,8 @@
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Entry, FlagState, ItemState, TypeState};
 
-use crate::shown::has_lost;
-use crate::{Lost, Reason, Resolver, Shown, ShownValue, Told};
+use crate::visible::has_lost;
+use crate::{LossReason, LostWrite, Resolver, VisibleItem, VisibleValue, WriteView};
 
 /// A flag resolver, with the value that wins.
 #[derive(Clone, Copy, Debug)]
@@ -13,7 +13,7 @@ pub(crate) struct FlagWins(pub(crate) bool);
 
 impl FlagWins {
     /// Returns the flag and its resolved value.
-    fn of(self, state: &ItemState) -> Option<(&FlagState, bool)> {
+    fn resolve(self, state: &ItemState) -> Option<(&FlagState, bool)> {
         match state.value() {
             TypeState::Flag(flag) => Some((flag, flag.value(self.0)?)),
             _ => None,
@@ -21,36 +21,36 @@ impl FlagWins {
     }
 }
 
-fn told(entry: &Entry<bool>) -> Told<'static> {
-    Told { written: entry.written(), value: Some(ShownValue::Boolean(entry.value)) }
+fn write_view(entry: &Entry<bool>) -> WriteView<'static> {
+    WriteView { written: entry.written(), value: Some(VisibleValue::Boolean(entry.value)) }
 }
 
 impl Resolver for FlagWins {
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        let stands = self.of(state).and_then(|(flag, value)| {
-            flag.live.iter().rfind(|entry| entry.value == value).map(told)
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        let winner = self.resolve(state).and_then(|(flag, value)| {
+            flag.live.iter().rfind(|entry| entry.value == value).map(write_view)
         });
-        stands.map_or(Shown::Nothing, Told::shown)
+        winner.map_or(VisibleItem::Absent, WriteView::visible)
     }
 
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        let dots = self.of(state).map(|(flag, value)| flag.live.dots(|other| *other == value));
+        let dots = self.resolve(state).map(|(flag, value)| flag.live.dots(|other| *other == value));
         dots.unwrap_or_default()
     }
 
-    fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
-        let Some((flag, value)) = self.of(state) else { return Vec::new() };
-        let stands = flag.live.iter().rfind(|entry| entry.value == value).map(told);
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
+        let Some((flag, value)) = self.resolve(state) else { return Vec::new() };
+        let winner = flag.live.iter().rfind(|entry| entry.value == value).map(write_view);
         let all = flag.live.outcomes();
         let losers = all.filter(|(entry, outcome)| has_lost(*outcome, entry.value != value));
         let losers =
-            stands.into_iter().flat_map(|kept| losers.clone().map(move |entry| (kept, entry)));
+            winner.into_iter().flat_map(|kept| losers.clone().map(move |entry| (kept, entry)));
         losers
-            .map(|(kept, (entry, outcome))| Lost {
+            .map(|(kept, (entry, outcome))| LostWrite {
                 element: None,
-                lost: told(entry),
+                lost: write_view(entry),
                 kept,
-                reason: Reason::Concurrent,
+                reason: LossReason::Concurrent,
                 outcome,
             })
             .collect()

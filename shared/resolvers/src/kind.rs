@@ -12,7 +12,7 @@ use crate::flag_wins::FlagWins;
 use crate::last_write_wins::LastWriteWins;
 use crate::merge::Merge;
 use crate::set_wins::SetWins;
-use crate::siblings::Siblings;
+use crate::siblings::KeepSiblings;
 
 /// A resolver, as named in a table's definition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -79,12 +79,12 @@ impl ResolverKind {
     }
 
     /// True if values are ranked, so that a put can lose without any concurrent write.
-    pub fn ranks(self) -> bool {
+    pub fn ranks_values(self) -> bool {
         matches!(self, Self::Max | Self::Min)
     }
 
     /// Returns the resolvers of a data type, default first.
-    pub fn of(data_type: DataType) -> &'static [Self] {
+    pub fn for_type(data_type: DataType) -> &'static [Self] {
         match data_type {
             DataType::Register => {
                 &[Self::LastWriteWins, Self::FirstWriteWins, Self::Siblings, Self::Max, Self::Min]
@@ -100,7 +100,7 @@ impl ResolverKind {
         match self {
             Self::LastWriteWins => &LastWriteWins,
             Self::FirstWriteWins => &FirstWriteWins,
-            Self::Siblings => &Siblings,
+            Self::Siblings => &KeepSiblings,
             Self::Max => &Extreme::Max,
             Self::Min => &Extreme::Min,
             Self::Merge => &Merge,
@@ -134,10 +134,13 @@ mod tests {
     #[test]
     fn every_data_type_has_a_default_and_every_resolver_a_data_type() {
         for data_type in DataType::ALL {
-            assert!(!ResolverKind::of(data_type).is_empty(), "{data_type}");
+            assert!(!ResolverKind::for_type(data_type).is_empty(), "{data_type}");
         }
         for kind in ResolverKind::ALL {
-            assert!(DataType::ALL.iter().any(|t| ResolverKind::of(*t).contains(&kind)), "{kind}");
+            assert!(
+                DataType::ALL.iter().any(|t| ResolverKind::for_type(*t).contains(&kind)),
+                "{kind}"
+            );
             assert_eq!(kind.name().parse(), Ok(kind));
         }
     }

@@ -6,13 +6,13 @@
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Entry, ItemState, TypeState, Write};
 
-use crate::{Lost, Resolver, Shown, Told};
+use crate::{LostWrite, Resolver, VisibleItem, WriteView};
 
 /// The `last_write_wins` resolver.
 #[derive(Debug)]
 pub(crate) struct LastWriteWins;
 
-fn standing(state: &ItemState) -> Option<&Entry<Write>> {
+fn winner(state: &ItemState) -> Option<&Entry<Write>> {
     match state.value() {
         TypeState::Register(register) => register.live.latest(),
         _ => None,
@@ -20,23 +20,23 @@ fn standing(state: &ItemState) -> Option<&Entry<Write>> {
 }
 
 impl Resolver for LastWriteWins {
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        standing(state).map_or(Shown::Nothing, |write| Told::of(write).shown())
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        winner(state).map_or(VisibleItem::Absent, |write| WriteView::new(write).visible())
     }
 
     /// Returns the winner, or all deletions if a deletion wins, since they agree.
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        match (state.value(), standing(state)) {
+        match (state.value(), winner(state)) {
             (TypeState::Register(register), Some(write)) if write.value.value.is_none() => {
                 register.live.dots(|write| write.value.is_none())
             }
-            (_, stands) => stands.map(|write| write.dot).into_iter().collect(),
+            (_, winning) => winning.map(|write| write.dot).into_iter().collect(),
         }
     }
 
-    fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
         let TypeState::Register(register) = state.value() else { return Vec::new() };
         let Some(latest) = register.live.latest() else { return Vec::new() };
-        Lost::beside(latest, register)
+        LostWrite::against(latest, register)
     }
 }

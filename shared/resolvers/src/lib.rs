@@ -6,17 +6,19 @@
 mod extreme;
 mod first_write_wins;
 mod flag_wins;
-mod keeping;
 mod kind;
 mod last_write_wins;
 mod merge;
+mod permanent_winner;
 mod resolver;
 mod set_wins;
 mod settlement;
-mod shown;
 mod siblings;
+mod visible;
 
 pub use kind::{ResolverKind, ResolverKindError};
 pub use resolver::Resolver;
-pub use shown::{Lost, Reason, Shown, ShownSet, ShownValue, Siblings, Told};
-pub use tombolo_datatypes::Written;
+pub use tombolo_datatypes::WriteId;
+pub use visible::{
+    LossReason, LostWrite, Siblings, VisibleItem, VisibleSet, VisibleValue, WriteView,
+};

@@ -3,27 +3,27 @@
 use tombolo_causality::Dot;
 use tombolo_datatypes::{ItemState, TypeState};
 
-use crate::{Lost, Resolver, Shown, ShownValue};
+use crate::{LostWrite, Resolver, VisibleItem, VisibleValue};
 
 /// The `merge` resolver of counters.
 #[derive(Debug)]
 pub(crate) struct Merge;
 
 impl Resolver for Merge {
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        let TypeState::Counter(counter) = state.value() else { return Shown::Nothing };
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        let TypeState::Counter(counter) = state.value() else { return VisibleItem::Absent };
         match counter.live.latest() {
             Some(latest) => {
                 let value = counter.value();
                 let is_clamped = counter.is_clamped();
                 let value = if is_clamped {
-                    ShownValue::Clamped(value)
+                    VisibleValue::Clamped(value)
                 } else {
-                    ShownValue::Integer(value)
+                    VisibleValue::Integer(value)
                 };
-                Shown::Value(value, latest.written())
+                VisibleItem::Value(value, latest.written())
             }
-            None => Shown::Nothing,
+            None => VisibleItem::Absent,
         }
     }
 
@@ -32,7 +32,7 @@ impl Resolver for Merge {
         counter.live.dots(|()| true)
     }
 
-    fn records<'a>(&self, _: &'a ItemState) -> Vec<Lost<'a>> {
+    fn all_conflicts<'a>(&self, _: &'a ItemState) -> Vec<LostWrite<'a>> {
         Vec::new()
     }
 }
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sum_that_merging_has_taken_out_of_its_range_is_marked() {
+    fn a_merged_sum_out_of_range_is_clamped() {
         let mut state = ItemState::new(DataType::Counter);
         for name in ["a", "b"] {
             let replica = ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1));
@@ -54,7 +54,10 @@ mod tests {
             let delta = Delta::new(vec![], DeltaBody::Counter(total));
             state.apply(Dot::new(replica, 1), HybridTimestamp::ZERO, &delta);
         }
-        let shown = Merge.shown(&state);
-        assert!(matches!(shown, Shown::Value(ShownValue::Clamped(CounterState::VALUE_MAX), _)));
+        let visible = Merge.visible(&state);
+        assert!(matches!(
+            visible,
+            VisibleItem::Value(VisibleValue::Clamped(CounterState::VALUE_MAX), _)
+        ));
     }
 }

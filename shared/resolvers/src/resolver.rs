@@ -5,17 +5,17 @@ use core::fmt::Debug;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     Basis, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, Presence, TypeState,
-    Written,
+    WriteId,
 };
 
-use crate::{Lost, Shown, settlement};
+use crate::{LostWrite, VisibleItem, settlement};
 
 /// Picks the winner among concurrent writes from an item's state alone.
 pub trait Resolver: Debug + Sync {
     /// Joins the delta of change `written` into `state`. Returns true if it was new.
     ///
     /// The default is the data type's own join, which keeps every live write.
-    fn join(&self, state: &mut ItemState, written: Written, delta: &Delta) -> bool {
+    fn join(&self, state: &mut ItemState, written: WriteId, delta: &Delta) -> bool {
         state.apply(written.dot, written.stamp, delta)
     }
 
@@ -25,7 +25,7 @@ pub trait Resolver: Debug + Sync {
     }
 
     /// Returns the value that a reader of `state` sees.
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a>;
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a>;
 
     /// Returns the sorted dots that a new write replaces: those behind the visible value.
     ///
@@ -35,25 +35,25 @@ pub trait Resolver: Debug + Sync {
     fn replaces(&self, state: &ItemState) -> Vec<Dot>;
 
     /// Returns all conflicts, open and settled, in (stamp, dot) order within the item or each element.
-    fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>>;
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>>;
 
     /// Returns the open conflicts.
-    fn lost<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
-        let mut records = self.records(state);
-        records.retain(|record| record.outcome == Outcome::Open);
-        records
+    fn open_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
+        let mut all_conflicts = self.all_conflicts(state);
+        all_conflicts.retain(|record| record.outcome == Outcome::Open);
+        all_conflicts
     }
 
     /// Returns the number of open conflicts.
-    fn conflicts(&self, state: &ItemState) -> usize {
-        if state.is_contested() { self.lost(state).len() } else { 0 }
+    fn conflict_count(&self, state: &ItemState) -> usize {
+        if state.is_contested() { self.open_conflicts(state).len() } else { 0 }
     }
 
     /// Returns the basis for an operation on `state`.
     fn basis(&self, state: &ItemState) -> Basis {
         Basis {
             ctx: self.replaces(state),
-            is_shown: self.shown(state).is_value(),
+            is_visible: self.visible(state).exists(),
             generation: None,
             wins: Presence::Added,
             version: None,
@@ -61,7 +61,7 @@ pub trait Resolver: Debug + Sync {
     }
 
     /// Checks that the resolver allows `operation` on `basis`. The default allows everything.
-    fn permit(
+    fn check_operation(
         &self,
         state: &ItemState,
         operation: &Operation,
@@ -91,11 +91,11 @@ impl dyn Resolver + '_ {
             return settlement::settle(self, state, author, &settlement, limits);
         }
         let operation = match state.value() {
-            TypeState::Set(set) => set.in_its_digits(operation),
+            TypeState::Set(set) => set.respell(operation),
             _ => operation,
         };
         let mut delta = self.write(state, author, operation, version, limits)?;
-        settlement::end_what_goes_with(state, &mut delta);
+        settlement::supersede_covered(state, &mut delta);
         Ok(delta)
     }
 
@@ -120,11 +120,12 @@ impl dyn Resolver + '_ {
                 TypeState::Flag(flag) => basis.ctx = flag.live.dots(|_| true),
                 TypeState::Set(_) | TypeState::Counter(_) => {}
             }
-            let goes = |dot: &Dot| version.contains(dot) || deletions.binary_search(dot).is_ok();
-            basis.ctx.retain(goes);
+            let is_replaced =
+                |dot: &Dot| version.contains(dot) || deletions.binary_search(dot).is_ok();
+            basis.ctx.retain(is_replaced);
             basis.version = Some(version.clone());
         }
-        self.permit(state, &operation, &basis, limits)?;
+        self.check_operation(state, &operation, &basis, limits)?;
         state.operate(author, operation, basis, limits)
     }
 }

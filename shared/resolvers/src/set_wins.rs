@@ -5,10 +5,12 @@
 //! live writes are the element's open conflicts.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Basis, Element, ItemState, Live, Presence, SetState, TypeState, standing};
+use tombolo_datatypes::{
+    Basis, Element, ItemState, Live, Presence, SetState, TypeState, winning_presence,
+};
 
-use crate::shown::has_lost;
-use crate::{Lost, Reason, Resolver, Shown, ShownSet, ShownValue, Told};
+use crate::visible::has_lost;
+use crate::{LossReason, LostWrite, Resolver, VisibleItem, VisibleSet, VisibleValue, WriteView};
 
 /// A set resolver, with the side that wins.
 #[derive(Clone, Copy, Debug)]
@@ -22,12 +24,12 @@ fn set(state: &ItemState) -> Option<&SetState> {
 }
 
 impl Resolver for SetWins {
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        let Some(set) = set(state) else { return Shown::Nothing };
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        let Some(set) = set(state) else { return VisibleItem::Absent };
         let latest = set.live.latest();
-        latest.map_or(Shown::Nothing, |latest| {
-            let value = ShownValue::Set(ShownSet { state: set, wins: self.0 });
-            Shown::Value(value, latest.written())
+        latest.map_or(VisibleItem::Absent, |latest| {
+            let value = VisibleValue::Set(VisibleSet { state: set, wins: self.0 });
+            VisibleItem::Value(value, latest.written())
         })
     }
 
@@ -35,15 +37,15 @@ impl Resolver for SetWins {
         set(state).map(|set| set.live.dots(|()| true)).unwrap_or_default()
     }
 
-    fn records<'a>(&self, state: &'a ItemState) -> Vec<Lost<'a>> {
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
         let elements = set(state).into_iter().flat_map(|set| &set.elements);
-        elements.flat_map(|(element, live)| lost_of(element, live, self.0)).collect()
+        elements.flat_map(|(element, live)| element_conflicts(element, live, self.0)).collect()
     }
 
     fn basis(&self, state: &ItemState) -> Basis {
         Basis {
             ctx: self.replaces(state),
-            is_shown: self.shown(state).is_value(),
+            is_visible: self.visible(state).exists(),
             generation: None,
             wins: self.0,
             version: None,
@@ -51,26 +53,26 @@ impl Resolver for SetWins {
     }
 }
 
-fn lost_of<'a>(
+fn element_conflicts<'a>(
     element: &'a Element,
     live: &'a Live<Presence>,
     wins: Presence,
-) -> impl Iterator<Item = Lost<'a>> {
-    let told = |entry: &tombolo_datatypes::Entry<Presence>| Told {
+) -> impl Iterator<Item = LostWrite<'a>> {
+    let write_view = |entry: &tombolo_datatypes::Entry<Presence>| WriteView {
         written: entry.written(),
-        value: (entry.value == Presence::Added).then(|| ShownValue::Json(element.text())),
+        value: (entry.value == Presence::Added).then(|| VisibleValue::Json(element.text())),
     };
-    let stands = standing(live, wins);
-    let kept = live.iter().rfind(|entry| Some(entry.value) == stands).map(told);
+    let winner = winning_presence(live, wins);
+    let kept = live.iter().rfind(|entry| Some(entry.value) == winner).map(write_view);
     kept.into_iter().flat_map(move |kept| {
         let all = live.outcomes();
         let losers =
-            all.filter(move |(entry, outcome)| has_lost(*outcome, Some(entry.value) != stands));
-        losers.map(move |(entry, outcome)| Lost {
+            all.filter(move |(entry, outcome)| has_lost(*outcome, Some(entry.value) != winner));
+        losers.map(move |(entry, outcome)| LostWrite {
             element: Some(element),
-            lost: told(entry),
+            lost: write_view(entry),
             kept,
-            reason: Reason::Concurrent,
+            reason: LossReason::Concurrent,
             outcome,
         })
     })

@@ -8,11 +8,11 @@ use core::cmp::Reverse;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::{
-    Delta, ItemLimits, ItemState, Mark, Operation, OperationError, Outcome, Settlement, Verdict,
-    Written,
+    DecidedWrite, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, SettleAction,
+    Settlement, WriteId,
 };
 
-use crate::{Lost, Resolver, ShownValue};
+use crate::{LostWrite, Resolver, VisibleValue};
 
 /// Computes the delta for `settlement`.
 pub(crate) fn settle(
@@ -22,20 +22,20 @@ pub(crate) fn settle(
     settlement: &Settlement,
     limits: &ItemLimits,
 ) -> Result<Delta, OperationError> {
-    let Settlement { element, dot, verdict } = settlement;
+    let Settlement { element, dot, action } = settlement;
     let element = element.as_ref();
     let found = resolver
-        .records(state)
+        .all_conflicts(state)
         .into_iter()
         .find(|record| record.lost.written.dot == *dot && record.element == element);
     let found = found.ok_or(OperationError::NoSuchConflict)?;
-    let (mut delta, outcome) = match (verdict, found.outcome) {
-        (Verdict::Dismiss, Outcome::Open) => (ending(state)?, Outcome::Dismissed),
-        (Verdict::Restore, Outcome::Open) => {
-            (restored(resolver, state, author, &found, limits)?, Outcome::Restored)
+    let (mut delta, outcome) = match (action, found.outcome) {
+        (SettleAction::Dismiss, Outcome::Open) => (empty_delta(state)?, Outcome::Dismissed),
+        (SettleAction::Restore, Outcome::Open) => {
+            (restore(resolver, state, author, &found, limits)?, Outcome::Restored)
         }
-        (Verdict::Undo, Outcome::Open) => return Err(OperationError::NotSettled),
-        (Verdict::Undo, _) => (taken_back(resolver, state, author, &found)?, Outcome::Open),
+        (SettleAction::Undo, Outcome::Open) => return Err(OperationError::NotSettled),
+        (SettleAction::Undo, _) => (undo(resolver, state, author, &found)?, Outcome::Open),
         (_, outcome) => return Err(OperationError::AlreadySettled { outcome }),
     };
     delta.settle(element, *dot, outcome);
@@ -43,38 +43,38 @@ pub(crate) fn settle(
 }
 
 /// Extends `delta` to replace every write covered by one that it replaces.
-pub(crate) fn end_what_goes_with(state: &ItemState, delta: &mut Delta) {
-    let mut marks = state.marks();
-    marks.retain(|mark| mark.settled.outcome == Outcome::Covered);
+pub(crate) fn supersede_covered(state: &ItemState, delta: &mut Delta) {
+    let mut decisions = state.decisions();
+    decisions.retain(|decision| decision.settled.outcome == Outcome::Covered);
     // A covering write is later than the covered one, so one pass from the latest follows every chain.
-    marks.sort_by_key(|mark| Reverse(mark.settled.by));
-    for Mark { element, written, settled, .. } in marks {
-        if delta.ended(element).binary_search(&settled.by.dot).is_ok() {
-            delta.end(element, written.dot);
+    decisions.sort_by_key(|decision| Reverse(decision.settled.by));
+    for DecidedWrite { element, written, settled, .. } in decisions {
+        if delta.superseded(element).binary_search(&settled.by.dot).is_ok() {
+            delta.supersede(element, written.dot);
         }
     }
 }
 
 /// Writes `lost` again and marks the previous winners as covered.
-fn restored(
+fn restore(
     resolver: &dyn Resolver,
     state: &ItemState,
     author: ReplicaId,
-    lost: &Lost<'_>,
+    lost: &LostWrite<'_>,
     limits: &ItemLimits,
 ) -> Result<Delta, OperationError> {
-    let mut delta = match resolver.write(state, author, again(lost), None, limits) {
+    let mut delta = match resolver.write(state, author, restoring_operation(lost), None, limits) {
         // The lost write was a deletion, and the item is already gone.
-        Err(OperationError::NoSuchItem) => return ending(state),
+        Err(OperationError::NoSuchItem) => return empty_delta(state),
         delta => delta?,
     };
-    for dot in delta.ended(lost.element).to_vec() {
+    for dot in delta.superseded(lost.element).to_vec() {
         if state.outcome(lost.element, &dot) == Some(Outcome::Open) {
             delta.settle(lost.element, dot, Outcome::Covered);
         }
     }
-    let (after, written) = tried(resolver, state, author, &delta);
-    match resolver.lost(&after).into_iter().find(|lost| lost.lost.written == written) {
+    let (after, written) = dry_run(resolver, state, author, &delta);
+    match resolver.open_conflicts(&after).into_iter().find(|lost| lost.lost.written == written) {
         Some(lost) => Err(OperationError::WouldLoseAgain { reason: lost.reason.name() }),
         None => Ok(delta),
     }
@@ -82,49 +82,49 @@ fn restored(
 
 /// Undoes the settlement of `record`: removes any restoring writes still in effect, and reinstates the writes
 /// that they cover.
-fn taken_back(
+fn undo(
     resolver: &dyn Resolver,
     state: &ItemState,
     author: ReplicaId,
-    record: &Lost<'_>,
+    record: &LostWrite<'_>,
 ) -> Result<Delta, OperationError> {
-    let mut delta = ending(state)?;
+    let mut delta = empty_delta(state)?;
     let element = record.element;
     let mut restoring = state.restorations();
     restoring.retain(|restoration| {
-        let is_of_it = restoration.element == element && restoration.lost == record.lost.written;
-        is_of_it && state.outcome(element, &restoration.by.dot) == Some(Outcome::Open)
+        let is_match = restoration.element == element && restoration.lost == record.lost.written;
+        is_match && state.outcome(element, &restoration.by.dot) == Some(Outcome::Open)
     });
     let restoring: Vec<_> = restoring.into_iter().map(|restoration| restoration.by).collect();
     if restoring.is_empty() {
         return Ok(delta);
     }
     for by in &restoring {
-        delta.end(element, by.dot);
+        delta.supersede(element, by.dot);
     }
-    for mark in state.marks() {
-        let is_covered = mark.settled.outcome == Outcome::Covered;
-        if is_covered && mark.element == element && restoring.contains(&mark.settled.by) {
-            delta.settle(element, mark.written.dot, Outcome::Open);
+    for decision in state.decisions() {
+        let is_covered = decision.settled.outcome == Outcome::Covered;
+        if is_covered && decision.element == element && restoring.contains(&decision.settled.by) {
+            delta.settle(element, decision.written.dot, Outcome::Open);
         }
     }
-    let (after, _) = tried(resolver, state, author, &delta);
+    let (after, _) = dry_run(resolver, state, author, &delta);
     // A permanent winner survives being replaced. Set elements are exempt from this check, because their dot
     // also keeps the set alive.
-    let stands = resolver.replaces(&after);
-    if element.is_none() && restoring.iter().any(|by| stands.contains(&by.dot)) {
+    let winners = resolver.replaces(&after);
+    if element.is_none() && restoring.iter().any(|by| winners.contains(&by.dot)) {
         return Err(OperationError::NotUndoable);
     }
     Ok(delta)
 }
 
 /// Returns a delta that writes nothing.
-fn ending(state: &ItemState) -> Result<Delta, OperationError> {
-    Delta::ending(state.data_type()).ok_or(OperationError::NoSuchConflict)
+fn empty_delta(state: &ItemState) -> Result<Delta, OperationError> {
+    Delta::empty(state.data_type()).ok_or(OperationError::NoSuchConflict)
 }
 
 /// Returns the operation that repeats a lost write.
-fn again(lost: &Lost<'_>) -> Operation {
+fn restoring_operation(lost: &LostWrite<'_>) -> Operation {
     match (lost.element, lost.lost.value) {
         (Some(element), Some(_)) => {
             Operation::Elements { added: vec![element.clone()], removed: Vec::new() }
@@ -132,22 +132,22 @@ fn again(lost: &Lost<'_>) -> Operation {
         (Some(element), None) => {
             Operation::Elements { added: Vec::new(), removed: vec![element.clone()] }
         }
-        (None, Some(ShownValue::Json(value))) => Operation::Put(value.clone()),
-        (None, Some(ShownValue::Boolean(to))) => Operation::Switch(to),
+        (None, Some(VisibleValue::Json(value))) => Operation::Put(value.clone()),
+        (None, Some(VisibleValue::Boolean(to))) => Operation::Switch(to),
         // Counters and sets as a whole never lose.
         (None, _) => Operation::Delete,
     }
 }
 
 /// Applies `delta` to a copy of `state` as the latest possible change. Returns the copy and that change.
-fn tried(
+fn dry_run(
     resolver: &dyn Resolver,
     state: &ItemState,
     author: ReplicaId,
     delta: &Delta,
-) -> (ItemState, Written) {
+) -> (ItemState, WriteId) {
     let latest = HybridTimestamp::MAX;
-    let written = Written { stamp: latest, dot: Dot::new(author, u64::MAX) };
+    let written = WriteId { stamp: latest, dot: Dot::new(author, u64::MAX) };
     let mut after = state.clone();
     resolver.join(&mut after, written, delta);
     (after, written)

@@ -7,11 +7,11 @@ use tombolo_datatypes::{
     Basis, ItemLimits, ItemState, JsonText, Operation, OperationError, RegisterState, TypeState,
 };
 
-use crate::{Lost, Resolver, Shown, ShownValue, Siblings as SideBySide};
+use crate::{LostWrite, Resolver, Siblings as SideBySide, VisibleItem, VisibleValue};
 
 /// The `siblings` resolver.
 #[derive(Debug)]
-pub(crate) struct Siblings;
+pub(crate) struct KeepSiblings;
 
 fn register(state: &ItemState) -> Option<&RegisterState> {
     match state.value() {
@@ -24,15 +24,17 @@ fn bytes(value: &JsonText) -> usize {
     value.as_str().len()
 }
 
-impl Resolver for Siblings {
-    fn shown<'a>(&self, state: &'a ItemState) -> Shown<'a> {
-        let Some(register) = register(state) else { return Shown::Nothing };
+impl Resolver for KeepSiblings {
+    fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
+        let Some(register) = register(state) else { return VisibleItem::Absent };
         let siblings = SideBySide(register);
         let mut values = siblings.values();
         match (values.next(), values.next()) {
-            (None, _) => Shown::Nothing,
-            (Some((value, written)), None) => Shown::Value(ShownValue::Json(value), written),
-            (Some(_), Some(_)) => Shown::Siblings(siblings),
+            (None, _) => VisibleItem::Absent,
+            (Some((value, written)), None) => {
+                VisibleItem::Value(VisibleValue::Json(value), written)
+            }
+            (Some(_), Some(_)) => VisibleItem::Siblings(siblings),
         }
     }
 
@@ -40,11 +42,11 @@ impl Resolver for Siblings {
         register(state).map(|register| register.live.dots(|_| true)).unwrap_or_default()
     }
 
-    fn records<'a>(&self, _: &'a ItemState) -> Vec<Lost<'a>> {
+    fn all_conflicts<'a>(&self, _: &'a ItemState) -> Vec<LostWrite<'a>> {
         Vec::new()
     }
 
-    fn permit(
+    fn check_operation(
         &self,
         state: &ItemState,
         operation: &Operation,
@@ -57,14 +59,15 @@ impl Resolver for Siblings {
         };
         // Deletions count too: one that replaces nothing stays beside the values that it meant to delete.
         let live = register.live.iter();
-        let left = live.filter(|write| basis.ctx.binary_search(&write.dot).is_err());
+        let remaining = live.filter(|write| basis.ctx.binary_search(&write.dot).is_err());
         let (max, bytes_max) = (limits.siblings_max, limits.conflict_bytes_max);
-        if left.clone().count() >= max {
+        if remaining.clone().count() >= max {
             return Err(OperationError::TooManySiblings { max });
         }
         let Operation::Put(value) = operation else { return Ok(()) };
-        let beside: usize = left.filter_map(|write| write.value.value.as_ref()).map(bytes).sum();
-        if beside == 0 || beside + bytes(value) <= bytes_max {
+        let sibling_bytes: usize =
+            remaining.filter_map(|write| write.value.value.as_ref()).map(bytes).sum();
+        if sibling_bytes == 0 || sibling_bytes + bytes(value) <= bytes_max {
             Ok(())
         } else {
             Err(OperationError::SiblingsTooLong { bytes_max })

@@ -27,7 +27,7 @@ use self::history::{Change, all_changes, run, steps};
 /// Joins each change twice, in a causal order that `picks` chooses.
 fn deliver(kind: ResolverKind, start: &ItemState, changes: &[Change], picks: &[u16]) -> ItemState {
     let (mut state, mut applied) = (start.clone(), VersionVector::new());
-    let mut cut = VersionVector::new();
+    let mut horizon = VersionVector::new();
     let mut waiting = changes.to_vec();
     let mut picks = picks.iter().cycle();
     while !waiting.is_empty() {
@@ -35,8 +35,8 @@ fn deliver(kind: ResolverKind, start: &ItemState, changes: &[Change], picks: &[u
             (0..waiting.len()).filter(|at| applied.descends(&waiting[*at].deps)).collect();
         let pick = ready[usize::from(*picks.next().unwrap()) % ready.len()];
         let change = waiting.swap_remove(pick);
-        cut.join(&change.cut);
-        history::join(kind, &mut state, &change, &cut);
+        horizon.join(&change.horizon);
+        history::join(kind, &mut state, &change, &horizon);
         assert!(!kind.resolver().join(&mut state, change.written, &change.delta), "idempotent");
         applied.learn(change.written.dot);
     }
@@ -44,7 +44,9 @@ fn deliver(kind: ResolverKind, start: &ItemState, changes: &[Change], picks: &[u
 }
 
 fn every_pair() -> impl Iterator<Item = (DataType, ResolverKind)> {
-    DataType::ALL.into_iter().flat_map(|t| ResolverKind::of(t).iter().map(move |kind| (t, *kind)))
+    DataType::ALL
+        .into_iter()
+        .flat_map(|t| ResolverKind::for_type(t).iter().map(move |kind| (t, *kind)))
 }
 
 fn joined(kind: ResolverKind, a: &ItemState, b: &ItemState) -> ItemState {
@@ -68,7 +70,7 @@ proptest! {
             let state = deliver(kind, &start, &changes, &one);
             let again = deliver(kind, &start, &changes, &other);
             prop_assert_eq!(&state, &again, "{}", kind);
-            prop_assert_eq!(kind.resolver().records(&state), kind.resolver().records(&again));
+            prop_assert_eq!(kind.resolver().all_conflicts(&state), kind.resolver().all_conflicts(&again));
         }
     }
 

@@ -53,12 +53,13 @@ fn a_stall_is_seen_by_all_writes_that_were_due_and_not_only_by_those_under_way()
         let latency_ns = Rc::new(RefCell::new(histogram().unwrap()));
         let record = {
             let latency_ns = Rc::clone(&latency_ns);
-            move |written: Written| {
+            move |written: TimedWrite| {
                 let time = written.at - written.intended;
                 latency_ns.borrow_mut().record(time.as_nanos().try_into().unwrap()).unwrap();
             }
         };
-        let pace = Pace { per_second: 1_000, time: 3 * STALL, after: 0, regions_min: own_region };
+        let pace =
+            WriteSchedule { per_second: 1_000, time: 3 * STALL, after: 0, regions_min: own_region };
         write(&[site], pace, Rc::new(record)).await.unwrap();
 
         let latency_ns = latency_ns.borrow();

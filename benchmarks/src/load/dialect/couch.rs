@@ -9,9 +9,9 @@ use anyhow::{Context as _, bail};
 use serde_json::Value;
 
 use super::tombolo::{http_answer, http_json};
-use super::{Answer, Dialect};
+use super::{Dialect, StoreReply};
 use crate::http;
-use crate::load::{Key, Stamp, value};
+use crate::load::{KeyNumber, WriteNumber, value};
 
 /// The database of the benchmarks.
 pub(crate) const DATABASE_PATH: &str = "/bench";
@@ -33,7 +33,7 @@ pub(super) struct Couch {
     server: SocketAddr,
     revisions: Revisions,
     /// The document being written, or `None` during a read.
-    written: Option<Key>,
+    written: Option<KeyNumber>,
     sent: String,
 }
 
@@ -44,7 +44,7 @@ impl Couch {
 }
 
 impl Dialect for Couch {
-    fn put(&mut self, key: Key, stamp: Stamp) -> &[u8] {
+    fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         let revisions = self.revisions.0.borrow();
         let revision = revisions.get(key.0 as usize).map_or("", String::as_str);
         let path = format!("{DATABASE_PATH}/{key}?rev={revision}");
@@ -53,13 +53,13 @@ impl Dialect for Couch {
         self.sent.as_bytes()
     }
 
-    fn get(&mut self, key: Key) -> &[u8] {
+    fn get(&mut self, key: KeyNumber) -> &[u8] {
         self.sent = http::request(self.server, "GET", &format!("{DATABASE_PATH}/{key}"), None);
         self.written = None;
         self.sent.as_bytes()
     }
 
-    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>> {
+    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
         let Some(answer) = http_answer(received)? else { return Ok(None) };
         if let Some(key) = self.written {
             let written = http_json(received)?;
@@ -85,22 +85,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_names_the_revision_of_the_last_one_whoever_made_it() {
+    fn connections_share_revisions() {
         let server = "127.0.0.1:5984".parse().unwrap();
         let revisions = Revisions::new(vec!["1-a".to_owned(), "1-b".to_owned()]);
         let mut one = Couch::new(server, revisions.clone());
         let mut other = Couch::new(server, revisions);
-        assert!(one.put(Key(1), Stamp(1)).starts_with(b"PUT /bench/k0000001?rev=1-b HTTP"));
+        assert!(
+            one.put(KeyNumber(1), WriteNumber(1)).starts_with(b"PUT /bench/k0000001?rev=1-b HTTP")
+        );
         let body = r#"{"ok":true,"id":"k0000001","rev":"2-c"}"#;
         let answer =
             format!("HTTP/1.1 201 Created\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         assert!(one.answer(answer.as_bytes()).unwrap().unwrap().is_done);
-        assert!(other.put(Key(1), Stamp(2)).starts_with(b"PUT /bench/k0000001?rev=2-c HTTP"));
-        assert!(other.put(Key(0), Stamp(3)).starts_with(b"PUT /bench/k0000000?rev=1-a HTTP"));
+        assert!(
+            other
+                .put(KeyNumber(1), WriteNumber(2))
+                .starts_with(b"PUT /bench/k0000001?rev=2-c HTTP")
+        );
+        assert!(
+            other
+                .put(KeyNumber(0), WriteNumber(3))
+                .starts_with(b"PUT /bench/k0000000?rev=1-a HTTP")
+        );
     }
 
     #[test]
-    fn a_value_is_the_document_without_what_the_server_adds() {
+    fn a_value_omits_server_fields() {
         let revisions = Revisions::new(Vec::new());
         let couch = Couch::new("127.0.0.1:5984".parse().unwrap(), revisions);
         let body = r#"{"_id":"k0000001","_rev":"1-a","n":1}"#;

@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 
-use super::http2::{self, ACK_OR_END, Frames, Kind};
-use super::{Answer, Dialect};
+use super::http2::{self, ACK_OR_END, Http2FrameKind, Http2Frames};
+use super::{Dialect, StoreReply};
 use crate::load::request::Template;
-use crate::load::{Key, Stamp, value};
+use crate::load::{KeyNumber, WriteNumber, value};
 
 /// The gRPC message prefix: a compression flag and a four-byte length.
 const PREFIX_BYTES: usize = 5;
@@ -40,7 +40,7 @@ impl Etcd {
     pub(super) fn new(server: SocketAddr) -> Self {
         /// Field 7, `serializable`, is true.
         const SERIALIZABLE: [u8; 2] = [7 << 3, 1];
-        let (key, value) = (Key(0).to_string(), value(Stamp(0)));
+        let (key, value) = (KeyNumber(0).to_string(), value(WriteNumber(0)));
         let put = [text_field(1, &key), text_field(2, &value)].concat();
         let range = [&text_field(1, &key)[..], &SERIALIZABLE].concat();
         let call = |method: &str, message: &[u8]| Call {
@@ -64,53 +64,61 @@ impl Etcd {
 /// Encodes a complete request into `sent`.
 fn request<'a>(
     call: &mut Call,
-    (key, stamp): (Key, Stamp),
+    (key, stamp): (KeyNumber, WriteNumber),
     stream: u32,
     confirmations: &mut Vec<u8>,
     sent: &'a mut Vec<u8>,
 ) -> &'a [u8] {
     sent.clear();
     sent.append(confirmations);
-    http2::push_request(sent, stream, &call.headers, call.message.aimed(key, stamp));
+    http2::push_request(sent, stream, &call.headers, call.message.patch(key, stamp));
     sent
 }
 
 impl Dialect for Etcd {
-    fn greetings(&mut self) -> Vec<Vec<u8>> {
+    fn handshake(&mut self) -> Vec<Vec<u8>> {
         vec![http2::opening()]
     }
 
-    fn put(&mut self, key: Key, stamp: Stamp) -> &[u8] {
+    fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         (self.stream, self.is_reading) = (next(self.stream), false);
         let Self { put, stream, confirmations, sent, .. } = self;
         request(put, (key, stamp), *stream, confirmations, sent)
     }
 
-    fn get(&mut self, key: Key) -> &[u8] {
+    fn get(&mut self, key: KeyNumber) -> &[u8] {
         (self.stream, self.is_reading) = (next(self.stream), true);
         let Self { range, stream, confirmations, sent, .. } = self;
-        request(range, (key, Stamp(0)), *stream, confirmations, sent)
+        request(range, (key, WriteNumber(0)), *stream, confirmations, sent)
     }
 
-    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>> {
-        let mut frames = Frames(received);
+    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
+        let mut frames = Http2Frames(received);
         let (mut confirmations, mut message, mut is_done) = (Vec::new(), None, true);
         while let Some(frame) = frames.next() {
             let is_end = match frame.kind {
-                Kind::Settings if !frame.is_ack_or_end() => {
-                    http2::push(&mut confirmations, Kind::Settings, ACK_OR_END, 0, &[]);
+                Http2FrameKind::Settings if !frame.is_ack_or_end() => {
+                    http2::push(&mut confirmations, Http2FrameKind::Settings, ACK_OR_END, 0, &[]);
                     self.stream == 0
                 }
-                Kind::Ping if !frame.is_ack_or_end() => {
-                    http2::push(&mut confirmations, Kind::Ping, ACK_OR_END, 0, frame.content);
+                Http2FrameKind::Ping if !frame.is_ack_or_end() => {
+                    http2::push(
+                        &mut confirmations,
+                        Http2FrameKind::Ping,
+                        ACK_OR_END,
+                        0,
+                        frame.content,
+                    );
                     false
                 }
-                Kind::Reset | Kind::GoAway => bail!("a request was refused: {frame:?}"),
-                Kind::Data => {
+                Http2FrameKind::Reset | Http2FrameKind::GoAway => {
+                    bail!("a request was refused: {frame:?}")
+                }
+                Http2FrameKind::Data => {
                     message = frame.content.get(PREFIX_BYTES..);
                     false
                 }
-                Kind::Headers if frame.is_ack_or_end() => {
+                Http2FrameKind::Headers if frame.is_ack_or_end() => {
                     // A call that fails is answered without a message.
                     let status = String::from_utf8_lossy(frame.content);
                     let message: &[u8] =
@@ -123,14 +131,14 @@ impl Dialect for Etcd {
             if is_end {
                 self.confirmations.append(&mut confirmations);
                 let bytes = received.len() - frames.0.len();
-                return Ok(Some(Answer { bytes, is_done }));
+                return Ok(Some(StoreReply { bytes, is_done }));
             }
         }
         Ok(None)
     }
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
-        let data = Frames(answer).find(|frame| frame.kind == Kind::Data);
+        let data = Http2Frames(answer).find(|frame| frame.kind == Http2FrameKind::Data);
         let message = data.and_then(|data| data.content.get(PREFIX_BYTES..));
         let item = message.and_then(|message| field(message, ITEM)).context("no such item")?;
         let value = field(item, 5).context("an item without a value")?;
@@ -186,7 +194,7 @@ mod tests {
         Etcd::new("127.0.0.1:2379".parse().unwrap())
     }
 
-    fn answered(frames: &[(Kind, u8, u32, &[u8])]) -> Vec<u8> {
+    fn answered(frames: &[(Http2FrameKind, u8, u32, &[u8])]) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (kind, flags, stream, content) in frames {
             http2::push(&mut bytes, *kind, *flags, *stream, content);
@@ -197,9 +205,9 @@ mod tests {
     #[test]
     fn each_request_has_a_stream_of_its_own_with_headers_and_a_message() {
         let mut etcd = etcd();
-        etcd.get(Key(1));
-        let sent = etcd.get(Key(42)).to_vec();
-        let frames: Vec<_> = Frames(&sent).collect();
+        etcd.get(KeyNumber(1));
+        let sent = etcd.get(KeyNumber(42)).to_vec();
+        let frames: Vec<_> = Http2Frames(&sent).collect();
         assert_eq!(frames.iter().map(|frame| frame.stream).collect::<Vec<_>>(), [3, 3]);
         assert_eq!(frames[1].content, b"\0\0\0\0\x0c\x0a\x08k0000042\x38\x01");
     }
@@ -207,28 +215,34 @@ mod tests {
     #[test]
     fn a_ping_is_answered_before_the_next_request() {
         let mut etcd = etcd();
-        etcd.put(Key(1), Stamp(1));
+        etcd.put(KeyNumber(1), WriteNumber(1));
         let received = answered(&[
-            (Kind::Ping, 0, 0, b"12345678"),
-            (Kind::Headers, 4, 1, b"head"),
-            (Kind::Data, 0, 1, b"\0\0\0\0\0"),
-            (Kind::Headers, 5, 1, b"end"),
+            (Http2FrameKind::Ping, 0, 0, b"12345678"),
+            (Http2FrameKind::Headers, 4, 1, b"head"),
+            (Http2FrameKind::Data, 0, 1, b"\0\0\0\0\0"),
+            (Http2FrameKind::Headers, 5, 1, b"end"),
         ]);
         assert_eq!(etcd.answer(&received[..received.len() - 1]).unwrap(), None);
-        let whole = Answer { bytes: received.len(), is_done: true };
+        let whole = StoreReply { bytes: received.len(), is_done: true };
         assert_eq!(etcd.answer(&received).unwrap(), Some(whole));
-        let sent = etcd.put(Key(1), Stamp(2));
-        let first = Frames(sent).next().unwrap();
-        assert_eq!((first.kind, first.flags, first.content), (Kind::Ping, 1, &b"12345678"[..]));
+        let sent = etcd.put(KeyNumber(1), WriteNumber(2));
+        let first = Http2Frames(sent).next().unwrap();
+        assert_eq!(
+            (first.kind, first.flags, first.content),
+            (Http2FrameKind::Ping, 1, &b"12345678"[..])
+        );
     }
 
     #[test]
     fn the_value_is_found_in_its_item_and_none_where_there_is_no_item() {
         let mut etcd = etcd();
-        etcd.get(Key(1));
+        etcd.get(KeyNumber(1));
         let answer = |message: &[u8]| {
             let message = prefixed(message);
-            answered(&[(Kind::Data, 0, 1, &message), (Kind::Headers, 5, 1, b"end")])
+            answered(&[
+                (Http2FrameKind::Data, 0, 1, &message),
+                (Http2FrameKind::Headers, 5, 1, b"end"),
+            ])
         };
         // A header of one field, then the item with its key, two numbers and its value.
         let there = answer(b"\x0a\x02\x08\x07\x12\x0b\x0a\x01k\x10\x96\x01\x18\x02\x2a\x01\x37");
@@ -241,8 +255,9 @@ mod tests {
     #[test]
     fn an_answer_without_a_message_is_a_refusal() {
         let mut etcd = etcd();
-        etcd.put(Key(1), Stamp(1));
-        let refusal = etcd.answer(&answered(&[(Kind::Headers, 5, 1, b"why")])).unwrap_err();
+        etcd.put(KeyNumber(1), WriteNumber(1));
+        let refusal =
+            etcd.answer(&answered(&[(Http2FrameKind::Headers, 5, 1, b"why")])).unwrap_err();
         assert_eq!(refusal.to_string(), "a request was refused: why");
     }
 }

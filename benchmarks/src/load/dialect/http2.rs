@@ -11,14 +11,14 @@ pub(super) fn opening() -> Vec<u8> {
     const MORE_WINDOW: [u8; 4] = [0x7f, 0, 0, 0];
     let settings = [HEADER_TABLE_SIZE, ENABLE_PUSH].concat();
     let mut opening = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
-    push(&mut opening, Kind::Settings, 0, 0, &settings);
-    push(&mut opening, Kind::WindowUpdate, 0, 0, &MORE_WINDOW);
+    push(&mut opening, Http2FrameKind::Settings, 0, 0, &settings);
+    push(&mut opening, Http2FrameKind::WindowUpdate, 0, 0, &MORE_WINDOW);
     opening
 }
 
 /// The kinds of frames that matter here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum Http2FrameKind {
     Data = 0,
     Headers = 1,
     Reset = 3,
@@ -35,14 +35,14 @@ const END_HEADERS: u8 = 4;
 
 /// A whole frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Frame<'a> {
-    pub(super) kind: Kind,
+pub(super) struct Http2Frame<'a> {
+    pub(super) kind: Http2FrameKind,
     pub(super) flags: u8,
     pub(super) stream: u32,
     pub(super) content: &'a [u8],
 }
 
-impl Frame<'_> {
+impl Http2Frame<'_> {
     pub(super) fn is_ack_or_end(&self) -> bool {
         self.flags & ACK_OR_END != 0
     }
@@ -50,33 +50,40 @@ impl Frame<'_> {
 
 /// Iterates over the complete frames of a buffer, leaving the remainder.
 #[derive(Debug)]
-pub(super) struct Frames<'a>(pub(super) &'a [u8]);
+pub(super) struct Http2Frames<'a>(pub(super) &'a [u8]);
 
-impl<'a> Iterator for Frames<'a> {
-    type Item = Frame<'a>;
+impl<'a> Iterator for Http2Frames<'a> {
+    type Item = Http2Frame<'a>;
 
-    fn next(&mut self) -> Option<Frame<'a>> {
+    fn next(&mut self) -> Option<Http2Frame<'a>> {
         let ([high, middle, low, kind, flags, stream @ ..], rest) =
             self.0.split_first_chunk::<9>()?;
         let content_bytes = u32::from_be_bytes([0, *high, *middle, *low]);
         let (content, rest) = rest.split_at_checked(usize::try_from(content_bytes).ok()?)?;
         self.0 = rest;
         let kinds = [
-            Kind::Data,
-            Kind::Headers,
-            Kind::Reset,
-            Kind::Settings,
-            Kind::Ping,
-            Kind::GoAway,
-            Kind::WindowUpdate,
+            Http2FrameKind::Data,
+            Http2FrameKind::Headers,
+            Http2FrameKind::Reset,
+            Http2FrameKind::Settings,
+            Http2FrameKind::Ping,
+            Http2FrameKind::GoAway,
+            Http2FrameKind::WindowUpdate,
         ];
-        let kind = kinds.into_iter().find(|known| *known as u8 == *kind).unwrap_or(Kind::Other);
-        Some(Frame { kind, flags: *flags, stream: u32::from_be_bytes(*stream), content })
+        let kind =
+            kinds.into_iter().find(|known| *known as u8 == *kind).unwrap_or(Http2FrameKind::Other);
+        Some(Http2Frame { kind, flags: *flags, stream: u32::from_be_bytes(*stream), content })
     }
 }
 
 /// Adds a frame to `out`.
-pub(super) fn push(out: &mut Vec<u8>, kind: Kind, flags: u8, stream: u32, content: &[u8]) {
+pub(super) fn push(
+    out: &mut Vec<u8>,
+    kind: Http2FrameKind,
+    flags: u8,
+    stream: u32,
+    content: &[u8],
+) {
     let [_, length @ ..] = u32::try_from(content.len()).unwrap_or(u32::MAX).to_be_bytes();
     out.extend(length);
     out.extend([kind as u8, flags]);
@@ -86,8 +93,8 @@ pub(super) fn push(out: &mut Vec<u8>, kind: Kind, flags: u8, stream: u32, conten
 
 /// Appends a request's headers and body to `out`, ending the stream.
 pub(super) fn push_request(out: &mut Vec<u8>, stream: u32, headers: &[u8], body: &[u8]) {
-    push(out, Kind::Headers, END_HEADERS, stream, headers);
-    push(out, Kind::Data, ACK_OR_END, stream, body);
+    push(out, Http2FrameKind::Headers, END_HEADERS, stream, headers);
+    push(out, Http2FrameKind::Data, ACK_OR_END, stream, body);
 }
 
 /// Encodes the headers of a gRPC call (RFC 7541), without a dynamic table or Huffman coding.
@@ -119,24 +126,24 @@ mod tests {
     fn frames_are_read_as_they_are_written_and_half_a_frame_is_left() {
         let mut bytes = Vec::new();
         push_request(&mut bytes, 5, b"head", b"body");
-        push(&mut bytes, Kind::Ping, 0, 0, b"12345678");
+        push(&mut bytes, Http2FrameKind::Ping, 0, 0, b"12345678");
         let whole = bytes.len();
         bytes.extend([0, 0, 9, 0]);
-        let mut frames = Frames(&bytes);
+        let mut frames = Http2Frames(&bytes);
         let expected = [
-            (Kind::Headers, END_HEADERS, 5, &b"head"[..]),
-            (Kind::Data, ACK_OR_END, 5, b"body"),
-            (Kind::Ping, 0, 0, b"12345678"),
+            (Http2FrameKind::Headers, END_HEADERS, 5, &b"head"[..]),
+            (Http2FrameKind::Data, ACK_OR_END, 5, b"body"),
+            (Http2FrameKind::Ping, 0, 0, b"12345678"),
         ];
         for (kind, flags, stream, content) in expected {
-            assert_eq!(frames.next(), Some(Frame { kind, flags, stream, content }));
+            assert_eq!(frames.next(), Some(Http2Frame { kind, flags, stream, content }));
         }
         assert_eq!(frames.next(), None);
         assert_eq!(frames.0, &bytes[whole..]);
     }
 
     #[test]
-    fn headers_are_literals_behind_names_that_all_know() {
+    fn headers_are_literals_with_static_names() {
         let expected = b"\x83\x86\x01\x01a\x04\x02/b\x0f\x10\x10application/grpc\
                          \0\x02te\x08trailers";
         assert_eq!(grpc_headers("a", "/b"), expected);

@@ -11,9 +11,9 @@ use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend;
 use serde_json::Value;
 
-use super::{Answer, Dialect};
+use super::{Dialect, StoreReply};
 use crate::load::request::Template;
-use crate::load::{Client, Key, Stamp, value};
+use crate::load::{KeyNumber, StoreClient, WriteNumber, value};
 
 const PUT: &str = "INSERT INTO bench VALUES ($1, $2) \
                    ON CONFLICT (key) DO UPDATE SET value = excluded.value";
@@ -22,7 +22,7 @@ const GET: &str = "SELECT value FROM bench WHERE key = $1";
 /// The handshake and request templates of one Postgres connection.
 #[derive(Debug)]
 pub(super) struct Postgres {
-    greetings: Vec<Vec<u8>>,
+    handshake: Vec<Vec<u8>>,
     put: Template,
     get: Template,
 }
@@ -31,20 +31,20 @@ pub(super) struct Postgres {
 pub(crate) async fn execute(server: SocketAddr, sql: &str) -> anyhow::Result<()> {
     let mut query = BytesMut::new();
     frontend::query(sql, &mut query)?;
-    let session = Postgres { greetings: vec![startup()?, query.into()], ..Postgres::new()? };
-    let done = Client::greet(server, Box::new(session)).await;
+    let session = Postgres { handshake: vec![startup()?, query.into()], ..Postgres::new()? };
+    let done = StoreClient::connect(server, Box::new(session)).await;
     done.map(drop).with_context(|| format!("cannot do: {sql}"))
 }
 
 impl Postgres {
     pub(super) fn new() -> anyhow::Result<Self> {
-        let (key, value) = (Key(0).to_string(), value(Stamp(0)));
+        let (key, value) = (KeyNumber(0).to_string(), value(WriteNumber(0)));
         let mut statements = BytesMut::new();
         frontend::parse("put", PUT, [], &mut statements)?;
         frontend::parse("get", GET, [], &mut statements)?;
         frontend::sync(&mut statements);
         Ok(Self {
-            greetings: vec![startup()?, statements.into()],
+            handshake: vec![startup()?, statements.into()],
             put: Template::new(execution("put", &[&key, &value])?),
             get: Template::new(execution("get", &[&key])?),
         })
@@ -52,19 +52,19 @@ impl Postgres {
 }
 
 impl Dialect for Postgres {
-    fn greetings(&mut self) -> Vec<Vec<u8>> {
-        std::mem::take(&mut self.greetings)
+    fn handshake(&mut self) -> Vec<Vec<u8>> {
+        std::mem::take(&mut self.handshake)
     }
 
-    fn put(&mut self, key: Key, stamp: Stamp) -> &[u8] {
-        self.put.aimed(key, stamp)
+    fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
+        self.put.patch(key, stamp)
     }
 
-    fn get(&mut self, key: Key) -> &[u8] {
-        self.get.aimed(key, Stamp(0))
+    fn get(&mut self, key: KeyNumber) -> &[u8] {
+        self.get.patch(key, WriteNumber(0))
     }
 
-    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>> {
+    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
         answer(received)
     }
 
@@ -80,7 +80,7 @@ impl Dialect for Postgres {
 }
 
 /// Parses a response up to `ReadyForQuery`. A count of 0 rows means that the item is missing.
-fn answer(received: &[u8]) -> anyhow::Result<Option<Answer>> {
+fn answer(received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
     let mut rest = BytesMut::from(received);
     let mut is_done = true;
     while let Some(message) = Message::parse(&mut rest)? {
@@ -92,7 +92,7 @@ fn answer(received: &[u8]) -> anyhow::Result<Option<Answer>> {
             }
             Message::CommandComplete(command) => is_done = !command.tag()?.ends_with(" 0"),
             Message::ReadyForQuery(_) => {
-                return Ok(Some(Answer { bytes: received.len() - rest.len(), is_done }));
+                return Ok(Some(StoreReply { bytes: received.len() - rest.len(), is_done }));
             }
             _ => {}
         }
@@ -133,7 +133,7 @@ mod tests {
     fn an_execution_binds_executes_and_asks_for_an_answer() {
         let expected = b"B\0\0\0\x1b\0get\0\0\0\0\x01\0\0\0\x08k0000042\0\0\
                          E\0\0\0\x09\0\0\0\0\0S\0\0\0\x04";
-        assert_eq!(Postgres::new().unwrap().get(Key(42)), expected);
+        assert_eq!(Postgres::new().unwrap().get(KeyNumber(42)), expected);
     }
 
     #[test]
@@ -146,7 +146,7 @@ mod tests {
             for bytes in 0..received.len() {
                 assert_eq!(answer(&received[..bytes]).unwrap(), None, "{bytes}");
             }
-            let whole = Some(Answer { bytes: received.len(), is_done });
+            let whole = Some(StoreReply { bytes: received.len(), is_done });
             assert_eq!(answer(&received).unwrap(), whole);
         }
         assert_eq!(Postgres::new().unwrap().value(&row).unwrap(), serde_json::json!({}));

@@ -4,9 +4,9 @@ use anyhow::{Context as _, bail};
 use redis::{Cmd, Value as Reply, parse_redis_value};
 use serde_json::Value;
 
-use super::{Answer, Dialect};
+use super::{Dialect, StoreReply};
 use crate::load::request::Template;
-use crate::load::{Key, Stamp, value};
+use crate::load::{KeyNumber, WriteNumber, value};
 
 const OK: &[u8] = b"+OK\r\n";
 
@@ -19,7 +19,7 @@ pub(super) struct Redis {
 
 impl Redis {
     pub(super) fn new() -> Self {
-        let (key, value) = (Key(0).to_string(), value(Stamp(0)));
+        let (key, value) = (KeyNumber(0).to_string(), value(WriteNumber(0)));
         Self {
             set: Template::new(Cmd::set(&key, &value).get_packed_command()),
             get: Template::new(Cmd::get(&key).get_packed_command()),
@@ -28,18 +28,18 @@ impl Redis {
 }
 
 impl Dialect for Redis {
-    fn put(&mut self, key: Key, stamp: Stamp) -> &[u8] {
-        self.set.aimed(key, stamp)
+    fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
+        self.set.patch(key, stamp)
     }
 
-    fn get(&mut self, key: Key) -> &[u8] {
-        self.get.aimed(key, Stamp(0))
+    fn get(&mut self, key: KeyNumber) -> &[u8] {
+        self.get.patch(key, WriteNumber(0))
     }
 
-    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>> {
+    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
         // The parser allocates, so the usual reply to a write skips it.
         if received.starts_with(OK) {
-            return Ok(Some(Answer { bytes: OK.len(), is_done: true }));
+            return Ok(Some(StoreReply { bytes: OK.len(), is_done: true }));
         }
         let is_done = match parse_redis_value(received).and_then(Reply::extract_error) {
             Ok(reply) => reply != Reply::Nil,
@@ -47,7 +47,7 @@ impl Dialect for Redis {
             Err(error) if error.is_io_error() => return Ok(None),
             Err(_) => bail!("a request was refused: {}", String::from_utf8_lossy(received).trim()),
         };
-        Ok(Some(Answer { bytes: received.len(), is_done }))
+        Ok(Some(StoreReply { bytes: received.len(), is_done }))
     }
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
@@ -63,9 +63,10 @@ mod tests {
     #[test]
     fn a_command_counts_its_words_and_their_bytes() {
         let mut redis = Redis::new();
-        assert_eq!(redis.get(Key(7)), b"*2\r\n$3\r\nGET\r\n$8\r\nk0000007\r\n");
-        let set = format!("*3\r\n$3\r\nSET\r\n$8\r\nk0000007\r\n$100\r\n{}\r\n", value(Stamp(9)));
-        assert_eq!(redis.put(Key(7), Stamp(9)), set.as_bytes());
+        assert_eq!(redis.get(KeyNumber(7)), b"*2\r\n$3\r\nGET\r\n$8\r\nk0000007\r\n");
+        let set =
+            format!("*3\r\n$3\r\nSET\r\n$8\r\nk0000007\r\n$100\r\n{}\r\n", value(WriteNumber(9)));
+        assert_eq!(redis.put(KeyNumber(7), WriteNumber(9)), set.as_bytes());
     }
 
     #[test]
@@ -75,7 +76,7 @@ mod tests {
             for bytes in 0..answer.len() {
                 assert_eq!(redis.answer(&answer.as_bytes()[..bytes]).unwrap(), None);
             }
-            let whole = Some(Answer { bytes: answer.len(), is_done });
+            let whole = Some(StoreReply { bytes: answer.len(), is_done });
             assert_eq!(redis.answer(answer.as_bytes()).unwrap(), whole);
         }
         assert_eq!(redis.value(b"$2\r\n{}\r\n").unwrap(), serde_json::json!({}));

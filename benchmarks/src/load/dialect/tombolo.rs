@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use anyhow::Context as _;
 use serde_json::Value;
 
-use super::{Answer, Dialect};
+use super::{Dialect, StoreReply};
 use crate::http;
 use crate::load::request::Template;
-use crate::load::{ITEMS_PATH, Key, Stamp, value};
+use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 
 /// The request templates of one Tombolo connection.
 #[derive(Debug)]
@@ -19,23 +19,23 @@ pub(super) struct Tombolo {
 
 impl Tombolo {
     pub(super) fn new(server: SocketAddr) -> Self {
-        let path = format!("{ITEMS_PATH}{}", Key(0));
-        let put = http::request(server, "PUT", &path, Some(&value(Stamp(0))));
+        let path = format!("{ITEMS_PATH}{}", KeyNumber(0));
+        let put = http::request(server, "PUT", &path, Some(&value(WriteNumber(0))));
         let get = http::request(server, "GET", &path, None);
         Self { put: Template::new(put), get: Template::new(get) }
     }
 }
 
 impl Dialect for Tombolo {
-    fn put(&mut self, key: Key, stamp: Stamp) -> &[u8] {
-        self.put.aimed(key, stamp)
+    fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
+        self.put.patch(key, stamp)
     }
 
-    fn get(&mut self, key: Key) -> &[u8] {
-        self.get.aimed(key, Stamp(0))
+    fn get(&mut self, key: KeyNumber) -> &[u8] {
+        self.get.patch(key, WriteNumber(0))
     }
 
-    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<Answer>> {
+    fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
         http_answer(received)
     }
 
@@ -46,18 +46,18 @@ impl Dialect for Tombolo {
 }
 
 /// Parses `received` as one HTTP response.
-pub(super) fn http_answer(received: &[u8]) -> anyhow::Result<Option<Answer>> {
-    let Some(answer) = http::Answer::parse(received)? else { return Ok(None) };
+pub(super) fn http_answer(received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
+    let Some(answer) = http::BorrowedResponse::parse(received)? else { return Ok(None) };
     let is_done = answer.status() != 404;
     if is_done {
         answer.check()?;
     }
-    Ok(Some(Answer { bytes: received.len(), is_done }))
+    Ok(Some(StoreReply { bytes: received.len(), is_done }))
 }
 
 /// Parses the JSON body of an HTTP response.
 pub(super) fn http_json(answer: &[u8]) -> anyhow::Result<Value> {
-    let answer = http::Answer::parse(answer)?.context("half an answer")?;
+    let answer = http::BorrowedResponse::parse(answer)?.context("half an answer")?;
     serde_json::from_slice(answer.body()).context("the answer is not JSON")
 }
 
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn a_request_is_the_one_written_out() {
         let server = "127.0.0.1:7401".parse().unwrap();
-        let (key, stamp) = (Key(90_417), Stamp(12_000_300_000_045));
+        let (key, stamp) = (KeyNumber(90_417), WriteNumber(12_000_300_000_045));
         let mut tombolo = Tombolo::new(server);
         let path = "/v1/tables/bench/items/k0090417";
         let put = http::request(server, "PUT", path, Some(&value(stamp)));
@@ -78,12 +78,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_there_is_an_answer_and_what_is_refused_an_error() {
+    fn not_found_is_a_reply_and_a_refusal_is_an_error() {
         let answer = |status: &str| {
             http_answer(format!("HTTP/1.1 {status}\r\nContent-Length: 2\r\n\r\n{{}}").as_bytes())
         };
-        assert_eq!(answer("404 Not Found").unwrap(), Some(Answer { bytes: 47, is_done: false }));
-        assert_eq!(answer("200 OK").unwrap(), Some(Answer { bytes: 40, is_done: true }));
+        assert_eq!(
+            answer("404 Not Found").unwrap(),
+            Some(StoreReply { bytes: 47, is_done: false })
+        );
+        assert_eq!(answer("200 OK").unwrap(), Some(StoreReply { bytes: 40, is_done: true }));
         assert!(answer("503 Service Unavailable").is_err());
     }
 }

@@ -6,9 +6,9 @@ use hdrhistogram::Histogram;
 
 use super::legend;
 use super::plot::Plot;
-use super::scale::Scale;
-use crate::report::figures::{quotient, shown};
-use crate::report::times::Times;
+use super::scale::AxisScale;
+use crate::report::figures::{format_figure, quotient};
+use crate::report::times::LatencyCurve;
 
 /// The percentiles that are labelled on the axis and marked on each curve.
 const PERCENTILES: [&str; 6] = ["0", "50", "90", "99", "99.9", "99.99"];
@@ -16,9 +16,9 @@ const PERCENTILES: [&str; 6] = ["0", "50", "90", "99", "99.9", "99.99"];
 const POINTS_A_NINE: u32 = 24;
 
 /// Draws a curve per histogram. An empty histogram is skipped but keeps its colour.
-pub(super) fn draw(page: &mut String, times: &[Times]) -> fmt::Result {
+pub(super) fn draw(page: &mut String, times: &[LatencyCurve]) -> fmt::Result {
     let measured = times.iter().enumerate().filter(|(_, times)| !times.ns.is_empty());
-    let measured: Vec<(usize, &Times)> = measured.collect();
+    let measured: Vec<(usize, &LatencyCurve)> = measured.collect();
     if measured.is_empty() {
         return writeln!(page, "<p>Nothing was measured.</p>");
     }
@@ -27,14 +27,14 @@ pub(super) fn draw(page: &mut String, times: &[Times]) -> fmt::Result {
         let nines = nines_of(label.parse::<f64>().ok()? / 100.0);
         (nines <= longest + 1e-9).then(|| (nines, (*label).to_owned()))
     });
-    let x = Scale::with_ticks(0.0, longest, ticks.collect());
+    let x = AxisScale::with_ticks(0.0, longest, ticks.collect());
     let low = measured.iter().map(|(_, times)| ms(times.ns.min())).fold(f64::INFINITY, f64::min);
     let high = measured.iter().map(|(_, times)| ms(times.ns.max())).fold(0.0, f64::max);
     let marked = x.ticks.clone();
     legend(page, measured.iter().map(|(nth, times)| (*nth, times.name.as_str())))?;
     let mut plot =
-        Plot::begin(page, Plot::HALF, (x, "percentile"), (Scale::for_times(low, high), "ms"))?;
-    for (nth, Times { name, ns }) in measured {
+        Plot::begin(page, Plot::HALF, (x, "percentile"), (AxisScale::for_times(low, high), "ms"))?;
+    for (nth, LatencyCurve { name, ns }) in measured {
         let last = nines(ns);
         let steps = (0..).map(|step| f64::from(step) / f64::from(POINTS_A_NINE));
         let steps = steps.take_while(|nines| *nines < last).chain([last]);
@@ -42,7 +42,11 @@ pub(super) fn draw(page: &mut String, times: &[Times]) -> fmt::Result {
         plot.line(nth, name, &points)?;
         for (nines, label) in marked.iter().filter(|(nines, _)| *nines <= last).skip(1) {
             let ms = at(ns, *nines);
-            plot.point(nth, (*nines, ms), &format!("{name}: p{label} {} ms", shown(ms, 2)))?;
+            plot.point(
+                nth,
+                (*nines, ms),
+                &format!("{name}: p{label} {} ms", format_figure(ms, 2)),
+            )?;
         }
     }
     plot.end()
@@ -77,7 +81,7 @@ mod tests {
             ns.record(ms * 1_000_000).unwrap();
         }
         let mut drawn = String::new();
-        draw(&mut drawn, &[Times { name: "PUT".to_owned(), ns }]).unwrap();
+        draw(&mut drawn, &[LatencyCurve { name: "PUT".to_owned(), ns }]).unwrap();
         assert!(
             drawn.contains("<title>PUT: p99 990.") && drawn.contains(">99.9</text>"),
             "{drawn}"

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_hotter_than_the_scale_has_its_strongest_colour() {
+    fn colours_saturate_above_the_scale() {
         let cell =
             |heat| Some(HeatCell { heat, figure: format!("{heat}"), details: vec!["d".into()] });
         let map = HeatMap {

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use super::scale::Scale;
+use super::scale::AxisScale;
 use super::{COLOURS, Escaped};
 
 /// The height in SVG units. The page scales plots to fit, so a wider slot needs a wider plot.
@@ -17,8 +17,8 @@ const BOTTOM: f64 = HEIGHT - 38.0;
 /// A plot that is being written to a page.
 #[derive(Debug)]
 pub(super) struct Plot<'a> {
-    x: Scale,
-    y: Scale,
+    x: AxisScale,
+    y: AxisScale,
     width: f64,
     page: &'a mut String,
 }
@@ -33,8 +33,8 @@ impl<'a> Plot<'a> {
     pub(super) fn begin(
         page: &'a mut String,
         width: f64,
-        (x, x_name): (Scale, &str),
-        (y, y_name): (Scale, &str),
+        (x, x_name): (AxisScale, &str),
+        (y, y_name): (AxisScale, &str),
     ) -> Result<Self, fmt::Error> {
         let plot = Self { x, y, width, page };
         let right = width - RIGHT;
@@ -65,17 +65,17 @@ impl<'a> Plot<'a> {
     }
 
     /// Draws a point of the `nth` line, with `what` as its tooltip.
-    pub(super) fn point(&mut self, nth: usize, (x, y): (f64, f64), what: &str) -> fmt::Result {
+    pub(super) fn point(&mut self, nth: usize, (x, y): (f64, f64), tooltip: &str) -> fmt::Result {
         let (x, y, colour) = (self.x_of(x), self.y_of(y), nth % COLOURS);
         write!(
             self.page,
             "<circle class=\"colour-{colour}\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3.5\">"
         )?;
-        writeln!(self.page, "<title>{}</title></circle>", Escaped(what))
+        writeln!(self.page, "<title>{}</title></circle>", Escaped(tooltip))
     }
 
     /// Shades and labels a range of the horizontal axis.
-    pub(super) fn stretch(&mut self, from: f64, to: f64, name: &str) -> fmt::Result {
+    pub(super) fn shade(&mut self, from: f64, to: f64, name: &str) -> fmt::Result {
         let (left, right) = (self.x_of(from), self.x_of(to));
         let (width, height) = (right - left, BOTTOM - TOP);
         write!(self.page, "<rect class=\"stretch\" x=\"{left:.1}\" y=\"{TOP}\"")?;
@@ -89,11 +89,11 @@ impl<'a> Plot<'a> {
     }
 
     fn x_of(&self, figure: f64) -> f64 {
-        LEFT + (self.width - RIGHT - LEFT) * self.x.place(figure)
+        LEFT + (self.width - RIGHT - LEFT) * self.x.position(figure)
     }
 
     fn y_of(&self, figure: f64) -> f64 {
-        BOTTOM + (TOP - BOTTOM) * self.y.place(figure)
+        BOTTOM + (TOP - BOTTOM) * self.y.position(figure)
     }
 }
 

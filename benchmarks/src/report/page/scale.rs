@@ -1,6 +1,6 @@
 //! Maps figures to positions on an axis and chooses its ticks.
 
-use crate::report::figures::shown;
+use crate::report::figures::format_figure;
 
 /// The approximate number of ticks.
 const TICKS: f64 = 5.0;
@@ -11,7 +11,7 @@ const FACTOR_MAX: f64 = 10_000.0;
 
 /// One axis.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Scale {
+pub(super) struct AxisScale {
     low: f64,
     high: f64,
     is_logarithmic: bool,
@@ -19,7 +19,7 @@ pub(super) struct Scale {
     pub(super) ticks: Vec<(f64, String)>,
 }
 
-impl Scale {
+impl AxisScale {
     /// Creates a linear axis with the given ticks.
     pub(super) fn with_ticks(low: f64, high: f64, ticks: Vec<(f64, String)>) -> Self {
         Self { low, high, is_logarithmic: false, ticks }
@@ -53,7 +53,7 @@ impl Scale {
     }
 
     /// Returns the position of `figure`, from 0 to 1.
-    pub(super) fn place(&self, figure: f64) -> f64 {
+    pub(super) fn position(&self, figure: f64) -> f64 {
         let (low, high, figure) = if self.is_logarithmic {
             (self.low.ln(), self.high.ln(), figure.max(self.low).ln())
         } else {
@@ -82,33 +82,36 @@ fn label_of(digit: f64, power: f64) -> String {
 
 fn label(tick: f64, decimals: f64) -> String {
     let decimals = (0..9).take_while(|count| f64::from(*count) < decimals).count();
-    shown(tick, decimals)
+    format_figure(tick, decimals)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn labels(scale: &Scale) -> Vec<&str> {
+    fn labels(scale: &AxisScale) -> Vec<&str> {
         scale.ticks.iter().map(|(_, label)| label.as_str()).collect()
     }
 
     #[test]
     fn even_steps_are_round_figures_around_what_is_shown() {
-        let scale = Scale::linear(0.0, 31.0);
+        let scale = AxisScale::linear(0.0, 31.0);
         assert_eq!(labels(&scale), ["0", "10", "20", "30", "40"]);
-        assert!((scale.place(30.0) - 0.75).abs() < 1e-9);
-        assert_eq!(labels(&Scale::linear(0.0, 1.0)), ["0.0", "0.2", "0.4", "0.6", "0.8", "1.0"]);
-        assert_eq!(labels(&Scale::linear(0.0, 0.0)).len(), 2);
+        assert!((scale.position(30.0) - 0.75).abs() < 1e-9);
+        assert_eq!(
+            labels(&AxisScale::linear(0.0, 1.0)),
+            ["0.0", "0.2", "0.4", "0.6", "0.8", "1.0"]
+        );
+        assert_eq!(labels(&AxisScale::linear(0.0, 0.0)).len(), 2);
     }
 
     #[test]
     fn times_of_many_sizes_are_shown_by_factors() {
-        let scale = Scale::for_times(0.4, 21.0);
+        let scale = AxisScale::for_times(0.4, 21.0);
         assert_eq!(labels(&scale), ["0.5", "1", "2", "5", "10", "20"]);
-        assert!(scale.place(0.0) < 1e-9 && (scale.place(21.0) - 1.0).abs() < 1e-9);
-        assert_eq!(labels(&Scale::for_times(35.0, 48.0)), ["0", "10", "20", "30", "40", "50"]);
+        assert!(scale.position(0.0) < 1e-9 && (scale.position(21.0) - 1.0).abs() < 1e-9);
+        assert_eq!(labels(&AxisScale::for_times(35.0, 48.0)), ["0", "10", "20", "30", "40", "50"]);
         // A time of zero is clamped to the low end.
-        assert_eq!(labels(&Scale::for_times(0.0, 100.0))[..3], ["0.01", "0.02", "0.05"]);
+        assert_eq!(labels(&AxisScale::for_times(0.0, 100.0))[..3], ["0.01", "0.02", "0.05"]);
     }
 }

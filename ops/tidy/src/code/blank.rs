@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_never_closed_ends_with_the_file() {
+    fn unclosed_tokens_end_with_the_file() {
         for open in ["/* a", "\"a", "r#\"a\"", "'\\", "'", "/*", "\"", "\"\\"] {
             Blanker::new(open).run();
         }

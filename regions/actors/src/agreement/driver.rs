@@ -8,19 +8,19 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, sleep};
-use tombolo_agreement::{Facts, Fault, Node, Status, Step, Stored};
+use tombolo_agreement::{AgreementError, Node, NodeStep, RegionFacts, Status, VoterRecord};
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{ROOM_SOUGHT_EVERY, StorageError, voter_record};
+use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
-use super::{Agreement, INPUTS_MAX, Input, Member};
-use crate::vital::Vital;
+use super::{AgreementHandle, INPUTS_MAX, Input, LocalMember};
+use crate::failure_guard::FailureGuard;
 use crate::{host, watch};
 
 /// The task that owns the agreement's state machine.
 #[derive(Debug)]
 pub(crate) struct Driver {
     pub(super) node: Node,
-    pub(super) agreement: Arc<Agreement>,
+    pub(super) agreement: Arc<AgreementHandle>,
     pub(super) inputs: mpsc::Receiver<Input>,
     pub(super) publish: watch::Sender<Arc<Status>>,
     pub(super) disk: Arc<dyn Disk>,
@@ -28,9 +28,9 @@ pub(crate) struct Driver {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum DriverError {
     #[error(transparent)]
-    Machine(#[from] Fault),
+    Machine(#[from] AgreementError),
     #[error(transparent)]
     Storage(#[from] StorageError),
     #[error(transparent)]
@@ -39,18 +39,18 @@ enum Failure {
 
 impl Driver {
     /// Runs until the region stops. `member` is `None` on a witness.
-    pub(crate) async fn run(mut self, member: Option<Member>, vital: Vital) {
+    pub(crate) async fn run(mut self, member: Option<LocalMember>, failure_guard: FailureGuard) {
         let Err(error) = self.drive(member).await;
         let error = &error as &dyn std::error::Error;
         tracing::error!(error, "the region cannot go on and stops");
-        vital.fail();
+        failure_guard.fail();
     }
 
-    async fn drive(&mut self, mut member: Option<Member>) -> Result<Infallible, Failure> {
+    async fn drive(&mut self, mut member: Option<LocalMember>) -> Result<Infallible, DriverError> {
         let mut ticks = interval(self.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut reads = self.agreement.reads.subscribe();
-        let mut catalog = member.as_ref().map(|member| member.roster.watch_catalog());
+        let mut catalog = member.as_ref().map(|member| member.membership.watch_catalog());
         let transport = Arc::clone(&self.agreement.transport);
         let mut inputs = Vec::new();
         loop {
@@ -66,17 +66,17 @@ impl Driver {
             }
             let agreement = Arc::clone(&self.agreement);
             // Hold the lock until the status is published, so that a waiting sequencer sees the new group.
-            let fence = agreement.sequencing.try_lock();
-            let facts = member.as_mut().map(Member::facts).unwrap_or_default();
+            let fence = agreement.sequencer_lock.try_lock();
+            let facts = member.as_mut().map(LocalMember::facts).unwrap_or_default();
             let is_ready = facts.is_ready && fence.is_ok();
-            self.node.observe(Facts { is_ready, connected: transport.connected(), ..facts });
+            self.node.observe(RegionFacts { is_ready, connected: transport.connected(), ..facts });
             self.node.read(*reads.borrow_and_update());
-            inputs.drain(..).try_for_each(|input| self.take(input))?;
+            inputs.drain(..).try_for_each(|input| self.handle_input(input))?;
             self.perform().await?;
         }
     }
 
-    fn take(&mut self, input: Input) -> Result<(), Fault> {
+    fn handle_input(&mut self, input: Input) -> Result<(), AgreementError> {
         match input {
             Input::Packet(via, packet) => self.node.receive(via, *packet)?,
             Input::Propose(proposal) => self.node.propose(*proposal)?,
@@ -87,32 +87,32 @@ impl Driver {
         Ok(())
     }
 
-    async fn perform(&mut self) -> Result<(), Failure> {
+    async fn perform(&mut self) -> Result<(), DriverError> {
         loop {
             match self.node.poll()? {
-                Step::Persist(stored) => {
+                NodeStep::Persist(stored) => {
                     self.persist(stored.into()).await?;
                     self.node.synced();
                 }
-                Step::Proceed(packets, status) => {
+                NodeStep::Proceed(packets, status) => {
                     for (via, packet) in packets {
                         self.agreement.transport.send(via, packet);
                     }
-                    self.show(*status);
+                    self.publish_status(*status);
                     return Ok(());
                 }
             }
         }
     }
 
-    async fn persist(&mut self, stored: Arc<Stored>) -> Result<(), Failure> {
+    async fn persist(&mut self, stored: Arc<VoterRecord>) -> Result<(), DriverError> {
         loop {
             let (disk, stored) = (Arc::clone(&self.disk), Arc::clone(&stored));
             match host::blocking(move || voter_record::write(&*disk, &stored)).await? {
                 Err(error) if error.exhausted().is_some() => {
                     let before = Status::clone(&self.agreement.status());
-                    self.show(Status { leadership: None, stream: None, ..before });
-                    sleep(ROOM_SOUGHT_EVERY).await;
+                    self.publish_status(Status { leadership: None, stream: None, ..before });
+                    sleep(SPACE_RETRY_INTERVAL).await;
                     // Drop queued inputs: they are stale, and their senders repeat them.
                     while self.inputs.try_recv().is_ok() {}
                 }
@@ -121,7 +121,7 @@ impl Driver {
         }
     }
 
-    fn show(&self, status: Status) {
+    fn publish_status(&self, status: Status) {
         let before = self.agreement.status();
         if *before == status {
             return;

@@ -7,72 +7,84 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::time::timeout;
-use tombolo_agreement::{Facts, Proposal};
+use tombolo_agreement::{Proposal, RegionFacts};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_protocol::{DecodeError, decode_change};
 use tombolo_replication::intake::{Batch, Input};
 use tombolo_replication::{Catalog, RunningHash, SealedChange};
-use tombolo_storage::{Room, View};
+use tombolo_storage::{DiskSpace, View};
 
-use super::Agreement;
-use crate::catch_up_state::CatchUpState;
-use crate::intake::{Intake, arrives};
-use crate::roster::Roster;
-use crate::standing::Standing;
+use super::AgreementHandle;
+use crate::intake::{IntakeActor, deliver_to_intake};
+use crate::membership_status::MembershipStatus;
+use crate::membership_view::MembershipView;
+use crate::transfer_status::TransferStatus;
 
 /// The intake drops changes while it waits for a state transfer, so delivery is retried.
-const DELIVER_AGAIN: Duration = Duration::from_secs(1);
+const REDELIVERY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The agreement's access to this region's catalog and readiness.
 #[derive(Debug)]
-pub(crate) struct Member {
-    pub(crate) roster: Arc<Roster>,
-    pub(crate) standing: Arc<Standing>,
+pub(crate) struct LocalMember {
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) views: Arc<ArcSwap<View>>,
-    pub(crate) state: Arc<CatchUpState>,
-    pub(crate) room: Arc<Room>,
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) disk_space: Arc<DiskSpace>,
     /// The last catalog, with the changes that it names and its digest.
     pub(crate) summary: Option<(Arc<Catalog>, VersionVector, u64)>,
 }
 
-impl Member {
-    pub(super) fn facts(&mut self) -> Facts {
-        let is_ready = !self.state.is_on() && self.standing.is_member() && !self.room.is_short();
+impl LocalMember {
+    pub(super) fn facts(&mut self) -> RegionFacts {
+        let is_ready = !self.transfer.is_running()
+            && self.membership_status.is_member()
+            && !self.disk_space.is_short();
         let view = self.views.load();
-        let (catalog, members) = (view.catalog(), self.roster.of(view.catalog()));
+        let (catalog, members) = (view.catalog(), self.membership.members_in(view.catalog()));
         self.summary.take_if(|(last, ..)| !Arc::ptr_eq(last, catalog));
         let (_, named, digest) = self.summary.get_or_insert_with(|| {
             (Arc::clone(catalog), catalog.named(), catalog.digest(&members))
         });
-        Facts {
+        RegionFacts {
             members: members.members().iter().map(|it| (it.region, it.since)).collect(),
-            shown: VersionVector::clone(view.vector()),
+            applied: VersionVector::clone(view.vector()),
             catalog: Catalog::changes(named, view.vector()),
             digest: *digest,
             is_ready,
-            ..Facts::default()
+            ..RegionFacts::default()
         }
     }
 }
 
-impl Agreement {
+impl AgreementHandle {
     /// Delivers agreed changes to the intake of region `own` until the region stops.
-    pub(crate) async fn deliver(self: Arc<Self>, own: RegionId, intake: Addr<Intake>) {
+    pub(crate) async fn deliver(self: Arc<Self>, own: RegionId, intake: Addr<IntakeActor>) {
         let mut status = self.status.clone();
         loop {
-            let due = status.wait_for(|it| it.due.is_some()).await.map(|it| it.due.clone());
+            let due = status
+                .wait_for(|it| it.next_to_apply.is_some())
+                .await
+                .map(|it| it.next_to_apply.clone());
             let Ok(Some(due)) = due else { return };
             let taken = match batch_of(&due) {
-                Ok(batch) => match arrives(&intake, Input::Received { peer: own, batch }).await {
-                    Some(taken) => taken.map_err(|refusal| refusal.to_string()),
-                    None => return,
-                },
+                Ok(batch) => {
+                    match deliver_to_intake(&intake, Input::Received { peer: own, batch }).await {
+                        Some(taken) => taken.map_err(|refusal| refusal.to_string()),
+                        None => return,
+                    }
+                }
                 Err(error) => Err(error.to_string()),
             };
             if let Err(reason) = taken {
                 tracing::error!(dot = %due.dot, reason, "an agreed change cannot be applied");
             }
-            timeout(DELIVER_AGAIN, status.wait_for(|it| it.due.as_ref() != Some(&due))).await.ok();
+            timeout(
+                REDELIVERY_INTERVAL,
+                status.wait_for(|it| it.next_to_apply.as_ref() != Some(&due)),
+            )
+            .await
+            .ok();
         }
     }
 }

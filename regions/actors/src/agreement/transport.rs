@@ -11,13 +11,13 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Hello, NotAdmitted, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::StreamPosition;
 use tombolo_topology::Settings;
 
 use super::Input;
 use crate::connection::{ConnectionError, FrameReader, FrameWriter};
-use crate::dialling::{dial, hello};
+use crate::handshake::{dial, hello};
 use crate::links::Links;
 use crate::watch;
 
@@ -109,7 +109,7 @@ impl Transport {
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
         let reason = match timeout(self.dial_timeout, dial((&host, port), hello, peer)).await {
             Ok(Ok((reader, writer, _))) => {
-                self.carry((peer, self.own.region), reader, writer).await
+                self.run_connection((peer, self.own.region), reader, writer).await
             }
             Ok(Err(error)) => error,
             Err(_) => ConnectionError::Silent,
@@ -134,18 +134,18 @@ impl Transport {
             replica: self.own,
             protocol,
             vector: VersionVector::new(),
-            cut: VersionVector::new(),
-            yours: StreamPosition::default(),
-            knows_others: false,
+            horizon: VersionVector::new(),
+            dialer_position: StreamPosition::default(),
+            knows_more_members: false,
         };
         match writer.write(&Frame::Welcome(welcome)).await {
-            Ok(_) => self.carry((hello.region, hello.region), reader, writer).await,
+            Ok(_) => self.run_connection((hello.region, hello.region), reader, writer).await,
             Err(error) => error,
         }
     }
 
-    fn admit(&self, hello: &Hello) -> Result<u8, NotAdmitted> {
-        let protocol = Protocols::SPOKEN.admit_voter(&self.cluster, hello)?;
+    fn admit(&self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
+        let protocol = Protocols::SUPPORTED.admit_voter(&self.cluster, hello)?;
         if self.connected().len() >= REGIONS_MAX / 2 {
             return Err((RefusalCode::Unavailable, "too many regions are connected".to_owned()));
         }
@@ -154,7 +154,7 @@ impl Transport {
 
     /// Checks that `peer` may exchange packets. A witness knows no members, and a removed member must still
     /// hand over its vote.
-    fn check(&self, peer: RegionId) -> Result<(), NotAdmitted> {
+    fn check(&self, peer: RegionId) -> Result<(), HandshakeRefusal> {
         let own = self.own.region;
         let is_voter = || self.status.borrow().voters().contains(&peer);
         match self.links.get(&peer) {
@@ -167,7 +167,7 @@ impl Transport {
         }
     }
 
-    async fn carry(
+    async fn run_connection(
         &self,
         (peer, dialler): (RegionId, RegionId),
         reader: FrameReader,
@@ -181,8 +181,8 @@ impl Transport {
             ended = self.read(peer, reader) => ended,
         };
         self.connections().outboxes.retain(|_, outbox| !outbox.is_closed());
-        let told = self.tell(Input::Connections).await;
-        told.and(ended).err().unwrap_or(ConnectionError::Replaced)
+        let sent = self.send_to_driver(Input::Connections).await;
+        sent.and(ended).err().unwrap_or(ConnectionError::Replaced)
     }
 
     async fn write(
@@ -199,22 +199,22 @@ impl Transport {
     }
 
     async fn read(&self, peer: RegionId, mut reader: FrameReader) -> Result<(), ConnectionError> {
-        self.tell(Input::Connections).await?;
+        self.send_to_driver(Input::Connections).await?;
         loop {
             let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, self.silence_max).await?
             else {
                 return Err(ConnectionError::Unexpected { what: "a frame of another purpose" });
             };
             self.check(peer).map_err(refusing)?;
-            self.tell(Input::Packet(peer, packet)).await?;
+            self.send_to_driver(Input::Packet(peer, packet)).await?;
         }
     }
 
-    async fn tell(&self, input: Input) -> Result<(), ConnectionError> {
+    async fn send_to_driver(&self, input: Input) -> Result<(), ConnectionError> {
         self.inputs.send(input).await.map_err(|_| ConnectionError::Stopped)
     }
 }
 
-fn refusing((code, detail): NotAdmitted) -> ConnectionError {
+fn refusing((code, detail): HandshakeRefusal) -> ConnectionError {
     ConnectionError::Refusing { code, detail }
 }

@@ -8,49 +8,49 @@ use std::sync::Arc;
 
 use tokio::time::sleep;
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{Identity, ROOM_SOUGHT_EVERY, Room, StorageError, mark_running};
+use tombolo_storage::{DiskSpace, Identity, SPACE_RETRY_INTERVAL, StorageError, mark_running};
 
 use crate::error::StartError;
 use crate::host::Thread;
 
 /// The pause between attempts to open the directory. Each attempt reads the whole journal.
-const OPEN_AGAIN: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Repeats `attempt` while it fails on an exhausted resource.
-pub(crate) async fn once_possible<T>(
+pub(crate) async fn retry_while_exhausted<T>(
     mut attempt: impl AsyncFnMut() -> Result<T, StartError>,
 ) -> Result<T, StartError> {
-    let mut told = None;
+    let mut logged = None;
     loop {
         let error = match attempt().await {
             Ok(done) => return Ok(done),
             Err(error) => error,
         };
         let Some(exhausted) = error.exhausted() else { return Err(error) };
-        if told != Some(exhausted) {
-            told = Some(exhausted);
+        if logged != Some(exhausted) {
+            logged = Some(exhausted);
             let reason = &error as &dyn std::error::Error;
             tracing::error!(reason, "{exhausted}: the region starts once that changes");
         }
-        sleep(OPEN_AGAIN).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
 /// The identity that a region must store before it writes anything new.
 #[derive(Clone, Debug)]
-pub(super) struct Declaration {
+pub(super) struct PendingIdentity {
     pub(super) identity: Identity,
     /// True if the directory is already marked as running.
     pub(super) is_marked: bool,
 }
 
-impl Declaration {
+impl PendingIdentity {
     /// Writes the identity. If a resource is exhausted, retries on `thread` and refuses writes until it
     /// succeeds.
     pub(super) fn write(
         self,
         disk: &Arc<dyn Disk>,
-        room: &Arc<Room>,
+        disk_space: &Arc<DiskSpace>,
         thread: &Thread,
     ) -> Result<(), StorageError> {
         let written = self.identity.ensure(&**disk).and_then(|()| self.mark(&**disk));
@@ -58,13 +58,13 @@ impl Declaration {
             Ok(()) => return Ok(()),
             Err(error) => error.exhausted().ok_or(error)?,
         };
-        let (disk, shortage) = (Arc::clone(disk), room.shortage(exhausted));
+        let (disk, shortage) = (Arc::clone(disk), disk_space.shortage(exhausted));
         let writing = async move {
             while let Err(error) = self.identity.write(&*disk).and_then(|()| self.mark(&*disk)) {
                 if error.exhausted().is_none() {
                     tracing::error!(%error, "no writes are taken: the region's identity cannot be written");
                 }
-                sleep(ROOM_SOUGHT_EVERY).await;
+                sleep(SPACE_RETRY_INTERVAL).await;
             }
             drop(shortage);
         };

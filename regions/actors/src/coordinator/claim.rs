@@ -7,13 +7,13 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tombolo_replication::leader::{Command, Condition};
+use tombolo_replication::leader::{Condition, ItemCommand};
 use tombolo_replication::majority;
 use tombolo_replication::read_router::Hop;
 
-use super::forwarding::{Forwarded, misdirected};
+use super::forwarding::{ForwardOutcome, misdirected};
 use super::write::leaderless;
-use super::{Coordinator, Served, Written};
+use super::{ConfirmedWrite, Coordinator, Served};
 use crate::Leadership;
 use crate::error::{RequestError, TableError};
 use crate::forwarding::ForwardRequest;
@@ -24,23 +24,23 @@ const NO_MAJORITY: &str = "no majority of the regions can be reached";
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     pub(super) async fn claim(
         &mut self,
-        command: Command,
-    ) -> Result<Served<Written>, RequestError> {
+        command: ItemCommand,
+    ) -> Result<Served<ConfirmedWrite>, RequestError> {
         if command.condition != Some(Condition::Absent) {
-            return Err(RequestError::Unfit(
+            return Err(RequestError::Unsupported(
                 "`scope=global` needs `If-None-Match: *`; only a leader_follower table decides other conditions globally",
             ));
         }
-        let deadline = Instant::now() + self.asked.timeout;
-        let _waiting = self.may_wait()?;
-        let ordering = &self.region.0.tables.ordering;
-        ordering.upgraded().await.map_err(|error| match error {
+        let deadline = Instant::now() + self.guarantees.timeout;
+        let _permit = self.wait_permit()?;
+        let catalog_order = &self.region.0.tables.catalog_order;
+        catalog_order.upgraded().await.map_err(|error| match error {
             TableError::UpgradeNeeded { .. } => error.into(),
             _ => RequestError::ClaimUndecided(error.to_string()),
         })?;
         loop {
             let mut cause = NO_MAJORITY.to_owned();
-            match ordering.leadership() {
+            match catalog_order.leadership() {
                 Some(leadership) if leadership.leader == self.region.name() => {
                     return self.grant(command, leadership, deadline).await.map(Served::Here);
                 }
@@ -48,8 +48,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                     return Ok(Served::Elsewhere(misdirected()));
                 }
                 Some(Leadership { leader, .. }) => {
-                    if let Forwarded::Answered(reply) =
-                        self.forward(leader, self.asked.timeout).await?
+                    if let ForwardOutcome::Answered(reply) =
+                        self.forward(leader, self.guarantees.timeout).await?
                     {
                         return Ok(Served::Elsewhere(reply));
                     }
@@ -69,20 +69,21 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
 
     async fn grant(
         &mut self,
-        command: Command,
+        command: ItemCommand,
         leadership: Leadership,
         deadline: Instant,
-    ) -> Result<Written, RequestError> {
+    ) -> Result<ConfirmedWrite, RequestError> {
         let majority = majority(self.members());
         let w = majority.max(self.copies(&*self.table(command.item.table)?));
         let read = self.read_quorum(Some(command.item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
-        let is_named = command.request.is_some();
-        let command = Command { claim: leadership.term, ..command };
+        let is_idempotent = command.request.is_some();
+        let command = ItemCommand { claim: leadership.term, ..command };
         let written =
             self.write_here(command, w, deadline - Instant::now()).await.map_err(leaderless)?;
-        let confirmed = self.region.0.tables.ordering.read_index(deadline - Instant::now()).await;
+        let confirmed =
+            self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
         if confirmed.is_ok_and(|confirmed| confirmed == leadership) {
             return Ok(written);
         }
@@ -91,6 +92,6 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         shortfall
             .causes
             .insert(leadership.leader, "no majority confirms that it still leads".to_owned());
-        Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_named })
+        Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent })
     }
 }

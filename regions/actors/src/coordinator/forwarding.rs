@@ -12,7 +12,7 @@ use crate::forwarding::{ForwardError, ForwardReply, ForwardRequest, NOT_DONE, is
 const MISDIRECTED: u16 = 421;
 
 /// The result of forwarding a request.
-pub(super) enum Forwarded {
+pub(super) enum ForwardOutcome {
     Answered(ForwardReply),
     /// The peer did nothing, because in its view another region decides.
     Misdirected,
@@ -30,20 +30,23 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     pub(super) async fn forward(
         &self,
         peer: RegionId,
-        takes: Duration,
-    ) -> Result<Forwarded, RequestError> {
-        let request = (self.to_forward)(self.region.settings().replication.forward_timeout + takes);
+        peer_wait: Duration,
+    ) -> Result<ForwardOutcome, RequestError> {
+        let request =
+            (self.to_forward)(self.region.settings().replication.forward_timeout + peer_wait);
         let is_write = !is_safe(&request.method);
         match self.region.forward(peer, request).await {
-            Ok(reply) if reply.status == MISDIRECTED => Ok(Forwarded::Misdirected),
+            Ok(reply) if reply.status == MISDIRECTED => Ok(ForwardOutcome::Misdirected),
             Ok(reply) if reply.status == NOT_DONE && reply.body.is_empty() => {
-                Ok(Forwarded::Unreachable)
+                Ok(ForwardOutcome::Unreachable)
             }
-            Ok(reply) => Ok(Forwarded::Answered(reply)),
+            Ok(reply) => Ok(ForwardOutcome::Answered(reply)),
             Err(ForwardError::Unanswered) if is_write => {
                 Err(RequestError::ForwardUnanswered { region: peer })
             }
-            Err(ForwardError::NotSent | ForwardError::Unanswered) => Ok(Forwarded::Unreachable),
+            Err(ForwardError::NotSent | ForwardError::Unanswered) => {
+                Ok(ForwardOutcome::Unreachable)
+            }
         }
     }
 }

@@ -8,25 +8,25 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{RegionId, VersionVector};
-use tombolo_replication::leader::{Command, Condition, Refusal};
+use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::forwarding::{Forwarded, misdirected};
+use super::forwarding::{ForwardOutcome, misdirected};
 use super::session::Demand;
-use super::{Coordinator, Served, Written};
+use super::{ConfirmedWrite, Coordinator, Served};
 use crate::error::{RequestError, Shortfall, SubmitError};
 use crate::forwarding::ForwardRequest;
-use crate::leader::Answer;
+use crate::leader::WriteAnswer;
 use crate::replicas::{RETRY, Replicas};
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     pub(super) async fn write_at_home(
         &mut self,
-        command: Command,
-    ) -> Result<Served<Written>, RequestError> {
-        let deadline = Instant::now() + self.asked.timeout;
+        command: ItemCommand,
+    ) -> Result<Served<ConfirmedWrite>, RequestError> {
+        let deadline = Instant::now() + self.guarantees.timeout;
         let version = command.condition.as_ref().and_then(Condition::named);
         let demand = self.demand_of_write(None, version.as_ref());
         let table = match self.reach_home(command.item.table, demand, deadline).await? {
@@ -36,27 +36,35 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let Some(settings) = table.shape.strategy.leader_follower() else {
             return Err(SubmitError::NotHome(Box::new(command)).into());
         };
-        let _waiting = self.may_wait()?;
-        let is_named = command.request.is_some();
+        let _permit = self.wait_permit()?;
+        let is_idempotent = command.request.is_some();
         match self.submit(command.clone()).await {
             Ok(answer) if self.region.homes().may_have_lost(&table, &answer).await? => {
                 let cause = "a failover stranded this write, and a later epoch has written the item: read it, and use a new idempotency key";
                 let causes = [(answer.dot.replica.region, cause.to_owned())].into();
                 let shortfall =
                     Shortfall { needed: self.copies(&table), received: Vec::new(), causes };
-                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_named: false })
+                Err(RequestError::ConcernUnmet {
+                    shortfall,
+                    is_leaderless: true,
+                    is_idempotent: false,
+                })
             }
             Ok(answer) => match self.commit(&table, &answer, deadline).await {
-                Ok(holders) => Ok(Served::Here(Written { answer, holders: Some(holders) })),
+                Ok(holders) => Ok(Served::Here(ConfirmedWrite { answer, holders: Some(holders) })),
                 Err(shortfall) => {
-                    self.region.meters().concerns_unmet.inc();
-                    Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named })
+                    self.region.metrics().concerns_unmet.inc();
+                    Err(RequestError::ConcernUnmet {
+                        shortfall,
+                        is_leaderless: false,
+                        is_idempotent,
+                    })
                 }
             },
             // A refusal based on the item's state is a read, and must be as strong as the write would have
             // been.
             Err(RequestError::Submit(SubmitError::Refused(
-                refusal @ (Refusal::VersionMismatch | Refusal::Operation(_)),
+                refusal @ (WriteRefusal::VersionMismatch | WriteRefusal::Operation(_)),
             ))) if settings.acks.policy().survives_failover() => {
                 match self.confirmed_view(&table, Some(&command.item), deadline).await? {
                     Some(_) => Err(SubmitError::Refused(refusal).into()),
@@ -73,14 +81,14 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         item: Option<ItemKey>,
         demand: Demand<'_>,
     ) -> Result<Served<Arc<View>>, RequestError> {
-        let deadline = Instant::now() + self.asked.timeout;
+        let deadline = Instant::now() + self.guarantees.timeout;
         loop {
             let table = match self.reach_home(id, demand, deadline).await? {
                 Served::Here(table) => table,
                 Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
             };
-            table.shape.strategy.home().ok_or(SubmitError::Refused(Refusal::NoHome))?;
-            let _waiting = self.may_wait()?;
+            table.shape.strategy.home().ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
+            let _permit = self.wait_permit()?;
             if let Some(view) = self.confirmed_view(&table, item.as_ref(), deadline).await? {
                 return Ok(Served::Here(view));
             }
@@ -98,7 +106,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         if let Served::Here(table) = &found {
             self.client.is_decided_globally = table.shape.strategy.home().is_some();
             let demand = Demand::new(Some(table), demand.level, demand.version);
-            self.meet(Demand { is_pinned: true, ..demand }).await?;
+            self.satisfy(Demand { is_pinned: true, ..demand }).await?;
         }
         Ok(found)
     }
@@ -108,8 +116,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         id: TableId,
         deadline: Instant,
     ) -> Result<Served<Arc<TableDefinition>>, RequestError> {
-        let retry_until = deadline.min(Instant::now() + self.asked.wait);
-        let _waiting = self.may_wait()?;
+        let retry_until = deadline.min(Instant::now() + self.guarantees.wait);
+        let _permit = self.wait_permit()?;
         loop {
             let table = self.table(id)?;
             let Some(home) = table.shape.strategy.home() else { return Ok(Served::Here(table)) };
@@ -121,10 +129,12 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             } else if self.client.hop == Hop::Forwarded {
                 return Ok(Served::Elsewhere(misdirected()));
             } else {
-                match self.forward(home, self.asked.timeout + self.asked.wait).await? {
-                    Forwarded::Answered(reply) => return Ok(Served::Elsewhere(reply)),
-                    Forwarded::Misdirected => (deadline, "the home is moving".to_owned()),
-                    Forwarded::Unreachable => (retry_until, self.region.0.replicas.cause(home)),
+                match self.forward(home, self.guarantees.timeout + self.guarantees.wait).await? {
+                    ForwardOutcome::Answered(reply) => return Ok(Served::Elsewhere(reply)),
+                    ForwardOutcome::Misdirected => (deadline, "the home is moving".to_owned()),
+                    ForwardOutcome::Unreachable => {
+                        (retry_until, self.region.0.replicas.cause(home))
+                    }
                 }
             };
             if Instant::now() >= until {
@@ -142,7 +152,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         deadline: Instant,
     ) -> Result<Option<Arc<View>>, RequestError> {
         let (own, replicas) = (self.region.name(), &self.region.0.replicas);
-        let confirmed = self.region.0.tables.ordering.read_index(deadline - Instant::now()).await;
+        let confirmed =
+            self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
         confirmed
             .map_err(|_| self.unavailable(own, "no majority confirms its epoch".to_owned()))?;
         let read = self.region.view();
@@ -167,7 +178,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     async fn commit(
         &self,
         table: &TableDefinition,
-        answer: &Answer,
+        answer: &WriteAnswer,
         deadline: Instant,
     ) -> Result<Vec<RegionId>, Shortfall> {
         let (replicas, dot) = (&self.region.0.replicas, answer.dot);
@@ -195,7 +206,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     }
 
     fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
-        self.region.meters().homes_unavailable.inc();
+        self.region.metrics().homes_unavailable.inc();
         RequestError::HomeUnavailable { home, cause }
     }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tombolo_causality::VersionVector;
-use tombolo_replication::leader::Refusal;
-use tombolo_replication::read_level::Source;
+use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::read_level::ReadSource;
 use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy};
 use tombolo_storage::View;
 
@@ -34,12 +34,12 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let mut table = find(&view);
         drop(view);
         // A session adds its guarantees to the table's default.
-        let level = self.asked.consistency.unwrap_or(Consistency::Session);
+        let level = self.guarantees.consistency.unwrap_or(Consistency::Session);
         let staleness_ms_max = self.staleness_ms_max(level);
         let demand = Demand { staleness_ms_max, ..Demand::new(None, level, version) };
         if name.is_some() && table.is_none() {
             // The definition may be among the changes that are still on their way.
-            if let Some(reply) = self.meet(demand).await? {
+            if let Some(reply) = self.satisfy(demand).await? {
                 return Ok(Served::Elsewhere(reply));
             }
             let view = self.region.view();
@@ -56,13 +56,14 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     fn is_plain(&self, view: &View, name: Option<&str>) -> bool {
         let default = || Some(view.catalog().by_name(name?)?.shape.consistency);
         self.client.session.is_empty()
-            && self.asked.r.is_none()
-            && self.asked.staleness_ms_max.is_none()
-            && self.asked.consistency.or_else(default).unwrap_or_default() == Consistency::Eventual
+            && self.guarantees.r.is_none()
+            && self.guarantees.staleness_ms_max.is_none()
+            && self.guarantees.consistency.or_else(default).unwrap_or_default()
+                == Consistency::Eventual
     }
 
     fn staleness_ms_max(&self, level: Consistency) -> Option<u64> {
-        self.asked.staleness_ms_max.or(level.level().staleness_ms_max())
+        self.guarantees.staleness_ms_max.or(level.level().staleness_ms_max())
     }
 
     async fn read_at_level(
@@ -72,18 +73,18 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     ) -> Result<Served<Arc<View>>, RequestError> {
         let shape = demand.table.map(|table| (table.shape.strategy, table.shape.consistency));
         let (strategy, default) = shape.unwrap_or_default();
-        let level = self.asked.consistency.unwrap_or(default);
+        let level = self.guarantees.consistency.unwrap_or(default);
         let demand = Demand { staleness_ms_max: self.staleness_ms_max(level), ..demand };
         let item = || Some(ItemKey { table: demand.table?.id, key: key?.clone() });
         let r = match level.level().source(strategy, self.members()) {
-            Source::Any => self.asked.r,
-            Source::Quorum(r) => self.asked.r.or(Some(r)),
-            Source::Home => {
-                let table = demand.table.ok_or(SubmitError::Refused(Refusal::NoHome))?;
+            ReadSource::Any => self.guarantees.r,
+            ReadSource::Quorum(r) => self.guarantees.r.or(Some(r)),
+            ReadSource::Home => {
+                let table = demand.table.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
                 return Box::pin(self.read_at_home(table.id, item(), demand)).await;
             }
         };
-        if let Some(reply) = self.meet(demand).await? {
+        if let Some(reply) = self.satisfy(demand).await? {
             return Ok(Served::Elsewhere(reply));
         }
         if let Some(r) = r {
@@ -94,7 +95,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 self.note_quorum(quorum);
             }
             if is_quorum {
-                Box::pin(self.read_quorum(item(), r, Instant::now() + self.asked.timeout)).await?;
+                Box::pin(self.read_quorum(item(), r, Instant::now() + self.guarantees.timeout))
+                    .await?;
             }
         }
         Ok(Served::Here(self.region.view()))
@@ -110,11 +112,11 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         if r <= 1 && !self.region.0.replicas.has_amnesia() {
             return Ok(());
         }
-        let _waiting = self.may_wait()?;
-        let retry_until = Instant::now() + self.asked.wait;
+        let _permit = self.wait_permit()?;
+        let retry_until = Instant::now() + self.guarantees.wait;
         let read = self.region.0.replicas.read_quorum(item, r, retry_until, deadline).await;
         read.map_err(|shortfall| {
-            self.region.meters().quorums_unmet.inc();
+            self.region.metrics().quorums_unmet.inc();
             RequestError::QuorumUnavailable(shortfall)
         })
     }

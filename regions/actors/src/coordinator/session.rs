@@ -11,7 +11,7 @@ use tombolo_replication::{Consistency, Strategy, TableDefinition};
 use tombolo_resolvers::ResolverKind;
 
 use super::Coordinator;
-use super::forwarding::Forwarded;
+use super::forwarding::ForwardOutcome;
 use crate::error::{RequestError, RouteError};
 use crate::forwarding::{ForwardReply, ForwardRequest, NOT_DONE};
 use crate::region::Routed;
@@ -50,7 +50,7 @@ impl<'a> Demand<'a> {
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     /// Returns `None` once this region satisfies `demand`, or the reply of a region that does.
-    pub(super) async fn meet(
+    pub(super) async fn satisfy(
         &mut self,
         demand: Demand<'_>,
     ) -> Result<Option<ForwardReply>, RequestError> {
@@ -59,9 +59,9 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             return Ok(None);
         }
         if let Some(table) = demand.table {
-            self.let_go_of_stranded(table);
+            self.drop_stranded(table);
         }
-        let met = Box::pin(self.route(demand, self.asked.wait)).await;
+        let met = Box::pin(self.route(demand, self.guarantees.wait)).await;
         // The sender of a forwarded request may find the version elsewhere.
         let is_mismatch = demand.version.is_some()
             && matches!(met, Err(RequestError::Route(RouteError::Stale)))
@@ -93,13 +93,13 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
         let is_local =
             demand.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)
-                && self.asked.w.max(self.asked.r).is_none_or(|regions| regions == 1);
-        let takes = if is_local { Duration::ZERO } else { self.asked.timeout };
+                && self.guarantees.w.max(self.guarantees.r).is_none_or(|regions| regions == 1);
+        let peer_wait = if is_local { Duration::ZERO } else { self.guarantees.timeout };
         loop {
             let found = self.region.route(&mut router).await;
-            self.let_go(router.ends().clone());
+            self.truncate_session(router.ends().clone());
             let Routed::There(peer) = found? else { return Ok(None) };
-            if let Forwarded::Answered(reply) = self.forward(peer, takes).await?
+            if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
                 && reply.status != NOT_DONE
                 && !(router.is_bounded() && reply.status == UNSUPPORTED)
             {
@@ -110,21 +110,21 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     }
 
     /// Drops from the session the changes that only an unreachable, deposed home has.
-    fn let_go_of_stranded(&mut self, table: &TableDefinition) {
+    fn drop_stranded(&mut self, table: &TableDefinition) {
         let mut ends = BTreeMap::new();
         for end in &table.reign.ends {
             let region = end.replica.region;
             if table.reign.deposed.contains(&region) && !self.region.0.replicas.is_usable(region) {
-                let shown = self.region.view().vector().get(&end.replica);
-                ends.insert(end.replica, shown.max(end.accepted));
+                let applied = self.region.view().vector().get(&end.replica);
+                ends.insert(end.replica, applied.max(end.accepted));
             }
         }
-        self.let_go(ends);
+        self.truncate_session(ends);
     }
 
-    fn let_go(&mut self, ends: BTreeMap<ReplicaId, u64>) {
+    fn truncate_session(&mut self, ends: BTreeMap<ReplicaId, u64>) {
         for (replica, end) in ends {
-            if self.client.session.end_at(&BTreeMap::from([(replica, end)])) > 0 {
+            if self.client.session.truncate(&BTreeMap::from([(replica, end)])) > 0 {
                 self.client.lost.insert(replica, end);
             }
         }

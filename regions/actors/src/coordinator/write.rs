@@ -7,15 +7,15 @@ use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::{Command, Refusal};
+use tombolo_replication::leader::{ItemCommand, WriteRefusal};
 use tombolo_replication::{Consistency, Quorum, Strategy, TableDefinition, TableId};
 
 use super::session::Demand;
-use super::{Coordinator, Served, Written};
+use super::{ConfirmedWrite, Coordinator, Served};
 use crate::error::{RequestError, SubmitError};
 use crate::forwarding::{ForwardReply, ForwardRequest};
-use crate::leader::Answer;
-use crate::region::MayWait;
+use crate::leader::WriteAnswer;
+use crate::region::WaitPermit;
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     /// Orders a write after its session and after `version`. Call it before the command is built.
@@ -35,11 +35,15 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         }
         let demand = self.demand_of_write(found.as_deref(), version);
         // A settlement names no table, and its version replaces nothing.
-        self.meet(Demand { needs_version: demand.needs_version && table.is_some(), ..demand }).await
+        self.satisfy(Demand { needs_version: demand.needs_version && table.is_some(), ..demand })
+            .await
     }
 
     /// Executes `command` and waits for the regions that must hold it.
-    pub async fn write(&mut self, mut command: Command) -> Result<Served<Written>, RequestError> {
+    pub async fn write(
+        &mut self,
+        mut command: ItemCommand,
+    ) -> Result<Served<ConfirmedWrite>, RequestError> {
         loop {
             let strategy = self
                 .region
@@ -50,18 +54,18 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 .by_id(&command.item.table)
                 .map(|it| it.shape.strategy);
             let strategy = strategy.unwrap_or_default();
-            if self.asked.consistency.is_some_and(|level| !level.fits(strategy)) {
-                return Err(SubmitError::Refused(Refusal::NoHome).into());
+            if self.guarantees.consistency.is_some_and(|level| !level.fits(strategy)) {
+                return Err(SubmitError::Refused(WriteRefusal::NoHome).into());
             }
             let written = match strategy {
                 Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(command)).await,
-                _ if self.asked.is_global => Box::pin(self.claim(command)).await,
+                _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
                 Strategy::Quorum(quorum) => {
                     Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
                 }
                 Strategy::MultiLeader => {
-                    let w = self.asked.w.unwrap_or(1);
-                    self.write_here(command, w, self.asked.timeout).await.map(Served::Here)
+                    let w = self.guarantees.w.unwrap_or(1);
+                    self.write_here(command, w, self.guarantees.timeout).await.map(Served::Here)
                 }
             };
             match written {
@@ -76,35 +80,35 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     pub async fn recall(
         &mut self,
         request: RequestIdentity,
-    ) -> Result<Option<Written>, RequestError> {
+    ) -> Result<Option<ConfirmedWrite>, RequestError> {
         let Some(answer) = self.region.recall(request).await? else { return Ok(None) };
         let table = self.table(answer.item.table)?;
         let w = self.copies(&table);
-        let waiting = (w > 1).then(|| self.may_wait()).transpose()?;
-        self.remember(&answer);
-        self.replicate((answer, true), w, self.asked.timeout, waiting).await.map(Some)
+        let permit = (w > 1).then(|| self.wait_permit()).transpose()?;
+        self.record_in_session(&answer);
+        self.replicate((answer, true), w, self.guarantees.timeout, permit).await.map(Some)
     }
 
     /// Returns the number of regions that must hold a write. A request cannot go below a home's `acks`.
     pub(super) fn copies(&self, table: &TableDefinition) -> usize {
         match table.shape.strategy {
-            Strategy::MultiLeader => self.asked.w.unwrap_or(1),
-            Strategy::Quorum(quorum) => self.asked.w.unwrap_or(quorum.among(self.members()).w),
+            Strategy::MultiLeader => self.guarantees.w.unwrap_or(1),
+            Strategy::Quorum(quorum) => self.guarantees.w.unwrap_or(quorum.among(self.members()).w),
             Strategy::LeaderFollower(settings) => {
                 let redundancy = table.reign.redundancy(settings.acks, &self.region.members());
-                redundancy.copies.max(self.asked.w.unwrap_or(1))
+                redundancy.copies.max(self.guarantees.w.unwrap_or(1))
             }
         }
     }
 
     async fn write_quorum(
         &mut self,
-        command: Command,
+        command: ItemCommand,
         quorum: Quorum,
-    ) -> Result<Written, RequestError> {
-        let deadline = Instant::now() + self.asked.timeout;
+    ) -> Result<ConfirmedWrite, RequestError> {
+        let deadline = Instant::now() + self.guarantees.timeout;
         let quorum = quorum.among(self.members());
-        let w = self.asked.w.unwrap_or(quorum.w);
+        let w = self.guarantees.w.unwrap_or(quorum.w);
         self.note_quorum(Quorum { w, ..quorum });
         // Increments commute, so they need no order.
         let commutes =
@@ -119,45 +123,48 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     /// Writes in this region and waits until `w` regions hold it.
     pub(super) async fn write_here(
         &mut self,
-        command: Command,
+        command: ItemCommand,
         w: usize,
         timeout: Duration,
-    ) -> Result<Written, RequestError> {
-        let waiting = (w > 1).then(|| self.may_wait()).transpose()?;
-        let is_named = command.request.is_some();
+    ) -> Result<ConfirmedWrite, RequestError> {
+        let permit = (w > 1).then(|| self.wait_permit()).transpose()?;
+        let is_idempotent = command.request.is_some();
         let answer = self.submit(command).await?;
-        self.replicate((answer, is_named), w, timeout, waiting).await
+        self.replicate((answer, is_idempotent), w, timeout, permit).await
     }
 
     async fn replicate(
         &self,
-        (answer, is_named): (Answer, bool),
+        (answer, is_idempotent): (WriteAnswer, bool),
         w: usize,
         timeout: Duration,
-        waiting: Option<MayWait>,
-    ) -> Result<Written, RequestError> {
-        let Some(waiting) = waiting else {
+        permit: Option<WaitPermit>,
+    ) -> Result<ConfirmedWrite, RequestError> {
+        let Some(permit) = permit else {
             let holders = answer.is_repeated().then(|| self.region.holders(&answer.dot));
-            return Ok(Written { answer, holders });
+            return Ok(ConfirmedWrite { answer, holders });
         };
-        match Box::pin(self.region.held_by(answer.dot, w, timeout, waiting)).await {
-            Ok(holders) => Ok(Written { answer, holders: Some(holders) }),
+        match Box::pin(self.region.wait_for_copies(answer.dot, w, timeout, permit)).await {
+            Ok(holders) => Ok(ConfirmedWrite { answer, holders: Some(holders) }),
             Err(shortfall) => {
-                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named })
+                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent })
             }
         }
     }
 
     /// Submits `command` to this region's leader and updates the session.
-    pub(super) async fn submit(&mut self, command: Command) -> Result<Answer, RequestError> {
+    pub(super) async fn submit(
+        &mut self,
+        command: ItemCommand,
+    ) -> Result<WriteAnswer, RequestError> {
         let item = command.item.clone();
-        let must_stand = command.claim > 0;
+        let must_win = command.claim > 0;
         match self.region.submit(command).await {
-            Ok(answer) if must_stand && answer.is_repeated() && self.was_outranked(&answer)? => {
-                Err(SubmitError::Refused(Refusal::VersionMismatch).into())
+            Ok(answer) if must_win && answer.is_repeated() && self.was_outranked(&answer)? => {
+                Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into())
             }
             Ok(answer) => {
-                self.remember(&answer);
+                self.record_in_session(&answer);
                 Ok(answer)
             }
             Err(error) => {
@@ -165,7 +172,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 if matches!(error, SubmitError::Refused(_))
                     && let Some(state) = self.region.view().get(&item)?
                 {
-                    self.client.session.saw(state.context());
+                    self.client.session.record_read(state.context());
                 }
                 Err(error.into())
             }
@@ -173,23 +180,23 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     }
 
     /// Returns true if a claim has lost to one of a later term. Its recorded answer was never confirmed.
-    fn was_outranked(&self, answer: &Answer) -> Result<bool, RequestError> {
+    fn was_outranked(&self, answer: &WriteAnswer) -> Result<bool, RequestError> {
         let resolver = self.table(answer.item.table)?.shape.resolver.resolver();
         let Some(state) = self.region.view().get(&answer.item)? else { return Ok(false) };
-        Ok(resolver.records(&state).iter().any(|record| {
+        Ok(resolver.all_conflicts(&state).iter().any(|record| {
             let (lost, kept) = (record.lost.written, record.kept.written);
             lost.dot == answer.dot && lost.stamp.epoch() < kept.stamp.epoch()
         }))
     }
 
-    fn remember(&mut self, answer: &Answer) {
-        self.client.session.wrote(answer.dot);
-        self.client.session.saw(answer.context());
+    fn record_in_session(&mut self, answer: &WriteAnswer) {
+        self.client.session.record_write(answer.dot);
+        self.client.session.record_read(answer.context());
     }
 
     pub(super) fn table(&self, id: TableId) -> Result<Arc<TableDefinition>, SubmitError> {
         let table = self.region.view().catalog().by_id(&id).cloned();
-        table.ok_or(SubmitError::Refused(Refusal::NoSuchTable))
+        table.ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))
     }
 
     pub(super) fn demand_of_write<'d>(
@@ -197,7 +204,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         table: Option<&'d TableDefinition>,
         version: Option<&'d VersionVector>,
     ) -> Demand<'d> {
-        let level = match self.asked.consistency {
+        let level = match self.guarantees.consistency {
             None | Some(Consistency::Session | Consistency::Strong) => Consistency::Session,
             // The other levels apply only to reads.
             Some(_) => Consistency::Eventual,

@@ -50,7 +50,7 @@ pub enum RequestError {
     Unreadable(#[from] StorageError),
     /// The table does not support the request. Nothing was done.
     #[error("{0}")]
-    Unfit(&'static str),
+    Unsupported(&'static str),
     /// The home cannot be reached, or does not serve yet. Nothing was done.
     #[error("{home}, the table's home, does not serve: {cause}")]
     HomeUnavailable {
@@ -73,7 +73,7 @@ pub enum RequestError {
         /// True if a read may or may not return the write: a quorum decides, or a failover stranded it.
         is_leaderless: bool,
         /// True if the write has an idempotency key, which makes a retry safe.
-        is_named: bool,
+        is_idempotent: bool,
     },
     /// A forwarded write got no answer. It may have been done.
     #[error("{region} was asked to do it, and has not answered")]

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use tombolo_protocol::{Forward, Forwarded};
-use tombolo_replication::circuit_breaker::{Cause, Fault, RequestBreaker};
+use tombolo_replication::circuit_breaker::{BreakerFault, Cause, RequestBreaker};
 
 use super::{ForwardError, ForwardReply, ForwardRequest, HEALTH_CHECK, UNKNOWN};
 use crate::clock::ms;
 use crate::connection::PROGRESS_BYTES;
-use crate::links::{Breakers, Caller, Job, Path};
+use crate::links::{Breakers, ForwardJob, ReplySlot, RequestPath};
 
 /// The only status that counts against a peer. 503 and 504 usually report on other regions.
 const INTERNAL_ERROR: u16 = 500;
@@ -21,12 +21,12 @@ const STALLED_FACTOR: u64 = 3;
 
 #[derive(Debug)]
 struct Sent {
-    path: Path,
+    path: RequestPath,
     at_ms: u64,
     timeout_ms: u64,
     /// The time that its body may need on the slowest link that still counts as alive.
     upload_ms: u64,
-    caller: Caller,
+    caller: ReplySlot,
 }
 
 /// The unanswered requests of one connection. Dropping it fails them all.
@@ -65,16 +65,19 @@ impl<'a> InFlight<'a> {
     }
 
     /// Registers a request and returns its frame, unless its caller has left.
-    pub(super) fn send(&mut self, now_ms: u64, job: Job) -> Option<Forward> {
-        let Job { request: ForwardRequest { method, target, headers, body, timeout }, caller } =
-            job;
+    pub(super) fn send(&mut self, now_ms: u64, job: ForwardJob) -> Option<Forward> {
+        let ForwardJob {
+            request: ForwardRequest { method, target, headers, body, timeout },
+            caller,
+        } = job;
         if caller.has_left() {
             return None;
         }
         self.last_request += 1;
         let (request, timeout_ms) = (self.last_request, ms(timeout));
         let upload_ms = (body.len() / PROGRESS_BYTES) as u64 * self.slow_ms;
-        let sent = Sent { path: Path::of(&method), at_ms: now_ms, timeout_ms, upload_ms, caller };
+        let sent =
+            Sent { path: RequestPath::of(&method), at_ms: now_ms, timeout_ms, upload_ms, caller };
         self.requests.insert(request, sent);
         Some(Forward { request, timeout_ms, method, target, headers, body })
     }
@@ -82,7 +85,7 @@ impl<'a> InFlight<'a> {
     /// Registers a health check and returns its frame, unless the last one is unanswered or the connection is idle.
     pub(super) fn send_check(&mut self, now_ms: u64) -> Option<Forward> {
         // A peer of the previous release reads nothing at its limit of requests, and would seem stalled.
-        let forwards = self.requests.values().filter(|sent| sent.path == Path::Forwarding);
+        let forwards = self.requests.values().filter(|sent| sent.path == RequestPath::Forwarding);
         if self.check.is_some() || self.is_idle() || forwards.count() >= self.forwards_max {
             return None;
         }
@@ -107,7 +110,7 @@ impl<'a> InFlight<'a> {
         let Forwarded { request, status, headers, body } = answer;
         if let Some((_, at_ms)) = self.check.take_if(|(check, _)| *check == request) {
             if self.waited_ms(now_ms, at_ms) > self.slow_ms {
-                self.check_is_late(now_ms);
+                self.record_late_check(now_ms);
             } else {
                 self.breakers.update_both(RequestBreaker::check_passed);
             }
@@ -119,10 +122,13 @@ impl<'a> InFlight<'a> {
         if sent.caller.feeds_breaker() {
             self.breakers.update(sent.path, |breaker| {
                 if status == INTERNAL_ERROR {
-                    breaker.failed(now_ms, Fault::new(Cause::Errors, "it answers with status 500"));
-                } else if sent.path == Path::Quorum && took_ms > self.slow_ms {
+                    breaker.failed(
+                        now_ms,
+                        BreakerFault::new(Cause::Errors, "it answers with status 500"),
+                    );
+                } else if sent.path == RequestPath::Quorum && took_ms > self.slow_ms {
                     let reason = format!("its probes are slow: the last took {took_ms} ms");
-                    breaker.failed(now_ms, Fault::new(Cause::Slowness, &reason));
+                    breaker.failed(now_ms, BreakerFault::new(Cause::Slowness, &reason));
                 } else {
                     breaker.succeeded();
                 }
@@ -144,12 +150,12 @@ impl<'a> InFlight<'a> {
         for (_, sent) in self.requests.extract_if(.., has_expired) {
             // A client with a short timeout must not open the breaker for all others.
             if sent.timeout_ms >= self.slow_ms && sent.caller.feeds_breaker() {
-                let fault = Fault::new(Cause::Silence, "it leaves requests unanswered");
+                let fault = BreakerFault::new(Cause::Silence, "it leaves requests unanswered");
                 self.breakers.update(sent.path, |breaker| breaker.failed(now_ms, fault));
             }
         }
         if self.check_waited_ms(now_ms) > self.slow_ms {
-            self.check_is_late(now_ms);
+            self.record_late_check(now_ms);
         }
     }
 
@@ -168,7 +174,7 @@ impl<'a> InFlight<'a> {
     fn is_idle(&self) -> bool {
         self.last_check == Some(self.last_request)
             && self.requests.is_empty()
-            && Path::ALL.iter().all(|path| self.breakers.reason(*path).is_none())
+            && RequestPath::ALL.iter().all(|path| self.breakers.reason(*path).is_none())
     }
 
     fn note_download(&mut self, now_ms: u64, read_bytes: u64) {
@@ -185,9 +191,9 @@ impl<'a> InFlight<'a> {
         self.check.map_or(0, |(_, at_ms)| self.waited_ms(now_ms, at_ms))
     }
 
-    fn check_is_late(&self, now_ms: u64) {
+    fn record_late_check(&self, now_ms: u64) {
         let reason = format!("it is slow: a health check took more than {} ms", self.slow_ms);
-        let fault = Fault::new(Cause::Slowness, &reason);
+        let fault = BreakerFault::new(Cause::Slowness, &reason);
         self.breakers.update_both(|breaker| breaker.trip(now_ms, fault.clone()));
     }
 }

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::{Refusal, TableCommand, TableOperation};
+use tombolo_replication::leader::{TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::{Reconfiguration, ReignEnd, Strategy, TableDefinition, Takeover};
 
 use super::stranded::{StrandedWrite, search};
 use super::{Homes, ROUND};
+use crate::catalog_order::ConfirmationScope;
 use crate::error::{RequestError, SubmitError, TableError};
 use crate::host;
-use crate::ordering::Reach;
 use crate::tables::TableAnswer;
 
-const NO_HOME: RequestError = RequestError::Unfit("only a leader_follower table has a home");
+const NO_HOME: RequestError = RequestError::Unsupported("only a leader_follower table has a home");
 
 /// The reign of a table, and its stranded writes.
 #[derive(Clone, Debug)]
@@ -34,18 +34,18 @@ impl Homes {
     pub(crate) async fn call_table(
         &self,
         command: TableCommand,
-        reach: Reach,
+        scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
         if command.operation.needs_upgrade() {
-            self.tables.ordering.upgraded().await?;
+            self.tables.catalog_order.upgraded().await?;
         }
         let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
             if matches!(**change, Reconfiguration::Strategy(Strategy::Quorum(_), _)));
-        let mut answer = self.tables.call(command, reach).await?;
-        if sets_quorums && reach == Reach::Everywhere {
+        let mut answer = self.tables.call(command, scope).await?;
+        if sets_quorums && scope == ConfirmationScope::Everywhere {
             // Earlier writes may have too few copies for the new R.
             let copied =
-                self.replicas.synchronize(Instant::now() + self.tables.ordering.wait).await;
+                self.replicas.synchronize(Instant::now() + self.tables.catalog_order.wait).await;
             copied.map_err(|shortfall| TableError::Pending {
                 regions: shortfall.causes.into_keys().collect(),
             })?;
@@ -54,20 +54,23 @@ impl Homes {
             && let Some(home) = table.shape.strategy.home()
         {
             if table.reign.takeover.is_some() {
-                *table =
-                    self.opened(table).await.ok_or(TableError::Pending { regions: vec![home] })?;
+                *table = self
+                    .wait_for_takeover(table)
+                    .await
+                    .ok_or(TableError::Pending { regions: vec![home] })?;
             }
-            self.tables.ordering.confirm(table.settled_by(), reach).await?;
+            self.tables.catalog_order.confirm(table.last_changed_by(), scope).await?;
         }
         Ok(answer)
     }
 
     /// Waits for the end of the takeover.
-    async fn opened(&self, table: &TableDefinition) -> Option<Arc<TableDefinition>> {
-        let opened = self.replicas.until(Instant::now() + self.tables.ordering.wait, |view| {
-            view.catalog().by_id(&table.id).filter(|now| now.reign.takeover.is_none()).cloned()
-        });
-        opened.await
+    async fn wait_for_takeover(&self, table: &TableDefinition) -> Option<Arc<TableDefinition>> {
+        let wait_for_takeover =
+            self.replicas.until(Instant::now() + self.tables.catalog_order.wait, |view| {
+                view.catalog().by_id(&table.id).filter(|now| now.reign.takeover.is_none()).cloned()
+            });
+        wait_for_takeover.await
     }
 
     /// Reports the reign of `table` and the writes that its failovers have stranded.
@@ -113,15 +116,15 @@ impl Homes {
         takeover: Takeover,
     ) -> Result<HomeReport, RequestError> {
         table.shape.strategy.home().ok_or(NO_HOME)?;
-        let ordering = &self.tables.ordering;
-        ordering.read_index(ordering.wait).await.map_err(|_| {
+        let catalog_order = &self.tables.catalog_order;
+        catalog_order.read_index(catalog_order.wait).await.map_err(|_| {
             let silent = self.replicas.links.all().into_iter().map(|link| link.peer);
             TableError::Unsettled {
                 regions: silent.filter(|peer| !self.replicas.is_usable(*peer)).collect(),
             }
         })?;
         let now = self.replicas.views.load().catalog().by_id(&table.id).cloned();
-        let table = now.ok_or(SubmitError::Refused(Refusal::NoSuchTable))?;
+        let table = now.ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
         let is_begun = table.shape.strategy.home() == Some(to)
             && table.reign.takeover.is_none_or(|kind| kind == takeover);
         if !is_begun {
@@ -134,12 +137,16 @@ impl Homes {
                 condition: None,
                 request: None,
             };
-            self.tables.call(command, Reach::Here).await?;
+            self.tables.call(command, ConfirmationScope::Here).await?;
         }
-        let table = self.opened(&table).await.ok_or(TableError::Pending { regions: vec![to] })?;
+        let table = self
+            .wait_for_takeover(&table)
+            .await
+            .ok_or(TableError::Pending { regions: vec![to] })?;
         // Wait for the reachable regions, so that the operator sees the new home in each of them.
         let is_known = |_: &_| {
-            let missing = ordering.missing(&table.settled_by(), Reach::Everywhere);
+            let missing =
+                catalog_order.missing(&table.last_changed_by(), ConfirmationScope::Everywhere);
             missing.iter().all(|region| !self.replicas.is_usable(*region)).then_some(())
         };
         self.replicas.until(Instant::now() + ROUND, is_known).await;
@@ -169,7 +176,7 @@ impl Homes {
         to: RegionId,
         takeover: Takeover,
     ) -> Option<RequestError> {
-        let (replicas, members) = (&self.replicas, self.replicas.roster.members());
+        let (replicas, members) = (&self.replicas, self.replicas.membership.members());
         let former = table.reign.holder.map(|holder| holder.replica.region);
         let needed = former.filter(|_| takeover == Takeover::Planned).into_iter().chain([to]);
         if let Some(home) = needed.into_iter().find(|region| !replicas.is_usable(*region)) {

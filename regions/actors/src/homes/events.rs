@@ -6,7 +6,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::{TableDefinition, TableName, Takeover};
 
 use super::Homes;
-use crate::meters::Meters;
+use crate::metrics::RegionMetrics;
 
 /// A table has a new epoch, or its home has begun to serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub trait LeadershipObserver: Send + Sync {
     fn changed(&self, event: &LeadershipEvent);
 }
 
-impl LeadershipObserver for Meters {
+impl LeadershipObserver for RegionMetrics {
     fn changed(&self, event: &LeadershipEvent) {
         self.takeovers.inc_by(event.is_new_epoch.into());
     }
@@ -37,7 +37,7 @@ impl LeadershipObserver for Meters {
 
 impl Homes {
     /// Reports all later events to `observer`, until it is dropped.
-    pub fn observed_by(&self, observer: &Arc<dyn LeadershipObserver>) {
+    pub fn add_observer(&self, observer: &Arc<dyn LeadershipObserver>) {
         self.observers
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -4,7 +4,7 @@ use tombolo_causality::Dot;
 use tombolo_datatypes::{DeltaBody, JsonText, RegisterDelta};
 use tombolo_protocol::decode_change;
 use tombolo_replication::{Body, Key, ReignEnd, TableId};
-use tombolo_storage::{Found, LogReader, StorageError};
+use tombolo_storage::{LogRead, LogReader, StorageError};
 
 /// The most writes that one report lists.
 const STRANDED_WRITES_MAX: usize = 10_000;
@@ -37,9 +37,9 @@ pub(super) fn search(
         let mut after = end.accepted;
         loop {
             let run = match log.read(end.replica, after, u64::MAX, RUN_BYTES)? {
-                Found::Run(run) if read_bytes < STRANDED_SEARCH_BYTES_MAX => run,
-                Found::Nothing => continue 'reigns,
-                Found::Run(_) | Found::Released => return Ok((writes, false)),
+                LogRead::ChangeRun(run) if read_bytes < STRANDED_SEARCH_BYTES_MAX => run,
+                LogRead::Nothing => continue 'reigns,
+                LogRead::ChangeRun(_) | LogRead::Released => return Ok((writes, false)),
             };
             (after, read_bytes) = (run.last, read_bytes + run.bytes);
             for bytes in run.changes {

@@ -14,7 +14,7 @@ use tombolo_replication::{
 };
 
 use super::{Homes, ROUND};
-use crate::replicas::{Probed, RETRY};
+use crate::replicas::{ProbeResult, RETRY};
 
 impl Homes {
     /// Returns the step that opens the reign, or `None` while too few regions answer.
@@ -25,7 +25,7 @@ impl Homes {
         takeover: Takeover,
     ) -> Option<Reconfiguration> {
         let answered = self.gather(table, takeover).await?;
-        let members = self.replicas.roster.members();
+        let members = self.replicas.membership.members();
         let mut reign = table.reign.clone();
         if takeover == Takeover::Forced {
             reign.deposed.extend(members.members().iter().map(|member| member.region));
@@ -35,7 +35,7 @@ impl Homes {
             epoch: former.epoch,
             replica: former.replica,
             accepted: self.replicas.views.load().vector().get(&former.replica),
-            fenced_by: (!answered.contains(&former.replica)).then(|| table.settled_by()),
+            fenced_by: (!answered.contains(&former.replica)).then(|| table.last_changed_by()),
         });
         let mut redundancy = reign.redundancy(settings.acks, &members);
         let copies = redundancy.copies;
@@ -62,19 +62,19 @@ impl Homes {
         let mut answered = BTreeSet::from([self.replicas.own]);
         let mut counted = usize::from(!self.replicas.has_amnesia());
         let mut asked: FuturesUnordered<_> =
-            links.iter().map(|link| self.inherit(link.peer, table.settled_by())).collect();
+            links.iter().map(|link| self.inherit(link.peer, table.last_changed_by())).collect();
         let is_former =
             |replica: &ReplicaId| reign.holder.is_some_and(|holder| holder.replica == *replica);
         while takeover != Takeover::First && !answered.iter().any(is_former) {
             let Some(answer) = asked.next().await else {
-                let members = self.replicas.roster.members().members().len();
+                let members = self.replicas.membership.members().members().len();
                 let is_enough = reign.may_strand(takeover)
                     || counted >= reign.answers_needed(takeover, members)
                     || answered.len() >= members
                     || answered.iter().any(|replica| reign.is_complete_at(*replica));
                 return is_enough.then_some(answered);
             };
-            if let Some(Probed { reply, counts }) = answer {
+            if let Some(ProbeResult { reply, counts }) = answer {
                 answered.insert(reply.replica);
                 counted += usize::from(counts);
             }
@@ -83,7 +83,7 @@ impl Homes {
     }
 
     /// Waits until `peer` has applied `fence`, and this region has applied all that `peer` had then.
-    async fn inherit(&self, peer: RegionId, fence: Dot) -> Option<Probed> {
+    async fn inherit(&self, peer: RegionId, fence: Dot) -> Option<ProbeResult> {
         let (replicas, deadline) = (&self.replicas, Instant::now() + ROUND);
         let probed = loop {
             if replicas.is_silent(peer) || Instant::now() >= deadline {
@@ -94,18 +94,18 @@ impl Homes {
                 _ => sleep(RETRY).await,
             }
         };
-        let shown = || replicas.views.load().vector().clone();
+        let applied = || replicas.views.load().vector().clone();
         // A backlog may take many rounds. Give up only when none of it arrives.
         loop {
-            let before = shown();
-            if replicas.shows(&probed.reply.vector, Instant::now() + ROUND).await {
+            let before = applied();
+            if replicas.wait_until_applied(&probed.reply.vector, Instant::now() + ROUND).await {
                 return Some(probed);
             }
             if probed
                 .reply
                 .vector
                 .iter()
-                .all(|(stream, seq)| shown().get(&stream).min(seq) <= before.get(&stream))
+                .all(|(stream, seq)| applied().get(&stream).min(seq) <= before.get(&stream))
             {
                 return None;
             }

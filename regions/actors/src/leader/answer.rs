@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::ItemState;
-use tombolo_replication::idempotency::{KeptRecord, Told};
+use tombolo_replication::idempotency::{LedgerRecord, RecordedBody};
 use tombolo_replication::{ConflictRecord, ItemKey};
-use tombolo_resolvers::{ResolverKind, Shown};
+use tombolo_resolvers::{ResolverKind, VisibleItem};
 
-use crate::meters::WriteTimes;
+use crate::metrics::WriteTimes;
 
 /// The result of a write, new or repeated.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct WriteAnswer {
     /// The write.
     pub dot: Dot,
     /// The item.
@@ -20,9 +20,9 @@ pub struct Answer {
     /// True if the item had a value before.
     pub existed: bool,
     /// True if the response includes the item's value.
-    pub tells_value: bool,
+    pub returns_value: bool,
     /// The item after the write.
-    pub after: After,
+    pub after: ItemAfterWrite,
     /// The conflict that the write settled, in its new state.
     pub settled: Option<Box<ConflictRecord>>,
     /// The times of the write's stages, or `None` for a repeated request.
@@ -31,7 +31,7 @@ pub struct Answer {
 
 /// An item after a write.
 #[derive(Clone, Debug)]
-pub enum After {
+pub enum ItemAfterWrite {
     /// This region has just written the item.
     Written {
         /// Its state.
@@ -40,30 +40,30 @@ pub enum After {
         resolver: ResolverKind,
     },
     /// The request was executed before, and this is its record.
-    Repeated(Arc<KeptRecord>),
+    Repeated(Arc<LedgerRecord>),
 }
 
-impl Answer {
+impl WriteAnswer {
     /// Builds the answer to a repeated request that settled a conflict. Returns `None` for other requests.
-    pub(crate) fn recalled(kept: Arc<KeptRecord>) -> Option<Self> {
-        let Told::Settled(given) = &kept.record.answer.told else { return None };
+    pub(crate) fn recalled(kept: Arc<LedgerRecord>) -> Option<Self> {
+        let RecordedBody::Settled(given) = &kept.record.response.body else { return None };
         let item = given.item.clone();
         Some(Self::repeated(item, kept))
     }
 
     /// Builds the answer to a repeated request.
-    pub(super) fn repeated(item: ItemKey, kept: Arc<KeptRecord>) -> Self {
-        let answer = &kept.record.answer;
-        let settled = match &answer.told {
-            Told::Settled(given) => Some(Box::new(given.record.clone())),
+    pub(super) fn repeated(item: ItemKey, kept: Arc<LedgerRecord>) -> Self {
+        let answer = &kept.record.response;
+        let settled = match &answer.body {
+            RecordedBody::Settled(given) => Some(Box::new(given.record.clone())),
             _ => None,
         };
         Self {
             dot: kept.dot,
             item,
             existed: answer.existed,
-            tells_value: answer.told.has_value(),
-            after: After::Repeated(kept),
+            returns_value: answer.body.has_value(),
+            after: ItemAfterWrite::Repeated(kept),
             settled,
             times: None,
         }
@@ -71,23 +71,25 @@ impl Answer {
 
     /// Returns true if the same request was executed before.
     pub fn is_repeated(&self) -> bool {
-        matches!(self.after, After::Repeated(_))
+        matches!(self.after, ItemAfterWrite::Repeated(_))
     }
 
     /// The item's context: its version.
     pub fn context(&self) -> &VersionVector {
         match &self.after {
-            After::Written { state, .. } => state.context(),
-            After::Repeated(kept) => &kept.record.answer.context,
+            ItemAfterWrite::Written { state, .. } => state.context(),
+            ItemAfterWrite::Repeated(kept) => &kept.record.response.context,
         }
     }
 
     /// Returns the number of values that lost to the visible one. The item's version covers them too.
     pub fn conflicts(&self) -> usize {
         match &self.after {
-            After::Written { state, resolver } => resolver.resolver().conflicts(state),
-            After::Repeated(kept) => match kept.record.answer.told {
-                Told::Contested { conflicts, .. } => {
+            ItemAfterWrite::Written { state, resolver } => {
+                resolver.resolver().conflict_count(state)
+            }
+            ItemAfterWrite::Repeated(kept) => match kept.record.response.body {
+                RecordedBody::Contested { conflicts, .. } => {
                     usize::try_from(conflicts).unwrap_or(usize::MAX)
                 }
                 _ => 0,
@@ -96,10 +98,10 @@ impl Answer {
     }
 
     /// Returns the item's visible value. A repeated request has only the recorded part of it.
-    pub fn shown(&self) -> Shown<'_> {
+    pub fn shown(&self) -> VisibleItem<'_> {
         match &self.after {
-            After::Written { state, resolver } => resolver.resolver().shown(state),
-            After::Repeated(kept) => kept.shown(),
+            ItemAfterWrite::Written { state, resolver } => resolver.resolver().visible(state),
+            ItemAfterWrite::Repeated(kept) => kept.shown(),
         }
     }
 }

@@ -8,12 +8,14 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::idempotency::{KeptRecord, RequestIdentity};
-use tombolo_replication::intake::Handed;
-use tombolo_replication::leader::{Aged, Command, MemberDecision, Refusal, TableCommand};
+use tombolo_replication::idempotency::{LedgerRecord, RequestIdentity};
+use tombolo_replication::intake::DeliveredChange;
+use tombolo_replication::leader::{
+    ExpiredChanges, ItemCommand, MemberDecision, TableCommand, WriteRefusal,
+};
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 
-use super::{Answer, Leader, OpenRun, Waiter};
+use super::{LeaderActor, OpenRun, Waiter, WriteAnswer};
 use crate::clock::wall_ms;
 use crate::error::SubmitError;
 
@@ -21,31 +23,31 @@ use crate::error::SubmitError;
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Submit {
-    pub(crate) command: Command,
+    pub(crate) command: ItemCommand,
     /// The time at which the command entered the mailbox.
-    pub(crate) offered: Instant,
-    pub(crate) reply: oneshot::Sender<Result<Answer, SubmitError>>,
+    pub(crate) enqueued: Instant,
+    pub(crate) reply: oneshot::Sender<Result<WriteAnswer, SubmitError>>,
 }
 
 /// Applies remote changes, given in causal order. The reply comes once they are staged and the leader has
 /// capacity for more, or at once if one is rejected.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Take {
+pub(crate) struct ApplyRun {
     pub(crate) run: OpenRun,
-    pub(crate) taken: oneshot::Sender<Result<(), Box<NotTaken>>>,
+    pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
 }
 
 /// The unapplied rest of a run.
 #[derive(Debug)]
-pub(super) struct Apply {
-    pub(crate) changes: vec::IntoIter<Handed>,
-    pub(crate) taken: oneshot::Sender<Result<(), Box<NotTaken>>>,
+pub(super) struct RemainingRun {
+    pub(crate) changes: vec::IntoIter<DeliveredChange>,
+    pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
 }
 
 /// A rejected change. The changes after it were dropped too.
 #[derive(Debug)]
-pub(crate) struct NotTaken {
+pub(crate) struct RejectedChange {
     /// The change.
     pub(crate) dot: Dot,
     /// The peer that sent it.
@@ -60,7 +62,7 @@ pub(crate) struct NotTaken {
 /// Expires old conflicts and idempotency records.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Forget(pub(crate) Aged);
+pub(crate) struct Expire(pub(crate) ExpiredChanges);
 
 /// The result of a table call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +87,7 @@ pub(crate) enum MembersDecision {
     /// This change altered the membership.
     Done(Dot),
     /// The membership was already as requested: by this change, or from the founding if `None`.
-    AsIs(Option<Dot>),
+    Unchanged(Option<Dot>),
 }
 
 /// A membership call, for the sequencer only. The reply comes once a new change is durable.
@@ -99,8 +101,8 @@ pub(crate) struct DecideMembers {
 /// Proposes a collection horizon, for the sequencer only.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Collect {
-    pub(crate) cut: VersionVector,
+pub(crate) struct ProposeHorizon {
+    pub(crate) horizon: VersionVector,
 }
 
 /// Looks up the answer that any region gave to an idempotent request. The reply comes once it is durable
@@ -109,13 +111,13 @@ pub(crate) struct Collect {
 #[rtype(result = "()")]
 pub(crate) struct Recall {
     pub(crate) request: RequestIdentity,
-    pub(crate) reply: oneshot::Sender<Result<Option<Arc<KeptRecord>>, SubmitError>>,
+    pub(crate) reply: oneshot::Sender<Result<Option<Arc<LedgerRecord>>, SubmitError>>,
 }
 
 /// Replies once everything decided so far is durable.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Settle {
+pub(crate) struct AwaitDurable {
     pub(crate) reply: oneshot::Sender<Result<(), SubmitError>>,
 }
 
@@ -126,7 +128,7 @@ pub(crate) struct Stop {
     pub(crate) done: oneshot::Sender<()>,
 }
 
-impl Handler<Submit> for Leader {
+impl Handler<Submit> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, submit: Submit, ctx: &mut Self::Context) {
@@ -134,13 +136,13 @@ impl Handler<Submit> for Leader {
     }
 }
 
-impl Handler<DecideTable> for Leader {
+impl Handler<DecideTable> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, decide: DecideTable, ctx: &mut Self::Context) {
         let DecideTable { command, reply } = decide;
-        if let Some(error) = self.closed() {
-            return super::answer(reply, Err(error));
+        if let Some(error) = self.admission_error() {
+            return super::send_reply(reply, Err(error));
         }
         if let Some(request) = &command.request {
             match self.machine.repeated(request) {
@@ -148,7 +150,7 @@ impl Handler<DecideTable> for Leader {
                 Ok(Some(kept)) => {
                     let decision = TableDecision::Existing(kept.dot);
                     return self.when_durable(move |result| {
-                        super::answer(reply, result.map(|()| decision));
+                        super::send_reply(reply, result.map(|()| decision));
                     });
                 }
                 Err(refusal) => return self.refuse(refusal, reply),
@@ -156,48 +158,48 @@ impl Handler<DecideTable> for Leader {
         }
         let name = command.name.clone();
         match self.machine.decide_table(wall_ms(), command) {
-            Ok(Some(change)) => self.decide_table(change, reply, ctx),
+            Ok(Some(change)) => self.stage_table_change(change, reply, ctx),
             Ok(None) => self.table_exists(&name, reply),
             Err(refusal) => self.refuse(refusal, reply),
         }
     }
 }
 
-impl Handler<DecideMembers> for Leader {
+impl Handler<DecideMembers> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, decide: DecideMembers, ctx: &mut Self::Context) {
         let DecideMembers { command, reply } = decide;
-        if let Some(error) = self.closed() {
-            return super::answer(reply, Err(error));
+        if let Some(error) = self.admission_error() {
+            return super::send_reply(reply, Err(error));
         }
-        let founding = Arc::clone(self.roster.founding());
+        let founding = Arc::clone(self.membership.founding());
         match self.machine.decide_members(wall_ms(), &founding, command) {
             Ok(MemberDecision::Change(change)) => {
                 let decision = MembersDecision::Done(change.dot);
                 let waiter = Waiter::Other(Box::new(move |result: Result<(), SubmitError>| {
-                    super::answer(reply, result.map(|()| decision));
+                    super::send_reply(reply, result.map(|()| decision));
                 }));
                 self.stage(*change, None, ctx, waiter);
             }
             // The earlier change may not be durable yet, so the caller waits for it.
-            Ok(MemberDecision::AsIs(by)) => {
-                super::answer(reply, Ok(MembersDecision::AsIs(by)));
+            Ok(MemberDecision::Unchanged(by)) => {
+                super::send_reply(reply, Ok(MembersDecision::Unchanged(by)));
             }
             Err(refusal) => self.refuse(refusal, reply),
         }
     }
 }
 
-impl Handler<Collect> for Leader {
+impl Handler<ProposeHorizon> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, Collect { cut }: Collect, ctx: &mut Self::Context) {
-        if self.closed().is_some() {
+    fn handle(&mut self, ProposeHorizon { horizon }: ProposeHorizon, ctx: &mut Self::Context) {
+        if self.admission_error().is_some() {
             // The next round proposes it again.
             return;
         }
-        match self.machine.decide_cut(wall_ms(), cut) {
+        match self.machine.decide_horizon(wall_ms(), horizon) {
             Ok(None) => {}
             Ok(Some(change)) => {
                 let dot = change.dot;
@@ -211,43 +213,47 @@ impl Handler<Collect> for Leader {
     }
 }
 
-impl Handler<Forget> for Leader {
+impl Handler<Expire> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, Forget(aged): Forget, _: &mut Self::Context) {
-        let gone = self.machine.forget(aged);
-        self.overlay.forget_requests(gone);
+    fn handle(&mut self, Expire(aged): Expire, _: &mut Self::Context) {
+        let gone = self.machine.expire(aged);
+        self.overlay.expire_requests(gone);
     }
 }
 
-impl Handler<Recall> for Leader {
+impl Handler<Recall> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, Recall { request, reply }: Recall, _: &mut Self::Context) {
         // A lookup writes nothing, so it needs no free space.
         if self.is_failed || self.stopping.is_some() {
-            return super::answer(reply, Err(SubmitError::Stopping));
+            return super::send_reply(reply, Err(SubmitError::Stopping));
         }
         match self.machine.repeated(&request) {
             // The ledger's capacity is checked when the request is decided.
-            Ok(None) | Err(Refusal::TooManyNamedRequests { .. }) => super::answer(reply, Ok(None)),
+            Ok(None) | Err(WriteRefusal::TooManyIdempotencyKeys { .. }) => {
+                super::send_reply(reply, Ok(None));
+            }
             Ok(Some(kept)) => {
-                self.when_durable(move |result| super::answer(reply, result.map(|()| Some(kept))));
+                self.when_durable(move |result| {
+                    super::send_reply(reply, result.map(|()| Some(kept)));
+                });
             }
             Err(refusal) => self.refuse(refusal, reply),
         }
     }
 }
 
-impl Handler<Settle> for Leader {
+impl Handler<AwaitDurable> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, Settle { reply }: Settle, _: &mut Self::Context) {
-        self.when_durable(move |result| super::answer(reply, result));
+    fn handle(&mut self, AwaitDurable { reply }: AwaitDurable, _: &mut Self::Context) {
+        self.when_durable(move |result| super::send_reply(reply, result));
     }
 }
 
-impl Handler<Stop> for Leader {
+impl Handler<Stop> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, Stop { done }: Stop, ctx: &mut Self::Context) {
@@ -259,7 +265,7 @@ impl Handler<Stop> for Leader {
     }
 }
 
-impl Leader {
+impl LeaderActor {
     /// Replies that the table is already as requested. The caller waits for that change, which may not be
     /// durable yet.
     fn table_exists(
@@ -268,11 +274,11 @@ impl Leader {
         reply: oneshot::Sender<Result<TableDecision, SubmitError>>,
     ) {
         let table = self.machine.catalog().by_name(name.as_str());
-        let decision = table.map(|table| TableDecision::Existing(table.settled_by()));
-        super::answer(reply, decision.ok_or(SubmitError::Stopping));
+        let decision = table.map(|table| TableDecision::Existing(table.last_changed_by()));
+        super::send_reply(reply, decision.ok_or(SubmitError::Stopping));
     }
 
-    fn decide_table(
+    fn stage_table_change(
         &mut self,
         change: Change,
         reply: oneshot::Sender<Result<TableDecision, SubmitError>>,
@@ -280,7 +286,7 @@ impl Leader {
     ) {
         let decision = TableDecision::Done(change.dot);
         let waiter = Waiter::Other(Box::new(move |result: Result<(), SubmitError>| {
-            super::answer(reply, result.map(|()| decision));
+            super::send_reply(reply, result.map(|()| decision));
         }));
         self.stage(change, None, ctx, waiter);
     }

@@ -2,23 +2,23 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tombolo_replication::intake::Handed;
+use tombolo_replication::intake::DeliveredChange;
 
 /// A run shared by the intake and the leader. It is `None` once the leader has taken it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OpenRun(Arc<Mutex<Option<Vec<Handed>>>>);
+pub(crate) struct OpenRun(Arc<Mutex<Option<Vec<DeliveredChange>>>>);
 
 impl OpenRun {
-    pub(crate) fn new(changes: Vec<Handed>) -> Self {
+    pub(crate) fn new(changes: Vec<DeliveredChange>) -> Self {
         Self(Arc::new(Mutex::new(Some(changes))))
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Vec<Handed>>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Vec<DeliveredChange>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Takes the changes and closes the run.
-    pub(crate) fn begin(&self) -> Vec<Handed> {
+    pub(crate) fn take(&self) -> Vec<DeliveredChange> {
         self.lock().take().unwrap_or_default()
     }
 }

@@ -7,7 +7,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::circuit_breaker::{Cause, Fault, History, RequestBreaker, State};
+use tombolo_replication::circuit_breaker::{
+    BreakerFault, BreakerHistory, BreakerState, Cause, RequestBreaker,
+};
 
 use crate::clock::wall_ms;
 use crate::connection::ConnectionError;
@@ -15,14 +17,14 @@ use crate::watch;
 
 /// A kind of request with its own breaker and its own limit of requests in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Path {
+pub(crate) enum RequestPath {
     /// Clients' requests, which may wait at the peer.
     Forwarding,
     /// Probes, which the peer answers at once.
     Quorum,
 }
 
-impl Path {
+impl RequestPath {
     pub(crate) const ALL: [Self; 2] = [Self::Forwarding, Self::Quorum];
 
     /// The path of a request with this method.
@@ -44,17 +46,17 @@ pub struct BreakerStatus {
     /// The traffic that it guards: `replication`, `forwarding` or `quorum`.
     pub path: &'static str,
     /// Its state.
-    pub state: State,
+    pub state: BreakerState,
     /// Its present fault and its latest transitions.
-    pub history: History,
+    pub history: BreakerHistory,
 }
 
 /// The circuit breakers of one link, with their histories.
 #[derive(Debug)]
 pub(crate) struct Breakers {
     peer: RegionId,
-    replication: Mutex<History>,
-    requests: [Mutex<(RequestBreaker, History)>; 2],
+    replication: Mutex<BreakerHistory>,
+    requests: [Mutex<(RequestBreaker, BreakerHistory)>; 2],
     outage: watch::Sender<Option<Cause>>,
 }
 
@@ -62,24 +64,24 @@ impl Breakers {
     /// The breakers of a new link. Requests pass until something fails.
     pub(crate) fn new(peer: RegionId) -> Self {
         let now_ms = wall_ms();
-        let unconnected = Fault::new(Cause::Silence, "it has not been reached yet");
-        let closed = |_| Mutex::new((RequestBreaker::default(), History::new(now_ms, None)));
+        let unconnected = BreakerFault::new(Cause::Silence, "it has not been reached yet");
+        let closed = |_| Mutex::new((RequestBreaker::default(), BreakerHistory::new(now_ms, None)));
         Self {
             peer,
-            replication: Mutex::new(History::new(now_ms, Some(unconnected))),
-            requests: Path::ALL.map(closed),
+            replication: Mutex::new(BreakerHistory::new(now_ms, Some(unconnected))),
+            requests: RequestPath::ALL.map(closed),
             outage: watch::Sender::new(None),
         }
     }
 
     /// Returns the reason why the breaker of `path` refuses requests, or `None` if it admits them.
-    pub(crate) fn reason(&self, path: Path) -> Option<String> {
+    pub(crate) fn reason(&self, path: RequestPath) -> Option<String> {
         let (breaker, _) = &*lock(&self.requests[path as usize]);
         breaker.fault().map(|fault| fault.reason.clone())
     }
 
     /// Applies an event to the breaker of `path` and records the result.
-    pub(crate) fn update(&self, path: Path, event: impl FnOnce(&mut RequestBreaker)) {
+    pub(crate) fn update(&self, path: RequestPath, event: impl FnOnce(&mut RequestBreaker)) {
         let fault = {
             let (breaker, history) = &mut *lock(&self.requests[path as usize]);
             event(breaker);
@@ -89,7 +91,7 @@ impl Breakers {
             breaker.fault().cloned()
         };
         let (peer, path) = (self.peer, path.name());
-        if let Some(Fault { reason, .. }) = fault {
+        if let Some(BreakerFault { reason, .. }) = fault {
             tracing::info!(%peer, path, reason, "a circuit breaker is open");
         } else {
             tracing::info!(%peer, path, "a circuit breaker is closed");
@@ -98,7 +100,7 @@ impl Breakers {
 
     /// Applies an event to both request breakers.
     pub(crate) fn update_both(&self, event: impl Fn(&mut RequestBreaker)) {
-        for path in Path::ALL {
+        for path in RequestPath::ALL {
             self.update(path, &event);
         }
     }
@@ -110,12 +112,12 @@ impl Breakers {
     }
 
     /// The replication connection ended or could not be made.
-    pub(crate) fn link_down(&self, fault: &Fault) {
+    pub(crate) fn link_down(&self, fault: &BreakerFault) {
         self.update_both(|breaker| breaker.link_down(fault.clone()));
         self.record_link(Some(fault));
     }
 
-    fn record_link(&self, fault: Option<&Fault>) {
+    fn record_link(&self, fault: Option<&BreakerFault>) {
         lock(&self.replication).record(wall_ms(), fault);
         let cause = fault.map(|fault| fault.cause);
         self.outage.send_if_modified(|outage| core::mem::replace(outage, cause) != cause);
@@ -127,8 +129,8 @@ impl Breakers {
     }
 
     /// All three breakers, given the `state` of the replication breaker.
-    pub(crate) fn status(&self, state: State) -> [BreakerStatus; 3] {
-        let [forwarding, quorum] = Path::ALL.map(|path| {
+    pub(crate) fn status(&self, state: BreakerState) -> [BreakerStatus; 3] {
+        let [forwarding, quorum] = RequestPath::ALL.map(|path| {
             let (breaker, history) = &*lock(&self.requests[path as usize]);
             BreakerStatus { path: path.name(), state: breaker.state(), history: history.clone() }
         });
@@ -137,7 +139,7 @@ impl Breakers {
     }
 }
 
-impl From<&ConnectionError> for Fault {
+impl From<&ConnectionError> for BreakerFault {
     fn from(error: &ConnectionError) -> Self {
         let cause = match error {
             ConnectionError::Silent => Cause::Silence,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::{Breakers, Path};
+use super::{Breakers, RequestPath};
 
 /// Probes in flight to one peer. They have their own limit, so that waiting writes cannot starve them.
 pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
@@ -68,20 +68,20 @@ pub enum ForwardError {
 
 /// A queued request with its reply channel. If it is dropped, the caller must assume that it was sent.
 #[derive(Debug)]
-pub(crate) struct Job {
+pub(crate) struct ForwardJob {
     pub(crate) request: ForwardRequest,
-    pub(crate) caller: Caller,
+    pub(crate) caller: ReplySlot,
 }
 
 /// A request's reply channel and its in-flight permit.
 #[derive(Debug)]
-pub(crate) struct Caller {
+pub(crate) struct ReplySlot {
     permit: OwnedSemaphorePermit,
     traffic: Traffic,
     reply: oneshot::Sender<Result<ForwardReply, ForwardError>>,
 }
 
-impl Caller {
+impl ReplySlot {
     /// Returns true if the outcome counts for the circuit breaker.
     pub(crate) fn feeds_breaker(&self) -> bool {
         self.traffic == Traffic::Service
@@ -102,7 +102,7 @@ impl Caller {
 /// The handle that forwards requests to one peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Forwarder {
-    jobs: mpsc::Sender<Job>,
+    jobs: mpsc::Sender<ForwardJob>,
     forwards: Arc<Semaphore>,
     probes: Arc<Semaphore>,
     inspections: Arc<Semaphore>,
@@ -114,17 +114,20 @@ impl Forwarder {
     pub(crate) fn new(
         in_flight_max: usize,
         breakers: Arc<Breakers>,
-    ) -> (Self, mpsc::Receiver<Job>) {
-        let (jobs, taken) = mpsc::channel(in_flight_max + PROBES_IN_FLIGHT_MAX);
+    ) -> (Self, mpsc::Receiver<ForwardJob>) {
+        let (jobs, receiver) = mpsc::channel(in_flight_max + PROBES_IN_FLIGHT_MAX);
         let forwards = Arc::new(Semaphore::new(in_flight_max));
         let probes = Arc::new(Semaphore::new(PROBES_IN_FLIGHT_MAX));
         let inspections = Arc::new(Semaphore::new(INSPECTIONS_MAX));
-        (Self { jobs, forwards, probes, inspections, breakers }, taken)
+        (Self { jobs, forwards, probes, inspections, breakers }, receiver)
     }
 
     /// Forwards a request and waits up to its timeout. Fails at once if the path's breaker is open or its
     /// limit is reached. Cancel safe.
-    pub(crate) async fn ask(&self, request: ForwardRequest) -> Result<ForwardReply, ForwardError> {
+    pub(crate) async fn forward(
+        &self,
+        request: ForwardRequest,
+    ) -> Result<ForwardReply, ForwardError> {
         self.send(request, Traffic::Service).await
     }
 
@@ -134,7 +137,7 @@ impl Forwarder {
         request: ForwardRequest,
     ) -> Result<ForwardReply, ForwardError> {
         let answered = timeout(request.timeout, async {
-            let _turn = self.inspections.acquire().await.map_err(|_| ForwardError::NotSent)?;
+            let _permit = self.inspections.acquire().await.map_err(|_| ForwardError::NotSent)?;
             self.send(request, Traffic::Inspection).await
         });
         answered.await.unwrap_or(Err(ForwardError::Unanswered))
@@ -145,18 +148,18 @@ impl Forwarder {
         request: ForwardRequest,
         traffic: Traffic,
     ) -> Result<ForwardReply, ForwardError> {
-        let path = Path::of(&request.method);
+        let path = RequestPath::of(&request.method);
         if self.breakers.reason(path).is_some() {
             return Err(ForwardError::NotSent);
         }
-        let places = match path {
-            Path::Forwarding => &self.forwards,
-            Path::Quorum => &self.probes,
+        let permits = match path {
+            RequestPath::Forwarding => &self.forwards,
+            RequestPath::Quorum => &self.probes,
         };
-        let permit = Arc::clone(places).try_acquire_owned().map_err(|_| ForwardError::NotSent)?;
+        let permit = Arc::clone(permits).try_acquire_owned().map_err(|_| ForwardError::NotSent)?;
         let (reply, answer) = oneshot::channel();
         let wait = request.timeout;
-        let job = Job { request, caller: Caller { permit, traffic, reply } };
+        let job = ForwardJob { request, caller: ReplySlot { permit, traffic, reply } };
         self.jobs.try_send(job).map_err(|_| ForwardError::NotSent)?;
         match timeout(wait, answer).await {
             Ok(Ok(answered)) => answered,

@@ -13,39 +13,39 @@ pub(crate) struct PauseChanged;
 /// Reconnects if the peer needs changes that the journal no longer holds, so that it is notified again.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct ConnectAnew;
+pub(crate) struct Reconnect;
 
 /// The peer has connected, so it is up and has not paused the link.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct PeerCalled;
+pub(crate) struct PeerConnected;
 
 /// Sends a call to the peer once the link is up. Returns false if the link is paused or the queue is full.
 /// The caller cancels by dropping its receiver.
 #[derive(Debug, Message)]
 #[rtype(result = "bool")]
-pub(crate) struct Ask(pub(crate) Question);
+pub(crate) struct SendCall(pub(crate) CatalogCall);
 
 /// A catalog call for the peer to decide.
 #[derive(Debug)]
-pub(crate) enum Question {
+pub(crate) enum CatalogCall {
     /// A table call.
     Table {
         /// The request.
-        what: TableRequest,
+        payload: TableRequest,
         /// The reply channel.
         reply: oneshot::Sender<TableReply>,
     },
     /// A membership call.
     Member {
         /// The request.
-        what: MemberAction,
+        payload: MemberAction,
         /// The reply channel.
         reply: oneshot::Sender<MemberReply>,
     },
 }
 
-impl Question {
+impl CatalogCall {
     /// Returns true if the caller has left.
     pub(crate) fn is_closed(&self) -> bool {
         match self {
@@ -60,9 +60,9 @@ impl Question {
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicationHandle {
     pause_changed: Recipient<PauseChanged>,
-    connect_anew: Recipient<ConnectAnew>,
-    peer_called: Recipient<PeerCalled>,
-    ask: Recipient<Ask>,
+    reconnect: Recipient<Reconnect>,
+    peer_connected: Recipient<PeerConnected>,
+    send_call: Recipient<SendCall>,
 }
 
 impl ReplicationHandle {
@@ -70,15 +70,15 @@ impl ReplicationHandle {
     where
         A: Actor<Context = Context<A>>
             + Handler<PauseChanged>
-            + Handler<ConnectAnew>
-            + Handler<PeerCalled>
-            + Handler<Ask>,
+            + Handler<Reconnect>
+            + Handler<PeerConnected>
+            + Handler<SendCall>,
     {
         Self {
             pause_changed: actor.clone().recipient(),
-            connect_anew: actor.clone().recipient(),
-            peer_called: actor.clone().recipient(),
-            ask: actor.clone().recipient(),
+            reconnect: actor.clone().recipient(),
+            peer_connected: actor.clone().recipient(),
+            send_call: actor.clone().recipient(),
         }
     }
 
@@ -86,16 +86,16 @@ impl ReplicationHandle {
         self.pause_changed.send(PauseChanged).await
     }
 
-    pub(crate) async fn connect_anew(&self) -> Result<(), MailboxError> {
-        self.connect_anew.send(ConnectAnew).await
+    pub(crate) async fn reconnect(&self) -> Result<(), MailboxError> {
+        self.reconnect.send(Reconnect).await
     }
 
-    pub(crate) async fn peer_called(&self) -> Result<(), MailboxError> {
-        self.peer_called.send(PeerCalled).await
+    pub(crate) async fn peer_connected(&self) -> Result<(), MailboxError> {
+        self.peer_connected.send(PeerConnected).await
     }
 
     /// Queues a call. Returns false if the link is paused, the queue is full, or the region is stopping.
-    pub(crate) async fn ask(&self, question: Question) -> bool {
-        self.ask.send(Ask(question)).await.unwrap_or(false)
+    pub(crate) async fn send_call(&self, call: CatalogCall) -> bool {
+        self.send_call.send(SendCall(call)).await.unwrap_or(false)
     }
 }

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_replication::circuit_breaker::State;
+use tombolo_replication::circuit_breaker::BreakerState;
 use tombolo_replication::clock_skew::WrongClock;
 
 use super::{BreakerStatus, Link};
@@ -49,7 +49,7 @@ pub struct LinkStatus {
     /// The reason why the link is not up.
     pub reason: Option<String>,
     /// The state of the replication breaker.
-    pub breaker: State,
+    pub breaker: BreakerState,
     /// The breakers of replication, forwarding and quorums.
     pub breakers: [BreakerStatus; 3],
     /// This region's lag behind the peer, in ms.
@@ -91,7 +91,7 @@ impl Link {
         let now_ms = monotonic_ms();
         let paused = self.is_paused();
         let mut facts = self.facts();
-        facts.lag.visible(visible);
+        facts.lag.record_visible(visible);
         let inbound_lag_ms = facts.lag.at(now_ms);
         let last_heard_ms = facts.last_heard_ms.map(|at| now_ms.saturating_sub(at));
         let silent = last_heard_ms.is_none_or(|ago| ago > silence_ms_max);
@@ -102,7 +102,7 @@ impl Link {
         } else if facts.needs_snapshot {
             let reason = "the journal no longer holds what the peer lacks";
             (LinkState::NeedsSnapshot, Some(reason.to_owned()))
-        } else if silent || facts.breaker != State::Closed {
+        } else if silent || facts.breaker != BreakerState::Closed {
             let reason = facts.reason.clone().unwrap_or_else(|| "nothing is heard".to_owned());
             (LinkState::Down, Some(reason))
         } else if inbound_lag_ms > LAGGING_MS {

@@ -9,7 +9,7 @@ use crate::error::{MemberError, SubmitError};
 
 /// The agreement at one moment, as far as one region knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AgreementNow {
+pub struct AgreementReport {
     /// False while the first member still orders alone.
     pub has_begun: bool,
     /// The leader, if one is known.
@@ -28,14 +28,14 @@ pub struct AgreementNow {
     pub upgrade_needed: Vec<RegionId>,
 }
 
-impl AgreementNow {
-    pub(crate) fn of(status: &Status, settings: &Settings) -> Self {
+impl AgreementReport {
+    pub(crate) fn new(status: &Status, settings: &Settings) -> Self {
         Self {
             has_begun: status.term > 0,
             leader: status.leadership.map(|leadership| leadership.leader),
             term: status.term,
             voters: status.voters(),
-            learners: status.seated_as(Role::Learner),
+            learners: status.regions_with_role(Role::Learner),
             witnesses: settings.cluster.witnesses.iter().map(|witness| witness.name).collect(),
             silent: status.silent.clone(),
             upgrade_needed: Vec::new(),
@@ -45,23 +45,24 @@ impl AgreementNow {
 
 impl Region {
     /// Returns the agreement's status as this region knows it.
-    pub fn agreement(&self) -> AgreementNow {
-        let ordering = &self.0.members.ordering;
-        AgreementNow {
-            has_begun: ordering.has_begun(),
-            upgrade_needed: ordering.earlier_releases(),
-            ..AgreementNow::of(&ordering.agreement.status(), self.settings())
+    pub fn agreement(&self) -> AgreementReport {
+        let catalog_order = &self.0.members.catalog_order;
+        AgreementReport {
+            has_begun: catalog_order.has_begun(),
+            upgrade_needed: catalog_order.earlier_releases(),
+            ..AgreementReport::new(&catalog_order.agreement.status(), self.settings())
         }
     }
 
     /// Lets the reachable regions agree without the others, unless a majority answers. The caller vouches
     /// that the others are down. Returns those others, which stay members.
     pub async fn promote(&self) -> Result<Vec<RegionId>, MemberError> {
-        let ordering = self.0.members.ordering.clone();
+        let catalog_order = self.0.members.catalog_order.clone();
         // Long enough for an election.
-        let patience = 3 * self.settings().replication.silence_max;
+        let majority_timeout = 3 * self.settings().replication.silence_max;
         // It runs to its end even if the caller goes away, so that no region stays declared lost.
-        let promoted = actix_rt::spawn(async move { ordering.promote(patience).await });
+        let promoted =
+            actix_rt::spawn(async move { catalog_order.promote(majority_timeout).await });
         promoted.await.map_err(|_| SubmitError::Stopping)?
     }
 }

@@ -3,40 +3,41 @@
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::{Levelling, MemberCommand, Membership};
+use tombolo_replication::{MemberCommand, Membership, RemovalConvergence};
 
 use super::Region;
+use crate::catalog_order::ConfirmationScope;
 use crate::error::MemberError;
 use crate::members::MemberAnswer;
-use crate::ordering::Reach;
 
 /// The members at one moment, as far as this region knows.
 #[derive(Clone, Debug)]
-pub struct MembersNow {
+pub struct MembershipReport {
     /// The list.
     pub members: Arc<Membership>,
     /// For each member, the regions that have not confirmed its addition.
     pub unconfirmed: Vec<Vec<RegionId>>,
     /// For each removed region, the regions that have not confirmed its removal, and how far its writes have
     /// spread.
-    pub left: Vec<(Vec<RegionId>, Levelling)>,
+    pub left: Vec<(Vec<RegionId>, RemovalConvergence)>,
 }
 
 impl Region {
     /// Returns true if this region is a member. A removed region serves reads and refuses writes.
     pub fn is_member(&self) -> bool {
-        self.0.standing.is_member()
+        self.0.membership_status.is_member()
     }
 
     /// Returns the members as this region knows them.
     pub fn members(&self) -> Arc<Membership> {
-        self.0.roster.members()
+        self.0.membership.members()
     }
 
     /// Returns the members with their pending confirmations.
-    pub fn members_now(&self) -> MembersNow {
+    pub fn membership_report(&self) -> MembershipReport {
         let members = self.members();
-        let missing = |dot| self.0.members.ordering.missing(&dot, Reach::Everywhere);
+        let missing =
+            |dot| self.0.members.catalog_order.missing(&dot, ConfirmationScope::Everywhere);
         let since = members.members().iter().map(|member| member.since);
         let unconfirmed = since.map(|since| since.map(missing).unwrap_or_default()).collect();
         let own = self.name();
@@ -52,9 +53,9 @@ impl Region {
         let left = members
             .removed()
             .iter()
-            .map(|removed| (missing(removed.by), Levelling::of(removed.region, &vectors)));
+            .map(|removed| (missing(removed.by), RemovalConvergence::of(removed.region, &vectors)));
         let left = left.collect();
-        MembersNow { members, unconfirmed, left }
+        MembershipReport { members, unconfirmed, left }
     }
 
     /// Adds or removes a member, and waits until all regions concerned confirm it.

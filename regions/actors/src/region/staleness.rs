@@ -25,7 +25,7 @@ impl Staleness {
 
 impl Region {
     /// Returns the staleness of a view with the given vector, if the request bounds it.
-    pub(super) fn staleness(&self, router: &ReadRouter, shown: &VersionVector) -> Staleness {
+    pub(super) fn staleness(&self, router: &ReadRouter, applied: &VersionVector) -> Staleness {
         if !router.is_bounded() {
             return Staleness::NONE;
         }
@@ -35,9 +35,9 @@ impl Region {
         let of_others = others.filter(|region| *region != own).map(|region| {
             let ms = self.0.links.get(&region).map_or(u64::MAX, |link| {
                 let mut facts = link.facts();
-                facts.answered.visible(shown);
+                facts.staleness.record_visible(applied);
                 // Add one, because times are truncated to whole ms.
-                facts.answered.at(now_ms).saturating_add(1)
+                facts.staleness.at(now_ms).saturating_add(1)
             });
             Staleness { behind: Some(region), ms }
         });

@@ -37,10 +37,10 @@ impl Replicas {
                         .meet(known.direct());
                 }
             }
-            let shown = self.views.load().vector().clone();
-            let is_met = |region| goals.get(&region).is_some_and(|goal| shown.descends(goal));
-            if !self.state.is_on()
-                && self.roster.peers().into_iter().all(|peer| is_met(peer.region))
+            let applied = self.views.load().vector().clone();
+            let is_met = |region| goals.get(&region).is_some_and(|goal| applied.descends(goal));
+            if !self.transfer.is_running()
+                && self.membership.peers().into_iter().all(|peer| is_met(peer.region))
             {
                 break;
             }

@@ -13,42 +13,45 @@ pub(crate) enum Call {
     Sync,
 }
 
-type Say = Arc<dyn Fn(&str, Call) -> io::Result<()> + Send + Sync>;
+type Hook = Arc<dyn Fn(&str, Call) -> io::Result<()> + Send + Sync>;
 
 /// A disk with a hook. Clones share both.
 #[derive(Clone)]
 pub(crate) struct WatchedDisk {
     disk: Arc<dyn Disk>,
-    say: Arc<Mutex<Say>>,
+    hook: Arc<Mutex<Hook>>,
 }
 
 struct WatchedFile {
     file: Arc<dyn DiskFile>,
     name: String,
-    say: Arc<Mutex<Say>>,
+    hook: Arc<Mutex<Hook>>,
 }
 
 impl WatchedDisk {
     /// Wraps `disk` with a hook that allows everything.
     pub(crate) fn new(disk: impl Disk + 'static) -> Self {
-        Self { disk: Arc::new(disk), say: Arc::new(Mutex::new(Arc::new(|_, _| Ok(())))) }
+        Self { disk: Arc::new(disk), hook: Arc::new(Mutex::new(Arc::new(|_, _| Ok(())))) }
     }
 
     /// Sets the hook, which gets the file's name. An error from it fails the operation.
-    pub(crate) fn asks(&self, say: impl Fn(&str, Call) -> io::Result<()> + Send + Sync + 'static) {
-        *self.say.lock().unwrap() = Arc::new(say);
+    pub(crate) fn set_hook(
+        &self,
+        hook: impl Fn(&str, Call) -> io::Result<()> + Send + Sync + 'static,
+    ) {
+        *self.hook.lock().unwrap() = Arc::new(hook);
     }
 
     fn file(&self, name: &str, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        Arc::new(WatchedFile { file, name: name.to_owned(), say: Arc::clone(&self.say) })
+        Arc::new(WatchedFile { file, name: name.to_owned(), hook: Arc::clone(&self.hook) })
     }
 }
 
 impl WatchedFile {
-    fn ask(&self, call: Call) -> io::Result<()> {
+    fn run_hook(&self, call: Call) -> io::Result<()> {
         // Release the lock first: the hook may block or panic.
-        let say = Arc::clone(&self.say.lock().unwrap());
-        say(&self.name, call)
+        let hook = Arc::clone(&self.hook.lock().unwrap());
+        hook(&self.name, call)
     }
 }
 
@@ -65,8 +68,8 @@ impl fmt::Debug for WatchedFile {
 }
 
 impl Disk for WatchedDisk {
-    fn boot(&self) -> Option<String> {
-        self.disk.boot()
+    fn boot_id(&self) -> Option<String> {
+        self.disk.boot_id()
     }
 
     fn create_folder(&self, folder: &str) -> io::Result<()> {
@@ -104,7 +107,7 @@ impl Disk for WatchedDisk {
 
 impl DiskFile for WatchedFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        self.ask(Call::Read)?;
+        self.run_hook(Call::Read)?;
         self.file.read_exact_at(bytes, offset)
     }
 
@@ -121,7 +124,7 @@ impl DiskFile for WatchedFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.ask(Call::Sync)?;
+        self.run_hook(Call::Sync)?;
         self.file.sync_data()
     }
 }

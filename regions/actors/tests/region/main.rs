@@ -1,18 +1,18 @@
 //! These tests run a whole region on a controlled disk, and check how it fails, stops and keeps up.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
-mod arriving;
 mod disk;
+mod shared_sync;
 
 use std::io;
 use std::sync::{Arc, Mutex, mpsc};
 
 use tempfile::TempDir;
 use tokio::task::yield_now;
-use tombolo_actors::{Answer, Reach, Region, SubmitError};
+use tombolo_actors::{ConfirmationScope, Region, SubmitError, WriteAnswer};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, Operation};
-use tombolo_replication::leader::{Command, TableCommand, TableOperation};
+use tombolo_replication::leader::{ItemCommand, TableCommand, TableOperation};
 use tombolo_replication::{Consistency, ItemKey, Key, Strategy, TableId, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::disk::{Disk, RealDisk};
@@ -37,17 +37,17 @@ async fn start(name: &str, set: impl FnOnce(&mut Settings)) -> (Region, WatchedD
 }
 
 /// A region with a table.
-struct Running {
+struct TestRegion {
     region: Region,
     table: TableId,
     disk: WatchedDisk,
     _directory: TempDir,
 }
 
-impl Running {
+impl TestRegion {
     async fn start(set: impl FnOnce(&mut Settings)) -> Self {
         let (region, disk, directory) = start("us-east", set).await;
-        let resolver = ResolverKind::of(DataType::Register)[0];
+        let resolver = ResolverKind::for_type(DataType::Register)[0];
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
         let shape = TableShape { data_type: DataType::Register, resolver, strategy, consistency };
         let command = TableCommand {
@@ -56,7 +56,8 @@ impl Running {
             condition: None,
             request: None,
         };
-        let table = region.call_table(command, Reach::Here).await.unwrap().table.unwrap().id;
+        let table =
+            region.call_table(command, ConfirmationScope::Here).await.unwrap().table.unwrap().id;
         Self { region, table, disk, _directory: directory }
     }
 
@@ -88,18 +89,18 @@ impl Running {
         &self,
         key: &str,
         json: &str,
-    ) -> impl Future<Output = Result<Answer, SubmitError>> + use<> {
+    ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let value = JsonText::parse(json.as_bytes()).unwrap();
-        let command = Command::new(self.item(key), Operation::Put(value));
+        let command = ItemCommand::new(self.item(key), Operation::Put(value));
         let region = self.region.clone();
         async move { region.submit(command).await }
     }
 }
 
 #[actix_rt::test]
-async fn a_region_whose_leader_has_panicked_cannot_go_on() {
-    let running = Running::start(|_| {}).await;
-    running.disk.asks(|name, _| {
+async fn a_leader_panic_fails_the_region() {
+    let running = TestRegion::start(|_| {}).await;
+    running.disk.set_hook(|name, _| {
         assert_ne!(name, FIRST_SEGMENT, "as a bug would");
         Ok(())
     });
@@ -110,11 +111,11 @@ async fn a_region_whose_leader_has_panicked_cannot_go_on() {
 }
 
 #[actix_rt::test]
-async fn a_region_whose_state_cannot_be_read_cannot_go_on_also_where_it_is_only_read() {
-    let running = Running::start_cold().await;
+async fn a_read_error_fails_the_region_even_without_writes() {
+    let running = TestRegion::start_cold().await;
     let read = || running.region.view().get(&running.item("k"));
     assert!(read().unwrap().is_some());
-    running.disk.asks(|name, call| {
+    running.disk.set_hook(|name, call| {
         let fails = (name, call) == (STATE, Call::Read);
         if fails { Err(io::Error::other("input/output error")) } else { Ok(()) }
     });
@@ -124,8 +125,8 @@ async fn a_region_whose_state_cannot_be_read_cannot_go_on_also_where_it_is_only_
 }
 
 #[actix_rt::test]
-async fn damage_that_a_write_meets_is_told_as_such_and_the_region_cannot_go_on() {
-    let running = Running::start_cold().await;
+async fn a_write_reports_corruption_and_fails_the_region() {
+    let running = TestRegion::start_cold().await;
     let file = running.disk.open(STATE).unwrap();
     let length = usize::try_from(file.len_bytes().unwrap()).unwrap();
     // Corrupt all but the first page.
@@ -137,7 +138,7 @@ async fn damage_that_a_write_meets_is_told_as_such_and_the_region_cannot_go_on()
 
 #[actix_rt::test]
 async fn a_region_that_has_stopped_has_closed_its_state() {
-    let running = Running::start(|_| {}).await;
+    let running = TestRegion::start(|_| {}).await;
     running.put("k", "1").await.unwrap();
     assert!(running.disk.exists("running").unwrap());
     running.region.stop().await;
@@ -146,20 +147,20 @@ async fn a_region_that_has_stopped_has_closed_its_state() {
 
 /// Otherwise a busy leader would miss installed layers, and refuse writes because its overlay is full.
 #[actix_rt::test]
-async fn the_leader_hears_what_others_have_done_also_while_its_mailbox_is_never_empty() {
-    let running = Running::start(|settings| {
+async fn a_busy_leader_still_receives_background_results() {
+    let running = TestRegion::start(|settings| {
         settings.leader.group_changes_max = 1;
         settings.overlay.seal_bytes = 64 << 10;
         settings.overlay.sealed_layers_max = 1;
     })
     .await;
     // The test releases each sync once the next write is queued.
-    let (go_on, turns) = mpsc::channel();
-    let turns = Mutex::new(turns);
-    running.disk.asks(move |name, call| {
+    let (release, permits) = mpsc::channel();
+    let permits = Mutex::new(permits);
+    running.disk.set_hook(move |name, call| {
         if (name, call) == (FIRST_SEGMENT, Call::Sync) {
             // Dropping the sender releases all syncs.
-            turns.lock().unwrap().recv().ok();
+            permits.lock().unwrap().recv().ok();
         }
         Ok(())
     });
@@ -167,20 +168,20 @@ async fn the_leader_hears_what_others_have_done_also_while_its_mailbox_is_never_
     let (large, small) = (format!("{large:?}"), format!("{small:?}"));
     let mut written = actix_rt::spawn(running.put("large", &large));
     let mut waits = actix_rt::spawn(running.put("0", &small));
-    let materialized = || running.region.meters().materialize.get_sample_count();
+    let materialized = || running.region.metrics().materialize.get_sample_count();
     let mut nth = 0;
     while nth == 0 || running.region.view().overlay_layers() > 1 {
         nth += 1;
         let next = actix_rt::spawn(running.put(&nth.to_string(), &small));
         yield_now().await;
-        go_on.send(()).unwrap();
+        release.send(()).unwrap();
         written.await.unwrap().unwrap();
         (written, waits) = (waits, next);
         while materialized() == 0 {
             yield_now().await;
         }
     }
-    drop(go_on);
+    drop(release);
     written.await.unwrap().unwrap();
     waits.await.unwrap().unwrap();
     running.region.stop().await;

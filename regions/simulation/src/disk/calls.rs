@@ -2,7 +2,7 @@
 
 /// A call of the disk's interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Call {
+pub enum DiskCall {
     /// `Disk::create_folder`.
     CreateFolder,
     /// `Disk::create`.
@@ -31,7 +31,7 @@ pub enum Call {
     SyncData,
 }
 
-const KINDS: usize = Call::SyncData as usize + 1;
+const KINDS: usize = DiskCall::SyncData as usize + 1;
 
 /// The number of calls of each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub struct CallCounts {
 
 impl CallCounts {
     /// Returns the count of `call`.
-    pub fn of(&self, call: Call) -> u64 {
+    pub fn of(&self, call: DiskCall) -> u64 {
         self.counts[call as usize]
     }
 
@@ -60,7 +60,7 @@ impl CallCounts {
         Self { counts }
     }
 
-    pub(super) fn count(&mut self, call: Call) {
+    pub(super) fn count(&mut self, call: DiskCall) {
         self.counts[call as usize] += 1;
     }
 }

@@ -13,7 +13,7 @@ enum Unsynced {
 
 /// The live and durable images of a file, and its unsynced changes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Content {
+pub(super) struct FileContent {
     live: Vec<u8>,
     durable: Vec<u8>,
     unsynced: Vec<Unsynced>,
@@ -25,7 +25,7 @@ const GRANULES_BYTES: [usize; 3] = [1, 512, 4096];
 /// The block size of log writes.
 const BLOCK_BYTES: usize = 4096;
 
-impl Content {
+impl FileContent {
     pub(super) fn len_bytes(&self) -> u64 {
         self.live.len() as u64
     }
@@ -142,15 +142,15 @@ mod tests {
 
     use super::*;
 
-    fn after_power_cut(content: &Content, seed: u64) -> Vec<u8> {
+    fn after_power_cut(content: &FileContent, seed: u64) -> Vec<u8> {
         let mut content = content.clone();
         content.power_cut(&mut Random::new(seed));
         content.live
     }
 
     #[test]
-    fn what_was_synced_survives_every_power_cut() {
-        let mut content = Content::default();
+    fn synced_data_survives_every_power_cut() {
+        let mut content = FileContent::default();
         content.write(b"abcd", 2).unwrap();
         content.set_len(4).unwrap();
         content.sync();
@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn an_unsynced_overwrite_of_two_bytes_leaves_each_of_the_four_outcomes() {
-        let mut content = Content::default();
+        let mut content = FileContent::default();
         content.write(b"ab", 0).unwrap();
         content.sync();
         content.write(b"XY", 0).unwrap();
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn an_unsynced_extension_may_be_lost_or_kept_without_its_bytes() {
-        let mut content = Content::default();
+        let mut content = FileContent::default();
         content.write(b"a", 0).unwrap();
         content.sync();
         content.write(b"b", 1).unwrap();
@@ -185,7 +185,7 @@ mod tests {
     fn after_a_failed_sync_a_later_one_saves_nothing() {
         let mut lost = 0;
         for seed in 0..50 {
-            let mut content = Content::default();
+            let mut content = FileContent::default();
             content.write(b"abc", 0).unwrap();
             content.tear(&mut Random::new(seed));
             assert_eq!(content.live, b"abc");

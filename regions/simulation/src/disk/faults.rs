@@ -4,7 +4,7 @@ use super::Gate;
 
 /// A fault of the simulated disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub enum DiskFault {
     /// The n-th call from now (1 is the next) and every later one fail. A call that changes
     /// something may have done so; a sync has not.
     CrashAtCall(u64),
@@ -45,14 +45,14 @@ pub(super) struct Faults {
 }
 
 impl Faults {
-    pub(super) fn inject(&mut self, fault: Fault) {
+    pub(super) fn inject(&mut self, fault: DiskFault) {
         match fault {
-            Fault::CrashAtCall(calls) => self.crash_in_calls = Some(calls),
-            Fault::FailSyncData(syncs) => self.fail_in_syncs = Some(syncs),
-            Fault::SpaceBytesMax(bytes) => self.space_bytes_max = Some(bytes),
-            Fault::CopyOnWrite => self.copies_on_write = true,
-            Fault::OutOfDescriptors => self.is_out_of_descriptors = true,
-            Fault::Lie(lie) => self.lie = Some(lie),
+            DiskFault::CrashAtCall(calls) => self.crash_in_calls = Some(calls),
+            DiskFault::FailSyncData(syncs) => self.fail_in_syncs = Some(syncs),
+            DiskFault::SpaceBytesMax(bytes) => self.space_bytes_max = Some(bytes),
+            DiskFault::CopyOnWrite => self.copies_on_write = true,
+            DiskFault::OutOfDescriptors => self.is_out_of_descriptors = true,
+            DiskFault::Lie(lie) => self.lie = Some(lie),
         }
     }
 

@@ -5,18 +5,18 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 /// A barrier for syncs. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Gate {
-    shared: Arc<(Mutex<Passage>, Condvar)>,
+    shared: Arc<(Mutex<GateState>, Condvar)>,
 }
 
 #[derive(Debug)]
-struct Passage {
+struct GateState {
     reached: bool,
     open: bool,
 }
 
 impl Gate {
     pub(super) fn new() -> Self {
-        let passage = Passage { reached: false, open: false };
+        let passage = GateState { reached: false, open: false };
         Self { shared: Arc::new((Mutex::new(passage), Condvar::new())) }
     }
 
@@ -45,7 +45,7 @@ impl Gate {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Passage> {
+    fn lock(&self) -> MutexGuard<'_, GateState> {
         self.shared.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, io};
 
 use super::{
-    calls::{Call, CallCounts},
-    content::Content,
+    calls::{CallCounts, DiskCall},
+    content::FileContent,
     directory::Directory,
     faults::{Faults, Lie},
 };
@@ -14,9 +14,9 @@ use crate::Random;
 const EMFILE: i32 = 24;
 
 #[derive(Debug)]
-pub(super) struct State {
+pub(super) struct DiskState {
     random: Random,
-    contents: BTreeMap<u64, Content>,
+    contents: BTreeMap<u64, FileContent>,
     /// The folders by name. The root is `""`.
     folders: BTreeMap<String, Directory>,
     next_inode: u64,
@@ -30,12 +30,12 @@ pub(super) struct State {
 
 /// A change to a file's content.
 #[derive(Debug)]
-pub(super) enum Changed<'a> {
+pub(super) enum FileChange<'a> {
     Bytes { bytes: &'a [u8], offset: u64 },
     Len { len_bytes: u64 },
 }
 
-impl State {
+impl DiskState {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             random: Random::new(seed),
@@ -53,11 +53,11 @@ impl State {
     /// Runs a call unless the disk has crashed. The crashing call may take effect, but reports failure.
     pub(super) fn call<T>(
         &mut self,
-        call: Call,
+        call: DiskCall,
         work: impl FnOnce(&mut Self) -> io::Result<T>,
     ) -> io::Result<T> {
         self.calls.count(call);
-        if self.faults.is_out_of_descriptors && matches!(call, Call::Create | Call::Open) {
+        if self.faults.is_out_of_descriptors && matches!(call, DiskCall::Create | DiskCall::Open) {
             return Err(io::Error::from_raw_os_error(EMFILE));
         }
         if !self.crashed && !self.faults.crashes_now() {
@@ -65,7 +65,7 @@ impl State {
         }
         if !self.crashed {
             self.crashed = true;
-            if !matches!(call, Call::SyncData | Call::SyncDir | Call::CreateFolder) {
+            if !matches!(call, DiskCall::SyncData | DiskCall::SyncDir | DiskCall::CreateFolder) {
                 drop(work(self));
             }
         }
@@ -100,7 +100,7 @@ impl State {
         image.folders.clone_from(&self.folders);
         image.folders.values_mut().for_each(Directory::sync);
         image.contents.clone_from(&self.contents);
-        image.contents.values_mut().for_each(Content::sync);
+        image.contents.values_mut().for_each(FileContent::sync);
         image
     }
 
@@ -113,7 +113,7 @@ impl State {
 
     pub(super) fn used_bytes(&self) -> u64 {
         let inodes = self.folders.values().flat_map(Directory::inodes);
-        inodes.filter_map(|inode| self.contents.get(&inode)).map(Content::len_bytes).sum()
+        inodes.filter_map(|inode| self.contents.get(&inode)).map(FileContent::len_bytes).sum()
     }
 
     pub(super) fn create_folder(&mut self, folder: &str) {
@@ -128,7 +128,7 @@ impl State {
         let inode = self.next_inode;
         let (folder, name) = split(name);
         self.folder_mut(folder)?.link(name, inode)?;
-        self.contents.insert(inode, Content::default());
+        self.contents.insert(inode, FileContent::default());
         self.next_inode += 1;
         Ok(inode)
     }
@@ -160,24 +160,24 @@ impl State {
         Ok(())
     }
 
-    pub(super) fn content(&self, inode: u64) -> io::Result<&Content> {
+    pub(super) fn content(&self, inode: u64) -> io::Result<&FileContent> {
         self.contents.get(&inode).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
     /// Applies a change. If space runs out, writes the part that fits and fails.
-    pub(super) fn change(&mut self, inode: u64, change: &Changed<'_>) -> io::Result<()> {
-        let room = self.faults.space_bytes_max.map(|max| max.saturating_sub(self.used_bytes()));
+    pub(super) fn change(&mut self, inode: u64, change: &FileChange<'_>) -> io::Result<()> {
+        let space = self.faults.space_bytes_max.map(|max| max.saturating_sub(self.used_bytes()));
         let content = self
             .contents
             .get_mut(&inode)
             .ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
-        let len_max = room.map_or(u64::MAX, |room| content.len_bytes().saturating_add(room));
+        let len_max = space.map_or(u64::MAX, |space| content.len_bytes().saturating_add(space));
         match *change {
-            Changed::Len { len_bytes } if len_bytes > len_max => {}
-            Changed::Len { len_bytes } => return content.set_len(len_bytes),
-            Changed::Bytes { bytes, offset } => {
-                let fits = match room {
-                    Some(room) if self.faults.copies_on_write => room,
+            FileChange::Len { len_bytes } if len_bytes > len_max => {}
+            FileChange::Len { len_bytes } => return content.set_len(len_bytes),
+            FileChange::Bytes { bytes, offset } => {
+                let fits = match space {
+                    Some(space) if self.faults.copies_on_write => space,
                     _ => len_max.saturating_sub(offset),
                 };
                 let fits = usize::try_from(fits).unwrap_or(usize::MAX);

@@ -2,36 +2,42 @@
 
 use tombolo_resolvers::ResolverKind;
 
-use super::item::{Item, Write};
-use super::{Asked, Broken, Condition, Promise};
+use super::item::{AcknowledgedWrite, ItemHistory};
+use super::{HistoryViolation, Promise, RecordedCondition, RecordedRequest};
 
 /// Reports every acknowledged write whose condition did not hold.
-pub(super) fn check(item: &Item<'_>, broken: &mut Vec<Broken>) {
+pub(super) fn check(item: &ItemHistory<'_>, violations: &mut Vec<HistoryViolation>) {
     for write in &item.writes {
         let Some(condition) = &write.operation.condition else { continue };
         if let Some(detail) = unmet(item, write, condition) {
-            broken.push(Promise::Condition.broken(write.operation, detail));
+            violations.push(Promise::Condition.violated(write.operation, detail));
         }
     }
 }
 
-fn unmet(item: &Item<'_>, write: &Write<'_>, condition: &Condition) -> Option<String> {
+fn unmet(
+    item: &ItemHistory<'_>,
+    write: &AcknowledgedWrite<'_>,
+    condition: &RecordedCondition,
+) -> Option<String> {
     let before = item.latest(&write.seen);
     let is_uncertain = item.uncertain(write.operation).next().is_some()
         || item.may_be_settled(&write.seen, write.operation);
-    let removes = |place: &usize| *item.asked(*place) == Asked::Delete;
+    let removes = |place: &usize| *item.asked(*place) == RecordedRequest::Delete;
     match condition {
         // For siblings, the version only selects the values to replace.
-        Condition::Version(_) if item.resolver == ResolverKind::Siblings => None,
-        Condition::Version(named) => {
+        RecordedCondition::Version(_) if item.resolver == ResolverKind::Siblings => None,
+        RecordedCondition::Version(named) => {
             let is_present = item.contained(named) == write.seen;
             (!is_present).then(|| "it was not the present version".to_owned())
         }
         _ if is_uncertain => None,
-        Condition::Absent => {
+        RecordedCondition::Absent => {
             let is_there = !before.is_empty() && !before.iter().any(removes);
             is_there.then(|| "something was there".to_owned())
         }
-        Condition::Present => before.iter().all(removes).then(|| "nothing was there".to_owned()),
+        RecordedCondition::Present => {
+            before.iter().all(removes).then(|| "nothing was there".to_owned())
+        }
     }
 }

@@ -1,36 +1,40 @@
 //! A counter must sum the acknowledged increments that no deletion has seen, plus any subset of the
 //! unanswered ones.
 
-use super::item::{Item, Told};
-use super::seen::Seen;
-use super::values::Objection;
-use super::{Asked, Promise};
+use super::item::{ItemHistory, VersionedAnswer};
+use super::seen::SeenWrites;
+use super::values::ValueViolation;
+use super::{Promise, RecordedRequest};
 
 /// Checks the values of one counter.
 #[derive(Debug)]
-pub(super) struct Counter<'a> {
-    item: &'a Item<'a>,
+pub(super) struct CounterChecker<'a> {
+    item: &'a ItemHistory<'a>,
     /// The possible sums of the unanswered increments.
-    sums: Sums,
+    sums: SubsetSums,
 }
 
-impl<'a> Counter<'a> {
-    pub(super) fn of(item: &'a Item<'_>) -> Self {
+impl<'a> CounterChecker<'a> {
+    pub(super) fn new(item: &'a ItemHistory<'_>) -> Self {
         let amounts: Vec<_> = item.unanswered.iter().filter_map(|o| amount(&o.asked)).collect();
-        Self { item, sums: Sums::of(&amounts) }
+        Self { item, sums: SubsetSums::new(&amounts) }
     }
 
-    pub(super) fn objection(&self, told: &Told<'_>, shown: &[String]) -> Option<Objection> {
+    pub(super) fn check(
+        &self,
+        observed: &VersionedAnswer<'_>,
+        shown: &[String],
+    ) -> Option<ValueViolation> {
         let Self { item, sums } = self;
-        if item.uncertain(told.operation).any(|other| other.asked == Asked::Delete) {
+        if item.uncertain(observed.operation).any(|other| other.asked == RecordedRequest::Delete) {
             return None;
         }
-        let mut deleted = Seen::default();
-        item.deletions(&told.seen).for_each(|place| deleted.join(&item.writes[place].seen));
-        let counted = item.places(&told.seen, &deleted);
+        let mut deleted = SeenWrites::default();
+        item.deletions(&observed.seen).for_each(|place| deleted.join(&item.writes[place].seen));
+        let counted = item.difference(&observed.seen, &deleted);
         let amounts = counted.filter_map(|place| amount(item.asked(place)));
         let (count, sum) = amounts.fold((0, 0), |(count, sum), by| (count + 1, sum + by));
-        let is_certain = item.uncertain(told.operation).next().is_none();
+        let is_certain = item.uncertain(observed.operation).next().is_none();
         match shown {
             [] if count == 0 => None,
             [] => Some((Promise::NothingLost, format!("{count} increments are not there"))),
@@ -47,30 +51,30 @@ impl<'a> Counter<'a> {
     }
 }
 
-fn amount(asked: &Asked) -> Option<i64> {
+fn amount(asked: &RecordedRequest) -> Option<i64> {
     match asked {
-        Asked::Increment(by) => Some(*by),
+        RecordedRequest::Increment(by) => Some(*by),
         _ => None,
     }
 }
 
 /// The widest range of sums that is tracked exactly. Beyond it, every number counts as a possible sum.
-const WIDEST: i64 = 1 << 24;
+const WIDTH_MAX: i64 = 1 << 24;
 
 /// All subset sums of a few numbers.
 #[derive(Debug)]
-struct Sums {
+struct SubsetSums {
     lowest: i64,
     /// One flag per number from the lowest sum to the highest. Empty if the range is too wide.
     is_sum: Vec<bool>,
 }
 
-impl Sums {
-    fn of(amounts: &[i64]) -> Self {
+impl SubsetSums {
+    fn new(amounts: &[i64]) -> Self {
         let lowest = amounts.iter().filter(|by| **by < 0).sum();
         let highest: i64 = amounts.iter().filter(|by| **by > 0).sum();
         let Some(width) =
-            usize::try_from(highest - lowest).ok().filter(|_| highest - lowest < WIDEST)
+            usize::try_from(highest - lowest).ok().filter(|_| highest - lowest < WIDTH_MAX)
         else {
             return Self { lowest, is_sum: Vec::new() };
         };
@@ -98,9 +102,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sums_are_of_any_of_the_numbers_and_of_none() {
+    fn sums_cover_every_subset() {
         let among = |amounts: &[i64]| -> Vec<_> {
-            let sums = Sums::of(amounts);
+            let sums = SubsetSums::new(amounts);
             (-50..50).filter(|sum| sums.contain(*sum)).collect()
         };
         assert_eq!(among(&[]), [0]);

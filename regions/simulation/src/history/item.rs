@@ -7,28 +7,30 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
-use super::seen::Seen;
-use super::{Asked, Condition, Event, History, Operation, Outcome};
+use super::seen::SeenWrites;
+use super::{
+    ClientHistory, HistoryEvent, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
+};
 
 /// An acknowledged write.
 #[derive(Debug)]
-pub(super) struct Write<'a> {
+pub(super) struct AcknowledgedWrite<'a> {
     pub(super) operation: &'a Operation,
     pub(super) dot: Dot,
     /// The index of its stream, and its index within that stream.
     at: (usize, usize),
     /// The writes that its author had seen. All precede it in the item's list.
-    pub(super) seen: Seen,
+    pub(super) seen: SeenWrites,
     /// The subset of `seen` that it may have replaced.
-    replaces: Seen,
+    replaces: SeenWrites,
 }
 
 /// An answer that carries a version.
 #[derive(Debug)]
-pub(super) struct Told<'a> {
+pub(super) struct VersionedAnswer<'a> {
     pub(super) operation: &'a Operation,
     /// The writes in that version.
-    pub(super) seen: Seen,
+    pub(super) seen: SeenWrites,
     /// The indexes of the unreplaced writes in `seen`.
     pub(super) latest: Vec<usize>,
 }
@@ -38,17 +40,17 @@ pub(super) struct Told<'a> {
 struct Stream {
     replica: ReplicaId,
     seqs: Vec<u64>,
-    places: Vec<usize>,
+    indexes: Vec<usize>,
     /// For each prefix of the stream, the writes that it may have replaced.
-    replaced: Vec<Seen>,
+    replaced: Vec<SeenWrites>,
 }
 
 /// All operations on one item.
 #[derive(Debug)]
-pub(super) struct Item<'a> {
+pub(super) struct ItemHistory<'a> {
     pub(super) resolver: ResolverKind,
     /// The acknowledged writes, in causal order.
-    pub(super) writes: Vec<Write<'a>>,
+    pub(super) writes: Vec<AcknowledgedWrite<'a>>,
     streams: Vec<Stream>,
     /// The indexes of the deletions and, below, of the settlements.
     deletions: Vec<usize>,
@@ -56,15 +58,15 @@ pub(super) struct Item<'a> {
     /// The writes with an unknown outcome.
     pub(super) unanswered: Vec<&'a Operation>,
     /// The answers with a version, in request order.
-    pub(super) told: Vec<Told<'a>>,
+    pub(super) answers: Vec<VersionedAnswer<'a>>,
     /// All operations, in request order.
     pub(super) operations: Vec<&'a Operation>,
 }
 
 /// Groups a history by item, ordered by table and key.
-pub(super) fn items(history: &History) -> Vec<Item<'_>> {
+pub(super) fn items(history: &ClientHistory) -> Vec<ItemHistory<'_>> {
     let tables = history.events.iter().filter_map(|event| match event {
-        Event::Table { name, resolver } => Some((name.as_str(), *resolver)),
+        HistoryEvent::Table { name, resolver } => Some((name.as_str(), *resolver)),
         _ => None,
     });
     let tables: BTreeMap<&str, ResolverKind> = tables.collect();
@@ -74,13 +76,17 @@ pub(super) fn items(history: &History) -> Vec<Item<'_>> {
     }
     let known = by_item.into_iter().filter_map(|((table, _), mut operations)| {
         operations.sort_by_key(|operation| operation.began.order);
-        Some(Item::new(history, *tables.get(table)?, operations))
+        Some(ItemHistory::new(history, *tables.get(table)?, operations))
     });
     known.collect()
 }
 
-impl<'a> Item<'a> {
-    fn new(history: &History, resolver: ResolverKind, operations: Vec<&'a Operation>) -> Self {
+impl<'a> ItemHistory<'a> {
+    fn new(
+        history: &ClientHistory,
+        resolver: ResolverKind,
+        operations: Vec<&'a Operation>,
+    ) -> Self {
         let unanswered = unanswered(history, &operations);
         let mut item = Self {
             resolver,
@@ -89,26 +95,27 @@ impl<'a> Item<'a> {
             deletions: Vec::new(),
             settlements: Vec::new(),
             unanswered,
-            told: Vec::new(),
+            answers: Vec::new(),
             operations,
         };
-        item.learn_writes();
-        let asks = |asked: Asked| {
-            let places = item.writes.iter().enumerate();
-            places.filter(|(_, write)| write.operation.asked == asked).map(|(at, _)| at).collect()
+        item.index_writes();
+        let asks = |asked: RecordedRequest| {
+            let indexes = item.writes.iter().enumerate();
+            indexes.filter(|(_, write)| write.operation.asked == asked).map(|(at, _)| at).collect()
         };
-        (item.deletions, item.settlements) = (asks(Asked::Delete), asks(Asked::Settle));
-        let told = item.operations.iter().filter_map(|operation| {
+        (item.deletions, item.settlements) =
+            (asks(RecordedRequest::Delete), asks(RecordedRequest::Settle));
+        let answers = item.operations.iter().filter_map(|operation| {
             let seen = item.contained(operation.answer()?.version.as_ref()?);
             let latest = item.latest(&seen);
-            Some(Told { operation, seen, latest })
+            Some(VersionedAnswer { operation, seen, latest })
         });
-        item.told = told.collect();
+        item.answers = answers.collect();
         item
     }
 
     /// Deduplicates the acknowledged writes, derives the writes that each had seen, and sorts them causally.
-    fn learn_writes(&mut self) {
+    fn index_writes(&mut self) {
         let mut by_dot: BTreeMap<Dot, (&'a Operation, &'a VersionVector)> = BTreeMap::new();
         for operation in self.operations.iter().copied().filter(|o| !o.asked.is_read()) {
             if let Some(answer) = operation.answer()
@@ -119,7 +126,7 @@ impl<'a> Item<'a> {
         }
         for dot in by_dot.keys() {
             if self.streams.last().is_none_or(|stream| stream.replica != dot.replica) {
-                self.streams.push(Stream::of(dot.replica));
+                self.streams.push(Stream::new(dot.replica));
             }
             self.streams.last_mut().into_iter().for_each(|stream| stream.seqs.push(dot.seq));
         }
@@ -133,26 +140,28 @@ impl<'a> Item<'a> {
             };
             let replaces = match &operation.condition {
                 // For siblings, the version selects the values to replace.
-                Some(Condition::Version(named)) if self.resolver == ResolverKind::Siblings => {
+                Some(RecordedCondition::Version(named))
+                    if self.resolver == ResolverKind::Siblings =>
+                {
                     let mut named = named.clone();
                     named.meet(version);
                     seen_in(&named)
                 }
                 _ => seen_in(version),
             };
-            Write { operation, dot, at, seen: seen_in(version), replaces }
+            AcknowledgedWrite { operation, dot, at, seen: seen_in(version), replaces }
         });
         let mut writes: Vec<_> = writes.collect();
         // A write has seen strictly more than any of its causes.
         writes.sort_by_key(|write| write.seen.count());
-        for (place, write) in writes.iter().enumerate() {
-            self.streams[write.at.0].places.push(place);
+        for (index, write) in writes.iter().enumerate() {
+            self.streams[write.at.0].indexes.push(index);
         }
         for stream in &mut self.streams {
-            stream.places.sort_unstable_by_key(|place| writes[*place].at);
-            let mut replaced = Seen::default();
-            for place in &stream.places {
-                replaced.join(&writes[*place].replaces);
+            stream.indexes.sort_unstable_by_key(|index| writes[*index].at);
+            let mut replaced = SeenWrites::default();
+            for index in &stream.indexes {
+                replaced.join(&writes[*index].replaces);
                 stream.replaced.push(replaced.clone());
             }
         }
@@ -160,70 +169,74 @@ impl<'a> Item<'a> {
     }
 
     /// Returns the acknowledged writes that `version` contains.
-    pub(super) fn contained(&self, version: &VersionVector) -> Seen {
+    pub(super) fn contained(&self, version: &VersionVector) -> SeenWrites {
         let streams = self.streams.iter();
-        Seen(streams.map(|stream| stream.up_to(version.get(&stream.replica))).collect())
+        SeenWrites(streams.map(|stream| stream.up_to(version.get(&stream.replica))).collect())
     }
 
     /// Returns true for a register, whose values are unique and stored as written.
     pub(super) fn is_register(&self) -> bool {
-        ResolverKind::of(DataType::Register).contains(&self.resolver)
+        ResolverKind::for_type(DataType::Register).contains(&self.resolver)
     }
 
     /// Returns all acknowledged writes.
-    pub(super) fn all(&self) -> Seen {
-        Seen(self.streams.iter().map(|stream| stream.places.len()).collect())
+    pub(super) fn all(&self) -> SeenWrites {
+        SeenWrites(self.streams.iter().map(|stream| stream.indexes.len()).collect())
     }
 
     /// Returns true if `seen` contains the given write.
-    pub(super) fn has(&self, seen: &Seen, place: usize) -> bool {
-        let (stream, before) = self.writes[place].at;
+    pub(super) fn has(&self, seen: &SeenWrites, index: usize) -> bool {
+        let (stream, before) = self.writes[index].at;
         seen.of(stream) > before
     }
 
     /// Returns true if `by` may have replaced the given write.
-    pub(super) fn replaces(&self, by: usize, place: usize) -> bool {
-        self.has(&self.writes[by].replaces, place)
+    pub(super) fn replaces(&self, by: usize, index: usize) -> bool {
+        self.has(&self.writes[by].replaces, index)
     }
 
     /// Returns the indexes of the writes in `seen`.
-    pub(super) fn all_of(&self, seen: &Seen) -> impl Iterator<Item = usize> {
+    pub(super) fn all_of(&self, seen: &SeenWrites) -> impl Iterator<Item = usize> {
         let streams = self.streams.iter().zip(&seen.0);
-        streams.flat_map(|(stream, count)| stream.places[..*count].iter().copied())
+        streams.flat_map(|(stream, count)| stream.indexes[..*count].iter().copied())
     }
 
     /// Returns the indexes of the writes in `seen` but not in `without`.
-    pub(super) fn places(&self, seen: &Seen, without: &Seen) -> impl Iterator<Item = usize> {
+    pub(super) fn difference(
+        &self,
+        seen: &SeenWrites,
+        without: &SeenWrites,
+    ) -> impl Iterator<Item = usize> {
         self.streams.iter().enumerate().flat_map(|(nth, stream)| {
             let to = seen.of(nth);
-            stream.places[without.of(nth).min(to)..to].iter().copied()
+            stream.indexes[without.of(nth).min(to)..to].iter().copied()
         })
     }
 
     /// Returns the indexes of the unreplaced writes in `seen`.
-    pub(super) fn latest(&self, seen: &Seen) -> Vec<usize> {
-        let mut replaced = Seen::default();
+    pub(super) fn latest(&self, seen: &SeenWrites) -> Vec<usize> {
+        let mut replaced = SeenWrites::default();
         for (stream, count) in self.streams.iter().zip(&seen.0) {
             if let Some(by) = count.checked_sub(1).and_then(|last| stream.replaced.get(last)) {
                 replaced.join(by);
             }
         }
-        self.places(seen, &replaced).collect()
+        self.difference(seen, &replaced).collect()
     }
 
     /// Returns the index of the first write in `needed` but not in `seen`.
-    pub(super) fn lacks(&self, seen: &Seen, needed: &Seen) -> Option<usize> {
-        self.places(needed, seen).next()
+    pub(super) fn first_missing(&self, seen: &SeenWrites, needed: &SeenWrites) -> Option<usize> {
+        self.difference(needed, seen).next()
     }
 
     /// Returns the request of the given write.
-    pub(super) fn asked(&self, place: usize) -> &'a Asked {
-        &self.writes[place].operation.asked
+    pub(super) fn asked(&self, index: usize) -> &'a RecordedRequest {
+        &self.writes[index].operation.asked
     }
 
     /// Returns the indexes of the deletions in `seen`.
-    pub(super) fn deletions(&self, seen: &Seen) -> impl Iterator<Item = usize> {
-        self.deletions.iter().copied().filter(|place| self.has(seen, *place))
+    pub(super) fn deletions(&self, seen: &SeenWrites) -> impl Iterator<Item = usize> {
+        self.deletions.iter().copied().filter(|index| self.has(seen, *index))
     }
 
     /// Returns the unanswered writes that began before `operation` ended.
@@ -233,15 +246,15 @@ impl<'a> Item<'a> {
     }
 
     /// Returns true if a conflict may have been settled earlier, which can bring back a replaced value.
-    pub(super) fn may_be_settled(&self, seen: &Seen, operation: &Operation) -> bool {
-        self.settlements.iter().any(|place| self.has(seen, *place))
-            || self.uncertain(operation).any(|other| other.asked == Asked::Settle)
+    pub(super) fn may_be_settled(&self, seen: &SeenWrites, operation: &Operation) -> bool {
+        self.settlements.iter().any(|index| self.has(seen, *index))
+            || self.uncertain(operation).any(|other| other.asked == RecordedRequest::Settle)
     }
 }
 
 impl Stream {
-    fn of(replica: ReplicaId) -> Self {
-        Self { replica, seqs: Vec::new(), places: Vec::new(), replaced: Vec::new() }
+    fn new(replica: ReplicaId) -> Self {
+        Self { replica, seqs: Vec::new(), indexes: Vec::new(), replaced: Vec::new() }
     }
 
     /// Counts the writes with a sequence of at most `seq`.
@@ -254,10 +267,10 @@ impl Stream {
 ///
 /// A request without a session is never forwarded. So its outcome is known once the same region answers a
 /// retry with the same idempotency key.
-fn unanswered<'a>(history: &History, operations: &[&'a Operation]) -> Vec<&'a Operation> {
+fn unanswered<'a>(history: &ClientHistory, operations: &[&'a Operation]) -> Vec<&'a Operation> {
     let has_forgotten = |first: &Operation, again: &Operation| {
         history.events.iter().any(|event| match event {
-            Event::Forgot { region, at } => {
+            HistoryEvent::Forgot { region, at } => {
                 *region == first.region && (first.began.order..again.ended.order).contains(at)
             }
             _ => false,
@@ -265,15 +278,14 @@ fn unanswered<'a>(history: &History, operations: &[&'a Operation]) -> Vec<&'a Op
     };
     let is_settled = |first: &Operation| {
         let again = operations.iter().find(|again| {
-            let is_answered = matches!(again.outcome, Outcome::Done(_));
+            let is_answered = matches!(again.outcome, RecordedOutcome::Done(_));
             is_answered && again.name == first.name && again.served_by == first.region
         });
-        let is_named = first.name.is_some() && first.session.is_none();
-        is_named && again.is_some_and(|again| !has_forgotten(first, again))
+        let is_idempotent = first.name.is_some() && first.session.is_none();
+        is_idempotent && again.is_some_and(|again| !has_forgotten(first, again))
     };
-    let unknown = operations
-        .iter()
-        .copied()
-        .filter(|operation| operation.outcome == Outcome::Unknown && !operation.asked.is_read());
+    let unknown = operations.iter().copied().filter(|operation| {
+        operation.outcome == RecordedOutcome::Unknown && !operation.asked.is_read()
+    });
     unknown.filter(|operation| !is_settled(operation)).collect()
 }

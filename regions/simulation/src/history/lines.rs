@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Write};
 
-use super::{Event, History};
+use super::{ClientHistory, HistoryEvent};
 
 /// An error from reading a history.
 #[derive(Debug, thiserror::Error)]
@@ -21,7 +21,7 @@ pub enum LineError {
     },
 }
 
-impl History {
+impl ClientHistory {
     /// Writes one event per line.
     pub fn write_lines(&self, to: &mut impl Write) -> io::Result<()> {
         for event in &self.events {
@@ -33,7 +33,7 @@ impl History {
 
     /// Reads the output of [`Self::write_lines`].
     pub fn read_lines(from: impl BufRead) -> Result<Self, LineError> {
-        let mut events: Vec<Event> = Vec::new();
+        let mut events: Vec<HistoryEvent> = Vec::new();
         for (text, line) in from.lines().zip(1..) {
             let event = serde_json::from_str(&text?);
             events.push(event.map_err(|source| LineError::Event { line, source })?);

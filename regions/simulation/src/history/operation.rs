@@ -36,10 +36,10 @@ pub struct Operation {
     /// The item's key.
     pub key: String,
     /// The request.
-    pub asked: Asked,
+    pub asked: RecordedRequest,
     /// The write's condition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub condition: Option<Condition>,
+    pub condition: Option<RecordedCondition>,
     /// The idempotency key. Requests that share one must apply once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
@@ -48,13 +48,13 @@ pub struct Operation {
     /// The moment of the answer or the timeout.
     pub ended: Moment,
     /// The outcome.
-    pub outcome: Outcome,
+    pub outcome: RecordedOutcome,
 }
 
 /// A request on an item. Values are JSON texts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Asked {
+pub enum RecordedRequest {
     /// Reads the visible value.
     Read,
     /// Reads the values of open conflicts. Losing deletions are omitted.
@@ -81,7 +81,7 @@ pub enum Asked {
 /// The precondition of a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Condition {
+pub enum RecordedCondition {
     /// The item has no visible value.
     Absent,
     /// The item has a visible value.
@@ -93,7 +93,7 @@ pub enum Condition {
 /// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+pub enum RecordedOutcome {
     /// The operation succeeded.
     Done(Answer),
     /// The operation was refused with this code and never takes effect.
@@ -117,14 +117,14 @@ pub struct Answer {
     pub shown: Option<Vec<String>>,
 }
 
-impl Asked {
+impl RecordedRequest {
     /// Returns true if the request changes nothing.
     pub fn is_read(&self) -> bool {
         matches!(self, Self::Read | Self::ReadLost)
     }
 }
 
-impl From<&datatypes::Operation> for Asked {
+impl From<&datatypes::Operation> for RecordedRequest {
     fn from(operation: &datatypes::Operation) -> Self {
         let texts = |elements: &[datatypes::Element]| {
             elements.iter().map(|element| element.text().as_str().to_owned()).collect()
@@ -146,7 +146,7 @@ impl Operation {
     /// Returns the answer, if the operation succeeded.
     pub fn answer(&self) -> Option<&Answer> {
         match &self.outcome {
-            Outcome::Done(answer) => Some(answer),
+            RecordedOutcome::Done(answer) => Some(answer),
             _ => None,
         }
     }

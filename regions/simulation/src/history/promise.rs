@@ -39,7 +39,7 @@ pub enum Promise {
 
 /// A violation of a guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broken {
+pub struct HistoryViolation {
     /// The violated guarantee.
     pub promise: Promise,
     /// The operation that proves the violation.
@@ -65,19 +65,23 @@ impl Promise {
         }
     }
 
-    pub(super) fn broken(self, operation: &Operation, detail: impl Into<String>) -> Broken {
-        Broken { promise: self, operation: operation.clone(), detail: detail.into() }
+    pub(super) fn violated(
+        self,
+        operation: &Operation,
+        detail: impl Into<String>,
+    ) -> HistoryViolation {
+        HistoryViolation { promise: self, operation: operation.clone(), detail: detail.into() }
     }
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for HistoryViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}: {}; {:?}", self.promise, self.detail, self.operation)
     }
 }
 
-impl From<Broken> for Violation {
-    fn from(broken: Broken) -> Self {
-        broken.promise.invariant().broken(broken.to_string())
+impl From<HistoryViolation> for Violation {
+    fn from(broken: HistoryViolation) -> Self {
+        broken.promise.invariant().violated(broken.to_string())
     }
 }

@@ -4,25 +4,25 @@
 use tombolo_datatypes::JsonText;
 use tombolo_resolvers::ResolverKind;
 
-use super::item::{Item, Told, Write};
-use super::seen::Seen;
-use super::values::Objection;
-use super::{Asked, Operation, Outcome, Promise};
+use super::item::{AcknowledgedWrite, ItemHistory, VersionedAnswer};
+use super::seen::SeenWrites;
+use super::values::ValueViolation;
+use super::{Operation, Promise, RecordedOutcome, RecordedRequest};
 
 /// Checks the values of one register.
 #[derive(Debug)]
-pub(super) struct Register<'a> {
-    item: &'a Item<'a>,
+pub(super) struct RegisterChecker<'a> {
+    item: &'a ItemHistory<'a>,
     /// The rank of each write's value under `max` or `min`. Empty for other resolvers.
     ranks: Vec<usize>,
 }
 
-impl<'a> Register<'a> {
-    pub(super) fn of(item: &'a Item<'_>) -> Self {
+impl<'a> RegisterChecker<'a> {
+    pub(super) fn new(item: &'a ItemHistory<'_>) -> Self {
         let mut ranks = Vec::new();
-        if item.resolver.ranks() {
-            let value = |write: &Write<'_>| match &write.operation.asked {
-                Asked::Put(value) => Some(JsonText::from_checked(value)),
+        if item.resolver.ranks_values() {
+            let value = |write: &AcknowledgedWrite<'_>| match &write.operation.asked {
+                RecordedRequest::Put(value) => Some(JsonText::from_checked(value)),
                 _ => None,
             };
             let values: Vec<_> = item.writes.iter().map(value).collect();
@@ -36,28 +36,32 @@ impl<'a> Register<'a> {
     }
 
     /// Returns the violation in the visible values, if any.
-    pub(super) fn objection(&self, told: &Told<'_>, shown: &[String]) -> Option<Objection> {
+    pub(super) fn check(
+        &self,
+        observed: &VersionedAnswer<'_>,
+        shown: &[String],
+    ) -> Option<ValueViolation> {
         let item = self.item;
-        let uncertain: Vec<_> = item.uncertain(told.operation).collect();
-        let strange = shown.iter().find_map(|value| strange(item, told, &uncertain, value));
-        if strange.is_some() || item.may_be_settled(&told.seen, told.operation) {
+        let uncertain: Vec<_> = item.uncertain(observed.operation).collect();
+        let strange = shown.iter().find_map(|value| unexplained(item, observed, &uncertain, value));
+        if strange.is_some() || item.may_be_settled(&observed.seen, observed.operation) {
             return strange;
         }
         let mut certain = shown.iter().filter(|value| !wrote_any(&uncertain, value));
-        let misplaced = certain.find_map(|value| self.misplaced(told, &uncertain, value));
-        misplaced.or_else(|| missing(item, told, &uncertain, shown))
+        let superseded = certain.find_map(|value| self.superseded(observed, &uncertain, value));
+        superseded.or_else(|| missing(item, observed, &uncertain, shown))
     }
 
     /// Reports `value` if a known write beats or deletes it.
-    fn misplaced(
+    fn superseded(
         &self,
-        told: &Told<'_>,
+        observed: &VersionedAnswer<'_>,
         uncertain: &[&Operation],
         value: &str,
-    ) -> Option<Objection> {
+    ) -> Option<ValueViolation> {
         let item = self.item;
-        let authors = authors(item, &told.seen, value);
-        let deletions = || item.deletions(&told.seen);
+        let authors = authors(item, &observed.seen, value);
+        let deletions = || item.deletions(&observed.seen);
         let is_deleted = |author: &usize| deletions().any(|by| item.replaces(by, *author));
         if authors.iter().all(is_deleted) {
             return Some((
@@ -65,25 +69,25 @@ impl<'a> Register<'a> {
                 format!("{value} was deleted by who had seen it"),
             ));
         }
-        let stands = match item.resolver {
+        let wins = match item.resolver {
             ResolverKind::FirstWriteWins => {
                 authors.iter().any(|author| item.writes[*author].seen.count() == 0)
             }
             ResolverKind::Max | ResolverKind::Min => {
                 // Any value written on top of a deletion can win.
                 deletions().next().is_some()
-                    || uncertain.iter().any(|other| other.asked == Asked::Delete)
-                    || authors.iter().any(|author| self.is_extreme(&told.seen, *author))
+                    || uncertain.iter().any(|other| other.asked == RecordedRequest::Delete)
+                    || authors.iter().any(|author| self.is_extreme(&observed.seen, *author))
             }
-            _ => authors.iter().any(|author| told.latest.contains(author)),
+            _ => authors.iter().any(|author| observed.latest.contains(author)),
         };
         let detail = || format!("{value} was replaced by who had seen it");
-        (!stands).then(|| (Promise::NothingReplaced, detail()))
+        (!wins).then(|| (Promise::NothingReplaced, detail()))
     }
 
     /// Returns true if the given write has the largest (`max`) or smallest (`min`) value in `seen`.
-    fn is_extreme(&self, seen: &Seen, place: usize) -> bool {
-        let rank = self.ranks[place];
+    fn is_extreme(&self, seen: &SeenWrites, index: usize) -> bool {
+        let rank = self.ranks[index];
         let mut others = self.item.all_of(seen).map(|other| self.ranks[other]);
         match self.item.resolver {
             ResolverKind::Max => others.all(|other| other <= rank),
@@ -92,8 +96,8 @@ impl<'a> Register<'a> {
     }
 }
 
-fn wrote(asked: &Asked, value: &str) -> bool {
-    matches!(asked, Asked::Put(written) if written == value)
+fn wrote(asked: &RecordedRequest, value: &str) -> bool {
+    matches!(asked, RecordedRequest::Put(written) if written == value)
 }
 
 fn wrote_any(operations: &[&Operation], value: &str) -> bool {
@@ -101,22 +105,23 @@ fn wrote_any(operations: &[&Operation], value: &str) -> bool {
 }
 
 /// Returns the indexes of the writes of `value` in `seen`.
-fn authors(item: &Item<'_>, seen: &Seen, value: &str) -> Vec<usize> {
-    item.all_of(seen).filter(|place| wrote(item.asked(*place), value)).collect()
+fn authors(item: &ItemHistory<'_>, seen: &SeenWrites, value: &str) -> Vec<usize> {
+    item.all_of(seen).filter(|index| wrote(item.asked(*index), value)).collect()
 }
 
 /// Reports `value` if neither a write in the answer's version nor an unanswered one explains it.
-fn strange(
-    item: &Item<'_>,
-    told: &Told<'_>,
+fn unexplained(
+    item: &ItemHistory<'_>,
+    observed: &VersionedAnswer<'_>,
     uncertain: &[&Operation],
     value: &str,
-) -> Option<Objection> {
-    if !authors(item, &told.seen, value).is_empty() || wrote_any(uncertain, value) {
+) -> Option<ValueViolation> {
+    if !authors(item, &observed.seen, value).is_empty() || wrote_any(uncertain, value) {
         return None;
     }
     let others: Vec<_> = item.operations.iter().filter(|o| wrote(&o.asked, value)).collect();
-    let is_refused = |operation: &&&Operation| matches!(operation.outcome, Outcome::Refused(_));
+    let is_refused =
+        |operation: &&&Operation| matches!(operation.outcome, RecordedOutcome::Refused(_));
     Some(if others.is_empty() {
         (Promise::NothingInvented, format!("nobody wrote {value}"))
     } else if others.iter().all(is_refused) {
@@ -128,26 +133,28 @@ fn strange(
 
 /// Reports a value that must be visible but is not.
 fn missing(
-    item: &Item<'_>,
-    told: &Told<'_>,
+    item: &ItemHistory<'_>,
+    observed: &VersionedAnswer<'_>,
     uncertain: &[&Operation],
     shown: &[String],
-) -> Option<Objection> {
+) -> Option<ValueViolation> {
     // An unanswered write may have replaced it. That write is then visible itself, or a deletion.
-    if uncertain.iter().any(|other| other.asked == Asked::Delete)
+    if uncertain.iter().any(|other| other.asked == RecordedRequest::Delete)
         || shown.iter().any(|value| wrote_any(uncertain, value))
     {
         return None;
     }
-    let mut values = told.latest.iter().filter_map(|place| match item.asked(*place) {
-        Asked::Put(value) => Some(value),
+    let mut values = observed.latest.iter().filter_map(|index| match item.asked(*index) {
+        RecordedRequest::Put(value) => Some(value),
         _ => None,
     });
     let lost = match item.resolver {
         ResolverKind::Siblings => values.find(|value| !shown.contains(value)),
         _ if !shown.is_empty() => None,
         // The deletion may be the winner.
-        _ if told.latest.iter().any(|place| *item.asked(*place) == Asked::Delete) => None,
+        _ if observed.latest.iter().any(|index| *item.asked(*index) == RecordedRequest::Delete) => {
+            None
+        }
         _ => values.next(),
     };
     lost.map(|value| (Promise::NothingLost, format!("{value} is not shown")))

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::item::Item;
-use super::{Broken, Promise};
+use super::item::ItemHistory;
+use super::{HistoryViolation, Promise};
 
 /// Reports every write whose author had seen an earlier one with the same idempotency key.
-pub(super) fn check(item: &Item<'_>, broken: &mut Vec<Broken>) {
-    let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for (place, write) in item.writes.iter().enumerate() {
+pub(super) fn check(item: &ItemHistory<'_>, violations: &mut Vec<HistoryViolation>) {
+    let mut by_key: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, write) in item.writes.iter().enumerate() {
         let Some(name) = &write.operation.name else { continue };
-        let others = by_name.entry(name).or_default();
+        let others = by_key.entry(name).or_default();
         if let Some(first) = others.iter().find(|first| item.has(&write.seen, **first)) {
             let detail = format!("{} is {} done again", write.dot, item.writes[*first].dot);
-            broken.push(Promise::Once.broken(write.operation, detail));
+            violations.push(Promise::Once.violated(write.operation, detail));
         }
-        others.push(place);
+        others.push(index);
     }
 }

@@ -3,9 +3,9 @@
 
 /// The prefix length for each replica, indexed like the item's streams.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Seen(pub(super) Vec<usize>);
+pub(super) struct SeenWrites(pub(super) Vec<usize>);
 
-impl Seen {
+impl SeenWrites {
     /// Returns the number of seen writes of one replica.
     pub(super) fn of(&self, replica: usize) -> usize {
         self.0.get(replica).copied().unwrap_or_default()

@@ -11,12 +11,15 @@ use std::collections::BTreeMap;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::Consistency;
 
-use super::item::{Item, Told};
-use super::{Answer, Asked, Broken, Event, History, Operation, Outcome, Promise};
+use super::item::{ItemHistory, VersionedAnswer};
+use super::{
+    Answer, ClientHistory, HistoryEvent, HistoryViolation, Operation, Promise, RecordedOutcome,
+    RecordedRequest,
+};
 
 /// The causal past of a write.
 #[derive(Clone, Debug, Default)]
-struct Past {
+struct CausalPast {
     /// Its session's earlier writes.
     written: VersionVector,
     /// Its session's earlier reads, with their past.
@@ -31,12 +34,12 @@ struct Session {
     written: VersionVector,
     read: VersionVector,
     /// The causal past of everything that it saw.
-    before: Past,
+    before: CausalPast,
 }
 
 /// An operation in flight.
 #[derive(Debug)]
-struct Begun {
+struct PendingOperation {
     /// The writes that the serving region had returned by then. `None` if any region may have lost data
     /// since.
     shown: Option<VersionVector>,
@@ -49,48 +52,53 @@ struct Begun {
 enum Moment<'a> {
     Forgot(RegionId),
     Begins(&'a Operation),
-    Ends(&'a Operation, &'a Item<'a>),
+    Ends(&'a Operation, &'a ItemHistory<'a>),
 }
 
 #[derive(Debug, Default)]
-struct Watch<'a> {
+struct SessionChecker<'a> {
     sessions: BTreeMap<(usize, usize), Session>,
     regions: BTreeMap<RegionId, VersionVector>,
-    begun: BTreeMap<u64, Begun>,
+    begun: BTreeMap<u64, PendingOperation>,
     /// The past of each write: by dot, by idempotency key, or by start moment if it got no dot.
-    by_dot: BTreeMap<Dot, Past>,
-    by_name: BTreeMap<&'a str, Past>,
-    by_moment: BTreeMap<u64, Past>,
-    broken: Vec<Broken>,
+    by_dot: BTreeMap<Dot, CausalPast>,
+    by_key: BTreeMap<&'a str, CausalPast>,
+    by_moment: BTreeMap<u64, CausalPast>,
+    violations: Vec<HistoryViolation>,
 }
 
 /// Returns all violations of session guarantees and causality.
-pub(super) fn broken(history: &History, items: &[Item<'_>]) -> Vec<Broken> {
+pub(super) fn violations(
+    history: &ClientHistory,
+    items: &[ItemHistory<'_>],
+) -> Vec<HistoryViolation> {
     let mut moments: Vec<(u64, Moment<'_>)> = Vec::new();
     for event in &history.events {
-        if let Event::Forgot { region, at } = event {
+        if let HistoryEvent::Forgot { region, at } = event {
             moments.push((*at, Moment::Forgot(*region)));
         }
     }
     for item in items {
-        for operation in item.operations.iter().copied().filter(|o| o.asked != Asked::ReadLost) {
+        for operation in
+            item.operations.iter().copied().filter(|o| o.asked != RecordedRequest::ReadLost)
+        {
             moments.push((operation.began.order, Moment::Begins(operation)));
             moments.push((operation.ended.order, Moment::Ends(operation, item)));
         }
     }
     moments.sort_by_key(|(at, _)| *at);
-    let mut watch = Watch::default();
+    let mut checker = SessionChecker::default();
     for (_, moment) in moments {
         match moment {
-            Moment::Forgot(region) => watch.forgot(region),
-            Moment::Begins(operation) => watch.begins(operation),
-            Moment::Ends(operation, item) => watch.ends(operation, item),
+            Moment::Forgot(region) => checker.on_data_loss(region),
+            Moment::Begins(operation) => checker.on_begin(operation),
+            Moment::Ends(operation, item) => checker.on_end(operation, item),
         }
     }
-    watch.broken
+    checker.violations
 }
 
-impl Past {
+impl CausalPast {
     fn join(&mut self, other: &Self) {
         self.written.join(&other.written);
         self.read.join(&other.read);
@@ -100,15 +108,15 @@ impl Past {
 
 impl Session {
     /// Returns the causal past of the session's next write.
-    fn past(&self) -> Past {
+    fn past(&self) -> CausalPast {
         let mut read = self.read.clone();
         read.join(&self.before.written);
         read.join(&self.before.read);
-        Past { written: self.written.clone(), read, shown: self.before.shown.clone() }
+        CausalPast { written: self.written.clone(), read, shown: self.before.shown.clone() }
     }
 
     /// Returns the writes that the answer must contain under each guarantee, in reporting order.
-    fn demands(&self, operation: &Operation) -> Vec<(Promise, &VersionVector)> {
+    fn requirements(&self, operation: &Operation) -> Vec<(Promise, &VersionVector)> {
         let Self { written, read, before } = self;
         let others = [
             (Promise::MonotonicWrites, &before.written),
@@ -132,9 +140,9 @@ impl Session {
     }
 }
 
-impl<'a> Watch<'a> {
+impl<'a> SessionChecker<'a> {
     /// Discards the region's earlier answers and exempts the answers in flight.
-    fn forgot(&mut self, region: RegionId) {
+    fn on_data_loss(&mut self, region: RegionId) {
         self.regions.remove(&region);
         self.begun.values_mut().for_each(|begun| begun.shown = None);
     }
@@ -147,12 +155,12 @@ impl<'a> Watch<'a> {
         self.regions.get(&region).cloned().unwrap_or_default()
     }
 
-    fn begins(&mut self, operation: &'a Operation) {
+    fn on_begin(&mut self, operation: &'a Operation) {
         let name = operation.name.as_deref();
-        let earlier = name.and_then(|name| self.by_name.get(name)).cloned();
+        let earlier = name.and_then(|name| self.by_key.get(name)).cloned();
         let is_repeated = earlier.is_some();
         let shown = Some(self.shown_by(operation.served_by));
-        self.begun.insert(operation.began.order, Begun { shown, is_repeated });
+        self.begun.insert(operation.began.order, PendingOperation { shown, is_repeated });
         if operation.asked.is_read() {
             return;
         }
@@ -161,9 +169,9 @@ impl<'a> Watch<'a> {
             let session = self.session(operation).filter(|_| is_ordered);
             session.map(|session| session.past()).unwrap_or_default()
         });
-        self.by_name.extend(name.map(|name| (name, past.clone())));
+        self.by_key.extend(name.map(|name| (name, past.clone())));
         match &operation.outcome {
-            Outcome::Done(Answer { dot: Some(dot), .. }) => {
+            RecordedOutcome::Done(Answer { dot: Some(dot), .. }) => {
                 let mut past = past;
                 if !is_repeated {
                     past.shown.join(&self.shown_by(dot.replica.region));
@@ -174,20 +182,21 @@ impl<'a> Watch<'a> {
         }
     }
 
-    fn ends(&mut self, operation: &Operation, item: &Item<'_>) {
+    fn on_end(&mut self, operation: &Operation, item: &ItemHistory<'_>) {
         let Some(begun) = self.begun.remove(&operation.began.order) else { return };
         let Some(answer) = operation.answer() else { return };
-        let at = item
-            .told
-            .binary_search_by_key(&operation.began.order, |told| told.operation.began.order);
-        let Some((told, version)) = at.ok().map(|at| &item.told[at]).zip(answer.version.as_ref())
+        let at = item.answers.binary_search_by_key(&operation.began.order, |observed| {
+            observed.operation.began.order
+        });
+        let Some((observed, version)) =
+            at.ok().map(|at| &item.answers[at]).zip(answer.version.as_ref())
         else {
-            return self.shows_nothing(operation, item);
+            return self.check_empty_answer(operation, item);
         };
         if !begun.is_repeated {
-            self.compare(told, item, &begun);
+            self.compare(observed, item, &begun);
         }
-        let before = self.before(told, item);
+        let before = self.before(observed, item);
         if let Some(dot) = answer.dot
             && let Some(past) = self.by_dot.get_mut(&dot)
         {
@@ -208,28 +217,28 @@ impl<'a> Watch<'a> {
     }
 
     /// Returns the causal past of the other writes in the answer.
-    fn before(&self, told: &Told<'_>, item: &Item<'_>) -> Past {
-        let answer = told.operation.answer();
+    fn before(&self, observed: &VersionedAnswer<'_>, item: &ItemHistory<'_>) -> CausalPast {
+        let answer = observed.operation.answer();
         // For a write's own answer, take the writes that its author had seen.
         let own = answer
             .and_then(|answer| answer.dot)
-            .and_then(|dot| told.latest.iter().find(|place| item.writes[**place].dot == dot));
+            .and_then(|dot| observed.latest.iter().find(|index| item.writes[**index].dot == dot));
         let others = match own {
-            Some(place) => item.latest(&item.writes[*place].seen),
-            None => told.latest.clone(),
+            Some(index) => item.latest(&item.writes[*index].seen),
+            None => observed.latest.clone(),
         };
-        let mut before = Past::default();
-        for place in others {
-            if let Some(past) = self.by_dot.get(&item.writes[place].dot) {
+        let mut before = CausalPast::default();
+        for index in others {
+            if let Some(past) = self.by_dot.get(&item.writes[index].dot) {
                 before.join(past);
             }
         }
         // Recognize an unanswered write by its value, unless a known write has the same one.
         let shown = answer.and_then(|answer| answer.shown.as_ref()).into_iter().flatten();
         for value in shown.filter(|_| item.is_register()) {
-            let wrote = |o: &Operation| matches!(&o.asked, Asked::Put(written) if written == value);
-            let is_known = |place: usize| wrote(item.writes[place].operation);
-            if item.all_of(&told.seen).any(is_known) {
+            let wrote = |o: &Operation| matches!(&o.asked, RecordedRequest::Put(written) if written == value);
+            let is_known = |index: usize| wrote(item.writes[index].operation);
+            if item.all_of(&observed.seen).any(is_known) {
                 continue;
             }
             for operation in item.unanswered.iter().filter(|operation| wrote(operation)) {
@@ -242,35 +251,40 @@ impl<'a> Watch<'a> {
     }
 
     /// Reports an answer that lacks a write required by its session or region.
-    fn compare(&mut self, told: &Told<'_>, item: &Item<'_>, begun: &Begun) {
-        let operation = told.operation;
+    fn compare(
+        &mut self,
+        observed: &VersionedAnswer<'_>,
+        item: &ItemHistory<'_>,
+        begun: &PendingOperation,
+    ) {
+        let operation = observed.operation;
         let session = self.session(operation).cloned().unwrap_or_default();
-        let mut demands = session.demands(operation);
-        demands.extend(begun.shown.iter().map(|shown| (Promise::Causality, shown)));
-        let found = demands.into_iter().find_map(|(promise, needed)| {
-            let missing = item.lacks(&told.seen, &item.contained(needed))?;
+        let mut requirements = session.requirements(operation);
+        requirements.extend(begun.shown.iter().map(|shown| (Promise::Causality, shown)));
+        let found = requirements.into_iter().find_map(|(promise, needed)| {
+            let missing = item.first_missing(&observed.seen, &item.contained(needed))?;
             let detail = format!("it lacks {:?}", item.writes[missing].operation);
-            Some(promise.broken(operation, detail))
+            Some(promise.violated(operation, detail))
         });
-        self.broken.extend(found);
+        self.violations.extend(found);
     }
 
     /// Checks an empty answer without a version. Only a deletion excuses the absence of a required write.
-    fn shows_nothing(&mut self, operation: &Operation, item: &Item<'_>) {
+    fn check_empty_answer(&mut self, operation: &Operation, item: &ItemHistory<'_>) {
         let is_empty = operation.answer().and_then(|answer| answer.shown.as_ref());
         let until = operation.ended.order;
         let may_be_deleted = item.operations.iter().any(|other| {
-            let is_refused = matches!(other.outcome, Outcome::Refused(_));
-            other.asked == Asked::Delete && !is_refused && other.began.order < until
+            let is_refused = matches!(other.outcome, RecordedOutcome::Refused(_));
+            other.asked == RecordedRequest::Delete && !is_refused && other.began.order < until
         });
         if is_empty.is_none_or(|shown| !shown.is_empty()) || may_be_deleted {
             return;
         }
         let session = self.session(operation).cloned().unwrap_or_default();
-        let found = session.demands(operation).into_iter().find_map(|(promise, needed)| {
+        let found = session.requirements(operation).into_iter().find_map(|(promise, needed)| {
             let write = item.writes.iter().find(|write| needed.contains(&write.dot))?;
-            Some(promise.broken(operation, format!("it lacks {:?}", write.operation)))
+            Some(promise.violated(operation, format!("it lacks {:?}", write.operation)))
         });
-        self.broken.extend(found);
+        self.violations.extend(found);
     }
 }

@@ -3,45 +3,47 @@
 
 use tombolo_resolvers::ResolverKind;
 
-use super::item::{Item, Told};
-use super::{Broken, Promise, counters, registers, sides};
+use super::item::{ItemHistory, VersionedAnswer};
+use super::{HistoryViolation, Promise, counters, registers, sides};
 
 /// A violated guarantee and its description.
-pub(super) type Objection = (Promise, String);
+pub(super) type ValueViolation = (Promise, String);
 
 /// Reports every answer with an impossible value.
-pub(super) fn check(item: &Item<'_>, broken: &mut Vec<Broken>) {
-    let judge = judge(item);
-    for told in &item.told {
-        let shown = told.operation.answer().and_then(|answer| answer.shown.as_ref());
+pub(super) fn check(item: &ItemHistory<'_>, violations: &mut Vec<HistoryViolation>) {
+    let judge = checker(item);
+    for observed in &item.answers {
+        let shown = observed.operation.answer().and_then(|answer| answer.shown.as_ref());
         // Conflict lists are checked after convergence.
-        let Some(shown) = shown.filter(|_| told.operation.asked != super::Asked::ReadLost) else {
+        let Some(shown) =
+            shown.filter(|_| observed.operation.asked != super::RecordedRequest::ReadLost)
+        else {
             continue;
         };
-        if let Some((promise, detail)) = judge(told, shown) {
-            broken.push(promise.broken(told.operation, detail));
+        if let Some((promise, detail)) = judge(observed, shown) {
+            violations.push(promise.violated(observed.operation, detail));
         }
     }
 }
 
-type Judge<'a> = Box<dyn Fn(&Told<'_>, &[String]) -> Option<Objection> + 'a>;
+type Checker<'a> = Box<dyn Fn(&VersionedAnswer<'_>, &[String]) -> Option<ValueViolation> + 'a>;
 
-fn judge<'a>(item: &'a Item<'_>) -> Judge<'a> {
+fn checker<'a>(item: &'a ItemHistory<'_>) -> Checker<'a> {
     match item.resolver {
         ResolverKind::Merge => {
-            let counter = counters::Counter::of(item);
-            Box::new(move |told, shown| counter.objection(told, shown))
+            let counter = counters::CounterChecker::new(item);
+            Box::new(move |observed, shown| counter.check(observed, shown))
         }
         ResolverKind::AddWins | ResolverKind::RemoveWins => {
-            let set = sides::Elements::of(item);
-            Box::new(move |told, shown| set.objection(told, shown))
+            let set = sides::SetChecker::new(item);
+            Box::new(move |observed, shown| set.check(observed, shown))
         }
         ResolverKind::EnableWins | ResolverKind::DisableWins => {
-            Box::new(|told, shown| sides::flag_objection(item, told, shown))
+            Box::new(|observed, shown| sides::check_flag(item, observed, shown))
         }
         _ => {
-            let register = registers::Register::of(item);
-            Box::new(move |told, shown| register.objection(told, shown))
+            let register = registers::RegisterChecker::new(item);
+            Box::new(move |observed, shown| register.check(observed, shown))
         }
     }
 }

@@ -30,14 +30,14 @@ impl Tasks {
 }
 
 /// A future that polls a thread's tasks unless the thread is blocked.
-pub(super) struct Thread {
+pub(super) struct SimulatedThread {
     machine: Rc<Machine>,
     name: &'static str,
     tasks: Rc<Tasks>,
     pause: Option<Pin<Box<Sleep>>>,
 }
 
-impl Thread {
+impl SimulatedThread {
     pub(super) fn new(machine: Rc<Machine>, name: &'static str, first: Task) -> (Self, Rc<Tasks>) {
         let tasks = LocalSet::new();
         tasks.spawn_local(first);
@@ -46,23 +46,23 @@ impl Thread {
     }
 }
 
-impl Future for Thread {
+impl Future for SimulatedThread {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let mut is_rested = false;
+        let mut has_paused = false;
         loop {
             if let Some(pause) = &mut self.pause {
                 ready!(pause.as_mut().poll(context));
                 self.pause = None;
-                is_rested = true;
+                has_paused = true;
             }
-            let Some(until) = self.machine.held_until(self.name, is_rested) else { break };
+            let Some(until) = self.machine.blocked_until(self.name, has_paused) else { break };
             self.pause = Some(Box::pin(sleep_until(until)));
         }
         let mut tasks = self.tasks.0.borrow_mut();
         let Some(tasks) = &mut *tasks else { return Poll::Ready(()) };
         let _entered = enter(Rc::<Machine>::clone(&self.machine));
-        crate::log_lines::of(self.machine.process.region, || Pin::new(tasks).poll(context))
+        crate::log_lines::in_region(self.machine.process.region, || Pin::new(tasks).poll(context))
     }
 }

@@ -1,9 +1,9 @@
 //! This module plans worlds with homes, quorums and global claims.
 
-use super::Plan;
+use super::WorldPlan;
 use crate::Random;
 use crate::coverage::FaultKind;
-use crate::network::Weather;
+use crate::network::NetworkConditions;
 
 /// The faults under which the strategies keep their promises. A world loses one directory at most.
 const FAULTS: [FaultKind; 17] = [
@@ -26,7 +26,7 @@ const FAULTS: [FaultKind; 17] = [
     FaultKind::ClockJumpedBack,
 ];
 
-impl Plan {
+impl WorldPlan {
     /// Plans three or five regions whose tables have homes, quorums and global claims.
     pub fn strategies(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x40e5_0f7a);
@@ -40,7 +40,8 @@ impl Plan {
         plan.think_ms = random.pick([200, 1_000]);
         plan.keys = random.pick([1, 2, 4]);
         if !random.one_in(4) {
-            plan.weather = Weather { jitter_us_max: 2_000, ..Weather::default() };
+            plan.network =
+                NetworkConditions { jitter_us_max: 2_000, ..NetworkConditions::default() };
         }
         let tuning = &mut plan.tuning;
         (tuning.heartbeat_ms, tuning.silence_ms_max) = (250, 1_250);

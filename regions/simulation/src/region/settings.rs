@@ -7,9 +7,9 @@ use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_storage::journal::JournalOptions;
 use tombolo_storage::{OverlayOptions, StoreOptions};
 use tombolo_topology::Settings;
-use tombolo_topology::settings::Member;
+use tombolo_topology::settings::MemberSettings;
 
-use crate::around::Around;
+use crate::env::WorldEnv;
 use crate::versions::FRAME_BYTES_MAX;
 
 /// The cluster id of every world.
@@ -19,20 +19,20 @@ pub(crate) const CLUSTER: &str = "simulated";
 const COLLECTED_EVERY_HEARTBEATS: u64 = 5;
 
 /// Builds the settings of `region`.
-pub(crate) fn settings(around: &Around, region: RegionId) -> Settings {
-    let tuning = &around.plan.tuning;
+pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
+    let tuning = &env.plan.tuning;
     let ms = Duration::from_millis;
     let mut settings = Settings::for_region(region, "/simulated");
     if let Ok(id) = CLUSTER.parse() {
         settings.cluster.id = id;
     }
-    let members = around.founding_of(region).members().iter();
+    let members = env.founding_of(region).members().iter();
     let members = members.filter_map(|member| {
         let replication = member.address.as_str().parse().ok()?;
-        Some(Member { name: member.region, replication })
+        Some(MemberSettings { name: member.region, replication })
     });
     settings.cluster.regions = members.collect();
-    settings.cluster.joins = around.newcomers.contains(&region);
+    settings.cluster.joins = env.joined_regions.contains(&region);
     settings.leader.clock_skew_max = ms(tuning.clock_skew_ms_max);
     settings.items.removals_forgotten_every = ms(COLLECTED_EVERY_HEARTBEATS * tuning.heartbeat_ms);
     settings.journal.segment_bytes = tuning.segment_bytes;
@@ -60,9 +60,9 @@ pub(crate) fn settings(around: &Around, region: RegionId) -> Settings {
 }
 
 /// Returns the options with which the world opens a stopped region's directory.
-pub(crate) fn store_options(around: &mut Around) -> StoreOptions {
-    let tuning = &around.plan.tuning;
-    let mut journal = JournalOptions::new(around.random.next_u64());
+pub(crate) fn store_options(env: &mut WorldEnv) -> StoreOptions {
+    let tuning = &env.plan.tuning;
+    let mut journal = JournalOptions::new(env.random.next_u64());
     journal.segment_bytes = tuning.segment_bytes;
     StoreOptions {
         journal,

@@ -5,18 +5,18 @@ use core::time::Duration;
 use tokio::time::sleep;
 use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::{JsonText, Operation};
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
-use tombolo_replication::leader::{Condition, Refusal};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
+use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::{Consistency, Key};
 
-use super::table::Table;
-use super::{RETRY, Weakening, Workload};
+use super::table::WorkloadTable;
+use super::{RETRY, StrategiesWorkload, Weakening};
 use crate::Random;
 use crate::coverage::PathKind;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
-use crate::request::{Reply, What};
-use crate::timeline::{Action, Call, Value};
+use crate::request::{ClientOperation, SimulatedReply};
+use crate::timeline::{Call, KeyAction, Value};
 
 /// The attempts of a write with an idempotency key.
 const ATTEMPTS_MAX: usize = 6;
@@ -26,32 +26,33 @@ const KEY_EVERY_US: u64 = 10_000_000;
 const CLAIM_EVERY_US: u64 = 3_000_000;
 
 /// A table and a key.
-type Item = (Table, u64);
+type Item = (WorkloadTable, u64);
 
 /// A client of the strategies workload.
-pub(super) struct Client<'a> {
-    workload: &'a Workload,
+pub(super) struct TimelineClient<'a> {
+    workload: &'a StrategiesWorkload,
     region: RegionIndex,
     random: Random,
     /// Most clients have none, because a session would hide a stale read.
     session: Option<Session>,
 }
 
-impl<'a> Client<'a> {
-    pub(super) fn new(workload: &'a Workload, region: RegionIndex, seed: u64) -> Self {
+impl<'a> TimelineClient<'a> {
+    pub(super) fn new(workload: &'a StrategiesWorkload, region: RegionIndex, seed: u64) -> Self {
         let mut random = Random::new(seed);
         Self { workload, region, session: random.one_in(4).then(Session::new), random }
     }
 
     /// Makes calls until the world heals.
-    pub(super) async fn work(&mut self, tables: &[Table]) {
-        let Workload { plan, wire, .. } = self.workload;
+    pub(super) async fn work(&mut self, tables: &[WorkloadTable]) {
+        let StrategiesWorkload { plan, wire, .. } = self.workload;
         while !self.workload.is_healed() {
             if self.random.one_in(plan.moves_one_in) {
                 self.region = self.random.index(plan.regions);
             }
             let table = self.random.pick(tables);
-            let every_us = if table == Table::Claims { CLAIM_EVERY_US } else { KEY_EVERY_US };
+            let every_us =
+                if table == WorkloadTable::Claims { CLAIM_EVERY_US } else { KEY_EVERY_US };
             let key = wire.now_us() / every_us + self.random.below(plan.keys);
             self.call((table, key)).await;
             sleep(Duration::from_millis(1 + self.random.below(2 * plan.think_ms))).await;
@@ -62,37 +63,37 @@ impl<'a> Client<'a> {
     pub(super) async fn finish(
         &mut self,
         region: RegionIndex,
-        tables: &[Table],
+        tables: &[WorkloadTable],
     ) -> Result<(), Violation> {
         let workload = self.workload;
         self.region = region;
         let items: Vec<_> = workload.timelines.borrow().keys().copied().collect();
         for &table in tables {
             while !self.put((table, u64::MAX)).await {
-                workload.be_patient(table, region).await?;
+                workload.wait_to_retry(table, region).await?;
             }
         }
         for item in items.into_iter().skip(region).step_by(workload.plan.regions) {
             while self.read(item).await.is_none() {
-                workload.be_patient(item.0, region).await?;
+                workload.wait_to_retry(item.0, region).await?;
             }
         }
         Ok(())
     }
 
     async fn call(&mut self, item: Item) {
-        let is_register = !item.0.is_counter() && item.0 != Table::Claims;
+        let is_register = !item.0.is_counter() && item.0 != WorkloadTable::Claims;
         let value = Some(self.workload.next_number());
         match self.random.below(10) {
-            0 if is_register => self.write(item, Action::Write(None), None).await,
+            0 if is_register => self.write(item, KeyAction::Write(None), None).await,
             1 if is_register => {
-                self.write(item, Action::Swap(None, value), Some(Condition::Absent)).await
+                self.write(item, KeyAction::Swap(None, value), Some(Condition::Absent)).await
             }
             2..5 if is_register => {
                 let Some((found, version)) = self.read(item).await else { return };
                 let condition =
                     found.map_or(Condition::Absent, |_| Condition::Versions(vec![version]));
-                self.write(item, Action::Swap(found, value), Some(condition)).await
+                self.write(item, KeyAction::Swap(found, value), Some(condition)).await
             }
             0..7 => self.put(item).await,
             _ => self.read(item).await.is_some(),
@@ -103,53 +104,61 @@ impl<'a> Client<'a> {
     async fn put(&mut self, item: Item) -> bool {
         let value = Some(self.workload.next_number());
         match item.0 {
-            Table::Claims => {
-                self.write(item, Action::Swap(None, value), Some(Condition::Absent)).await
+            WorkloadTable::Claims => {
+                self.write(item, KeyAction::Swap(None, value), Some(Condition::Absent)).await
             }
-            table if table.is_counter() => self.write(item, Action::Increment, None).await,
-            _ => self.write(item, Action::Write(value), None).await,
+            table if table.is_counter() => self.write(item, KeyAction::Increment, None).await,
+            _ => self.write(item, KeyAction::Write(value), None).await,
         }
     }
 
     async fn read(&mut self, item: Item) -> Option<(Value, VersionVector)> {
         let (began_us, level) =
             (self.workload.wire.now_us(), item.0.read_level(&self.workload.plan));
-        let what = What::Read { table: item.0.name(), key: key_of(item) };
-        let Reply::Read { shown, context, .. } = self.ask(level, what).await else { return None };
+        let kind = ClientOperation::Read { table: item.0.name(), key: key_of(item) };
+        let SimulatedReply::Read { shown, context, .. } = self.send(level, kind).await else {
+            return None;
+        };
         // The world has checked that a client wrote this text.
         let value = shown.first().and_then(|text| text.parse().ok());
-        self.record(item, Action::Read(value), began_us, Some(self.workload.wire.now_us()));
+        self.record(item, KeyAction::Read(value), began_us, Some(self.workload.wire.now_us()));
         let is_strong = level == Consistency::Strong;
-        self.workload.went(if is_strong { PathKind::StrongRead } else { PathKind::QuorumRead });
+        self.workload.record_path(if is_strong {
+            PathKind::StrongRead
+        } else {
+            PathKind::QuorumRead
+        });
         Some((value, context))
     }
 
     /// Returns whether the write was decided. Each unanswered attempt may take effect by itself.
-    async fn write(&mut self, item: Item, action: Action, condition: Option<Condition>) -> bool {
-        let Workload { plan, wire, .. } = self.workload;
+    async fn write(&mut self, item: Item, action: KeyAction, condition: Option<Condition>) -> bool {
+        let StrategiesWorkload { plan, wire, .. } = self.workload;
         let operation = match action {
-            Action::Write(Some(value)) | Action::Swap(_, Some(value)) => {
+            KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
                 Operation::Put(JsonText::from_checked(value.to_string().as_str()))
             }
-            Action::Increment => Operation::Increment(1),
+            KeyAction::Increment => Operation::Increment(1),
             _ => Operation::Delete,
         };
         let name = u128::from(self.workload.next_number()).to_le_bytes();
-        let named = NamedRequest { name: RequestName(name), hash: RequestHash(name) };
+        let named = IdempotentRequest { key: IdempotencyKeyHash(name), hash: RequestHash(name) };
         let named = self.random.one_in(3).then_some(named);
-        let is_global = item.0 == Table::Claims && plan.weakening != Some(Weakening::LocalClaims);
+        let is_global =
+            item.0 == WorkloadTable::Claims && plan.weakening != Some(Weakening::LocalClaims);
         let (table, key) = (item.0.name(), key_of(item));
-        let what = What::Write { table, key, operation, condition, named, is_global };
+        let kind = ClientOperation::Write { table, key, operation, condition, named, is_global };
         let began_us = wire.now_us();
         for _ in 0..named.map_or(1, |_| ATTEMPTS_MAX) {
-            let decided = match (self.ask(Consistency::Session, what.clone()).await, action) {
-                (Reply::Wrote { .. }, _) => action,
-                (Reply::Refused(Refusal::VersionMismatch), Action::Swap(from, _)) => {
-                    Action::Mismatch(from)
-                }
+            let decided = match (self.send(Consistency::Session, kind.clone()).await, action) {
+                (SimulatedReply::Wrote { .. }, _) => action,
+                (
+                    SimulatedReply::Refused(WriteRefusal::VersionMismatch),
+                    KeyAction::Swap(from, _),
+                ) => KeyAction::Mismatch(from),
                 (reply, _) => {
-                    if matches!(reply, Reply::Unknown) {
-                        self.workload.went(PathKind::WriteUnconfirmed);
+                    if matches!(reply, SimulatedReply::Unknown) {
+                        self.workload.record_path(PathKind::WriteUnconfirmed);
                         self.record(item, action, began_us, None);
                     }
                     sleep(RETRY).await;
@@ -157,7 +166,7 @@ impl<'a> Client<'a> {
                 }
             };
             if is_global && decided == action {
-                self.workload.went(PathKind::ClaimGranted);
+                self.workload.record_path(PathKind::ClaimGranted);
             }
             self.record(item, decided, began_us, Some(wire.now_us()));
             return true;
@@ -165,18 +174,18 @@ impl<'a> Client<'a> {
         false
     }
 
-    async fn ask(&mut self, level: Consistency, what: What) -> Reply {
+    async fn send(&mut self, level: Consistency, kind: ClientOperation) -> SimulatedReply {
         let session = self.session.clone().unwrap_or_default();
-        let reply = self.workload.ask(self.region, session, level, what).await;
+        let reply = self.workload.send(self.region, session, level, kind).await;
         match (&mut self.session, &reply) {
-            (Some(session), Reply::Read { context, .. }) => session.saw(context),
-            (Some(session), Reply::Wrote { dot, .. }) => session.wrote(*dot),
+            (Some(session), SimulatedReply::Read { context, .. }) => session.record_read(context),
+            (Some(session), SimulatedReply::Wrote { dot, .. }) => session.record_write(*dot),
             _ => {}
         }
         reply
     }
 
-    fn record(&self, item: Item, action: Action, began_us: u64, ended_us: Option<u64>) {
+    fn record(&self, item: Item, action: KeyAction, began_us: u64, ended_us: Option<u64>) {
         let mut timelines = self.workload.timelines.borrow_mut();
         timelines.entry(item).or_default().0.push(Call { action, began_us, ended_us });
     }

@@ -9,27 +9,27 @@ use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Reconfiguration, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
-use super::Workload;
-use super::table::Table;
+use super::StrategiesWorkload;
+use super::table::WorkloadTable;
 use crate::Random;
 use crate::coverage::PathKind;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
-use crate::request::{Order, Reply, What};
+use crate::request::{ClientOperation, ClusterCommand, SimulatedReply};
 
 /// The operator of the strategies workload.
 pub(super) struct Operator<'a> {
-    workload: &'a Workload,
+    workload: &'a StrategiesWorkload,
     random: Random,
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(workload: &'a Workload, seed: u64) -> Self {
+    pub(super) fn new(workload: &'a StrategiesWorkload, seed: u64) -> Self {
         Self { workload, random: Random::new(seed) }
     }
 
-    pub(super) async fn define(&mut self, table: Table) -> Result<(), Violation> {
-        let Workload { plan, names, .. } = self.workload;
+    pub(super) async fn define(&mut self, table: WorkloadTable) -> Result<(), Violation> {
+        let StrategiesWorkload { plan, names, .. } = self.workload;
         let (data_type, resolver) = if table.is_counter() {
             (DataType::Counter, ResolverKind::Merge)
         } else {
@@ -42,15 +42,15 @@ impl<'a> Operator<'a> {
             let region = self.random.index(names.len());
             match self.order(region, call(table, TableOperation::Define(shape.clone()))).await {
                 // A retry is refused if the home has moved meanwhile.
-                Reply::Ordered | Reply::Refused(_) => return Ok(()),
-                _ => self.workload.be_patient(table, region).await?,
+                SimulatedReply::Ordered | SimulatedReply::Refused(_) => return Ok(()),
+                _ => self.workload.wait_to_retry(table, region).await?,
             }
         }
     }
 
     /// Sends commands until the world heals.
-    pub(super) async fn work(&mut self, tables: &[Table]) {
-        let Workload { plan, names, .. } = self.workload;
+    pub(super) async fn work(&mut self, tables: &[WorkloadTable]) {
+        let StrategiesWorkload { plan, names, .. } = self.workload;
         let pause_ms_max = self.random.pick([1_000, 4_000, 15_000]);
         while !self.workload.is_healed() {
             let (table, to) = (self.random.pick(tables), self.random.pick(names));
@@ -61,22 +61,32 @@ impl<'a> Operator<'a> {
                     let change = Box::new(Reconfiguration::Strategy(strategy, None));
                     (call(table, TableOperation::Reconfigure(change)), PathKind::StrategyChanged)
                 } else {
-                    (Order::Home { table: table.name(), to, takeover }, PathKind::HomeMoved)
+                    (
+                        ClusterCommand::Home { table: table.name(), to, takeover },
+                        PathKind::HomeMoved,
+                    )
                 };
-                if matches!(self.order(region, order).await, Reply::Ordered) {
-                    self.workload.went(path);
+                if matches!(self.order(region, order).await, SimulatedReply::Ordered) {
+                    self.workload.record_path(path);
                 }
             }
             sleep(Duration::from_millis(self.random.below(pause_ms_max))).await;
         }
     }
 
-    async fn order(&self, region: RegionIndex, order: Order) -> Reply {
-        self.workload.ask(region, Session::new(), Consistency::Eventual, What::Order(order)).await
+    async fn order(&self, region: RegionIndex, order: ClusterCommand) -> SimulatedReply {
+        self.workload
+            .send(
+                region,
+                Session::new(),
+                Consistency::Eventual,
+                ClientOperation::ClusterCommand(order),
+            )
+            .await
     }
 }
 
-fn call(table: Table, operation: TableOperation) -> Order {
+fn call(table: WorkloadTable, operation: TableOperation) -> ClusterCommand {
     let Ok(name) = TableName::new(table.name()) else { unreachable!("a plain name") };
-    Order::Table(TableCommand { name, operation, condition: None, request: None })
+    ClusterCommand::Table(TableCommand { name, operation, condition: None, request: None })
 }

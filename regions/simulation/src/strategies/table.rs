@@ -9,12 +9,12 @@ use super::Weakening;
 use crate::Random;
 use crate::coverage::FaultKind;
 use crate::invariant::{Invariant, Violation};
-use crate::plan::Plan;
-use crate::timeline::Timeline;
+use crate::plan::WorldPlan;
+use crate::timeline::KeyTimeline;
 
 /// A table of the strategies workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Table {
+pub(super) enum WorkloadTable {
     /// Registers with `sync` or `semi_sync`, through failovers.
     Failover,
     /// Counters with the same settings.
@@ -33,9 +33,9 @@ pub(super) enum Table {
     ChangingCounter,
 }
 
-impl Table {
+impl WorkloadTable {
     /// Picks a world's tables. They are few, so that calls contend.
-    pub(super) fn choose(plan: &Plan, random: &mut Random) -> Vec<Self> {
+    pub(super) fn choose(plan: &WorldPlan, random: &mut Random) -> Vec<Self> {
         match plan.weakening {
             Some(Weakening::EventualReads | Weakening::AsyncFailover) => vec![Self::Failover],
             Some(Weakening::SmallQuorums | Weakening::UnorderedWrites) => vec![Self::Quorum],
@@ -73,7 +73,7 @@ impl Table {
         matches!(self, Self::FailoverCounter | Self::QuorumCounter | Self::ChangingCounter)
     }
 
-    pub(super) fn read_level(self, plan: &Plan) -> Consistency {
+    pub(super) fn read_level(self, plan: &WorldPlan) -> Consistency {
         match self {
             _ if plan.weakening == Some(Weakening::EventualReads) => Consistency::Eventual,
             Self::Failover | Self::FailoverCounter | Self::Switchover => Consistency::Strong,
@@ -96,7 +96,12 @@ impl Table {
     }
 
     /// Picks a strategy that keeps the guarantee.
-    pub(super) fn any_strategy(self, plan: &Plan, home: RegionId, random: &mut Random) -> Strategy {
+    pub(super) fn any_strategy(
+        self,
+        plan: &WorldPlan,
+        home: RegionId,
+        random: &mut Random,
+    ) -> Strategy {
         let semi_sync = |followers| Acks::SemiSync(SemiSync { followers });
         let durable =
             random.pick([semi_sync(1), semi_sync(plan.regions / 2), semi_sync(2), Acks::Sync]);
@@ -122,7 +127,7 @@ impl Table {
     }
 
     /// Checks the calls on one key against the promise.
-    pub(super) fn check(self, key: u64, timeline: &Timeline) -> Result<(), Violation> {
+    pub(super) fn check(self, key: u64, timeline: &KeyTimeline) -> Result<(), Violation> {
         let (invariant, checked) = match self {
             Self::Failover | Self::Switchover => {
                 (Invariant::Linearizable, timeline.check_linearizable())
@@ -135,11 +140,11 @@ impl Table {
             // The world itself checks their values against all changes.
             Self::Changing | Self::ChangingCounter => return Ok(()),
         };
-        checked.map_err(|anomaly| invariant.broken(format!("{}/{key}: {anomaly}", self.name())))
+        checked.map_err(|anomaly| invariant.violated(format!("{}/{key}: {anomaly}", self.name())))
     }
 }
 
-fn any_quorum(plan: &Plan, random: &mut Random) -> Quorum {
+fn any_quorum(plan: &WorldPlan, random: &mut Random) -> Quorum {
     let n = plan.regions;
     // A write with one copy does not outlive a disk.
     let fewest = if plan.allows(FaultKind::DirectoryLost) { 2 } else { 1 };

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::{Action, Anomaly, Call, Value};
+use super::{Anomaly, Call, KeyAction, Value};
 
 /// The bound of the search.
 pub(super) const STATES_MAX: usize = 1_000_000;
@@ -24,14 +24,14 @@ struct Register {
 }
 
 impl Register {
-    fn after(self, action: Action) -> Option<Self> {
+    fn after(self, action: KeyAction) -> Option<Self> {
         let written = |value| Self { value, is_touched: false };
         match action {
-            Action::Read(value) => (self.value == value).then_some(self),
-            Action::Write(value) => Some(written(value)),
-            Action::Swap(from, to) => (self.value == from).then_some(written(to)),
-            Action::Mismatch(value) => (self.value != value || self.is_touched).then_some(self),
-            Action::Increment => None,
+            KeyAction::Read(value) => (self.value == value).then_some(self),
+            KeyAction::Write(value) => Some(written(value)),
+            KeyAction::Swap(from, to) => (self.value == from).then_some(written(to)),
+            KeyAction::Mismatch(value) => (self.value != value || self.is_touched).then_some(self),
+            KeyAction::Increment => None,
         }
     }
 }
@@ -107,15 +107,15 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
 /// Returns the answered calls and the unanswered writes, each sorted by start time.
 fn prepare(calls: &[Call]) -> (Vec<Call>, Vec<Call>) {
     let seen = calls.iter().map(|call| match call.action {
-        Action::Read(value) | Action::Swap(value, _) | Action::Mismatch(value) => value,
-        Action::Write(_) | Action::Increment => None,
+        KeyAction::Read(value) | KeyAction::Swap(value, _) | KeyAction::Mismatch(value) => value,
+        KeyAction::Write(_) | KeyAction::Increment => None,
     });
     let seen: BTreeSet<_> = seen.chain([None]).collect();
     let mut calls = calls.to_vec();
     calls.retain(|call| call.ended_us.is_some() || call.action.written().is_some());
     calls.sort_by_key(|call| call.began_us);
     for call in calls.iter_mut().filter(|call| call.ended_us.is_none()) {
-        if let Action::Write(value) | Action::Swap(_, value) = &mut call.action
+        if let KeyAction::Write(value) | KeyAction::Swap(_, value) = &mut call.action
             && !seen.contains(value)
         {
             *value = UNSEEN;

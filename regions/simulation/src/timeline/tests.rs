@@ -1,6 +1,6 @@
 //! Each check accepts a good timeline and rejects its bad neighbours.
 
-use super::Action::{Increment, Mismatch, Read, Swap, Write};
+use super::KeyAction::{Increment, Mismatch, Read, Swap, Write};
 use super::*;
 use crate::Random;
 
@@ -10,16 +10,16 @@ const C: Value = Some(3);
 /// The end of a call without an answer.
 const NEVER: u64 = u64::MAX;
 
-fn timeline(calls: &[(Action, u64, u64)]) -> Timeline {
+fn timeline(calls: &[(KeyAction, u64, u64)]) -> KeyTimeline {
     let call = |&(action, began_us, end)| Call {
         action,
         began_us,
         ended_us: (end != NEVER).then_some(end),
     };
-    Timeline(calls.iter().map(call).collect())
+    KeyTimeline(calls.iter().map(call).collect())
 }
 
-fn is_linearizable(calls: &[(Action, u64, u64)]) -> bool {
+fn is_linearizable(calls: &[(KeyAction, u64, u64)]) -> bool {
     let checked = timeline(calls).check_linearizable();
     assert_ne!(checked, Err(Anomaly::Undecided));
     checked.is_ok()
@@ -131,7 +131,7 @@ fn a_count_lies_between_the_acknowledged_and_the_sent() {
 }
 
 #[test]
-fn a_granted_claim_excludes_others_and_stands() {
+fn a_granted_claim_excludes_others_and_wins() {
     let may_follow = |action| {
         let calls = [(Swap(None, A), 0, 1), (Swap(None, B), 0, NEVER), (action, 2, 3)];
         timeline(&calls).check_claimed_once().is_ok()

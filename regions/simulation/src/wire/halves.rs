@@ -18,7 +18,7 @@ const WINDOW_BYTES: usize = 256 << 10;
 
 /// The receive buffer of one end.
 #[derive(Debug, Default)]
-pub(super) struct End {
+pub(super) struct ReceiveBuffer {
     frames: RefCell<VecDeque<Vec<u8>>>,
     /// The bytes already read from the first frame.
     read: Cell<usize>,
@@ -35,8 +35,8 @@ fn wake(waker: &RefCell<Option<Waker>>) {
     }
 }
 
-impl End {
-    pub(super) fn receives(&self, frame: Vec<u8>) {
+impl ReceiveBuffer {
+    pub(super) fn push(&self, frame: Vec<u8>) {
         if frame.is_empty() {
             return;
         }
@@ -45,7 +45,7 @@ impl End {
         wake(&self.reader);
     }
 
-    pub(super) fn closes(&self) {
+    pub(super) fn close(&self) {
         self.is_closed.set(true);
         wake(&self.reader);
     }
@@ -72,41 +72,41 @@ impl End {
 
 /// Removes the end once both halves are gone.
 #[derive(Debug)]
-struct Held {
+struct EndpointGuard {
     wire: Rc<Wire>,
     connection: ConnectionId,
     region: RegionIndex,
 }
 
-impl Drop for Held {
+impl Drop for EndpointGuard {
     fn drop(&mut self) {
-        self.wire.forget(self.connection, self.region);
+        self.wire.remove_endpoint(self.connection, self.region);
     }
 }
 
 #[derive(Debug)]
-struct Reading {
-    end: Rc<End>,
-    _held: Rc<Held>,
+struct ReadHalf {
+    end: Rc<ReceiveBuffer>,
+    _guard: Rc<EndpointGuard>,
 }
 
 #[derive(Debug)]
-struct Writing {
-    end: Rc<End>,
-    held: Rc<Held>,
+struct WriteHalf {
+    end: Rc<ReceiveBuffer>,
+    guard: Rc<EndpointGuard>,
 }
 
 pub(super) fn split(
     wire: &Rc<Wire>,
-    end: &Rc<End>,
+    end: &Rc<ReceiveBuffer>,
     (connection, region): (ConnectionId, RegionIndex),
 ) -> Connection {
-    let held = Rc::new(Held { wire: Rc::clone(wire), connection, region });
-    let reading = Reading { end: Rc::clone(end), _held: Rc::clone(&held) };
-    (Box::new(reading), Box::new(Writing { end: Rc::clone(end), held }))
+    let guard = Rc::new(EndpointGuard { wire: Rc::clone(wire), connection, region });
+    let reading = ReadHalf { end: Rc::clone(end), _guard: Rc::clone(&guard) };
+    (Box::new(reading), Box::new(WriteHalf { end: Rc::clone(end), guard }))
 }
 
-impl AsyncRead for Reading {
+impl AsyncRead for ReadHalf {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -121,13 +121,13 @@ impl AsyncRead for Reading {
     }
 }
 
-impl AsyncWrite for Writing {
+impl AsyncWrite for WriteHalf {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
         frame: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let Held { wire, connection, region } = &*self.held;
+        let EndpointGuard { wire, connection, region } = &*self.guard;
         if self.end.is_closed.get() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
@@ -139,7 +139,7 @@ impl AsyncWrite for Writing {
             other.writer.replace(Some(context.waker().clone()));
             return Poll::Pending;
         }
-        wire.say(*connection, *region, frame);
+        wire.send(*connection, *region, frame);
         Poll::Ready(Ok(frame.len()))
     }
 
@@ -152,9 +152,9 @@ impl AsyncWrite for Writing {
     }
 }
 
-impl Drop for Writing {
+impl Drop for WriteHalf {
     fn drop(&mut self) {
-        let Held { wire, connection, region } = &*self.held;
+        let EndpointGuard { wire, connection, region } = &*self.guard;
         // A machine without power sends no close.
         if wire.with(|state| state.ends.contains_key(&(*connection, *region))) {
             wire.close(*connection, *region);

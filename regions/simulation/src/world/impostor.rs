@@ -25,7 +25,7 @@ use tombolo_replication::{Body, Change, ItemDelta, ItemKey, RunningHash};
 
 use super::World;
 use crate::invariant::Invariant;
-use crate::network::{RegionIndex, beside};
+use crate::network::{RegionIndex, secondary_of};
 use crate::region::CLUSTER;
 use crate::versions::FRAME_BYTES_MAX;
 use crate::wire::Wire;
@@ -34,7 +34,7 @@ use crate::wire::Wire;
 const FORGED_MAX: usize = 2;
 
 /// The time that an impostor waits for its changes to become durable.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SHIP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An impostor and its forged delta.
 struct Impostor {
@@ -46,13 +46,13 @@ struct Impostor {
 impl World {
     /// Ships a forged change to `region` in the name of a stopped region. Returns false if that is not
     /// possible.
-    pub(super) fn is_deceived(&mut self, region: RegionIndex) -> bool {
-        let deceived = &self.regions[region];
-        let Some(view) = deceived.view().filter(|_| deceived.answers()) else { return false };
-        let members = Arc::clone(self.around.truth.members());
-        let is_down = |other: &&crate::region::Region| {
-            let is_down = matches!(other.running, crate::region::Running::Nothing);
-            is_down && other.index != region && !self.runs_twice(other.index)
+    pub(super) fn ship_forged_change(&mut self, region: RegionIndex) -> bool {
+        let target = &self.regions[region];
+        let Some(view) = target.view().filter(|_| target.is_serving()) else { return false };
+        let members = Arc::clone(self.env.oracle.members());
+        let is_down = |other: &&crate::region::SimulatedRegion| {
+            let is_down = matches!(other.running, crate::region::ProcessState::Down);
+            is_down && other.index != region && !self.has_duplicate(other.index)
         };
         let Some((down, name)) = self.members().find(is_down).map(|peer| (peer.index, peer.name))
         else {
@@ -62,14 +62,14 @@ impl World {
             let table = view.catalog().by_id(&item.table);
             table.is_some_and(|table| table.shape.data_type == DataType::Register)
         };
-        let register = self.around.truth.items().map(|(item, ..)| item).find(is_register).cloned();
-        let is_known = deceived.members().is_some_and(|known| known.epoch() == members.epoch());
-        let Some(item) = register.filter(|_| is_known && self.around.truth.forged() < FORGED_MAX)
+        let register = self.env.oracle.items().map(|(item, ..)| item).find(is_register).cloned();
+        let is_known = target.members().is_some_and(|known| known.epoch() == members.epoch());
+        let Some(item) = register.filter(|_| is_known && self.env.oracle.forged() < FORGED_MAX)
         else {
             return false;
         };
-        let replica = ReplicaId::new(name, Incarnation(self.around.random.next_u64()));
-        let delta = if self.around.random.one_in(2) {
+        let replica = ReplicaId::new(name, Incarnation(self.env.random.next_u64()));
+        let delta = if self.env.random.one_in(2) {
             let counted = Tally { up: 1, ..Tally::default() };
             Delta::new(Vec::new(), DeltaBody::Counter(CounterDelta::Adjusted(counted)))
         } else {
@@ -79,14 +79,14 @@ impl World {
         };
         let delta = ItemDelta { table: item.table, key: item.key, delta };
         let stamp = HybridTimestamp::new(view.stamp_floor().millis() + 1, 0);
-        self.around.truth.forges(Dot::new(replica, 1));
-        let deceived = deceived.name;
-        self.around.tell(|| format!("somebody ships to {deceived} as {replica}: {delta:?}"));
-        let wire = Rc::clone(&self.with.wire);
-        self.with.tasks.spawn_local(async move {
+        self.env.oracle.record_forged(Dot::new(replica, 1));
+        let target = target.name;
+        self.env.log(|| format!("somebody ships to {target} as {replica}: {delta:?}"));
+        let wire = Rc::clone(&self.handles.wire);
+        self.handles.tasks.spawn_local(async move {
             let impostor = Impostor { replica, delta, stamp };
             // If the connection fails, nothing is quarantined.
-            timeout(PATIENCE, impostor.ship(wire, beside(down), deceived)).await.ok();
+            timeout(SHIP_TIMEOUT, impostor.ship(wire, secondary_of(down), target)).await.ok();
         });
         true
     }
@@ -94,18 +94,18 @@ impl World {
     /// Checks that `region` has quarantined exactly the forged changes that it holds.
     pub(super) fn check_quarantined(&mut self, region: RegionIndex) {
         // The quarantine records of an abandoned stream are lost.
-        if self.around.truth.is_in_parts {
+        if self.env.oracle.has_partial_streams {
             return;
         }
         let checked = &self.regions[region];
         let open = checked.handle().filter(|open| !open.is_catching_up());
         let Some(view) = open.map(tombolo_actors::Region::view) else { return };
         let quarantined: BTreeSet<_> = view.exceptions().dots().collect();
-        let expected = self.around.truth.quarantined_at(view.vector());
+        let expected = self.env.oracle.quarantined_at(view.vector());
         if quarantined != expected {
             let name = checked.name;
             let detail = format!("{name} has quarantined {quarantined:?}, not {expected:?}");
-            self.around.violations.push(Invariant::I12.broken(detail));
+            self.env.violations.push(Invariant::I12.violated(detail));
         }
     }
 }
@@ -117,19 +117,19 @@ impl Impostor {
             cluster: CLUSTER.to_owned(),
             region: self.replica.region,
             replica: self.replica,
-            protocol_min: Protocols::SPOKEN.min,
-            protocol_max: Protocols::SPOKEN.max,
+            protocol_min: Protocols::SUPPORTED.min,
+            protocol_max: Protocols::SUPPORTED.max,
             vector: VersionVector::new(),
             purpose: Purpose::Replicate,
         };
-        say(&mut connection, &Frame::Hello(hello)).await?;
-        let Frame::Welcome(welcome) = hear(&mut connection).await? else { return Ok(()) };
+        send(&mut connection, &Frame::Hello(hello)).await?;
+        let Frame::Welcome(welcome) = receive(&mut connection).await? else { return Ok(()) };
         let (replica, deps) = (self.replica, Arc::new(welcome.vector));
         let change = |seq, body| Change {
             dot: Dot::new(replica, seq),
             stamp: self.stamp,
             deps: Arc::clone(&deps),
-            cut: Arc::default(),
+            horizon: Arc::default(),
             body,
             idempotency: None,
             span: None,
@@ -139,9 +139,9 @@ impl Impostor {
         let sealed = sealed.map_err(io::Error::other)?;
         let bytes = sealed.iter().map(|sealed| &*sealed.bytes);
         let batch = BatchFrame::pack(replica, RunningHash::default(), bytes, 1);
-        say(&mut connection, &Frame::Batch(batch.map_err(io::Error::other)?)).await?;
+        send(&mut connection, &Frame::Batch(batch.map_err(io::Error::other)?)).await?;
         loop {
-            if let Frame::Acknowledge { vector, .. } = hear(&mut connection).await?
+            if let Frame::Acknowledge { vector, .. } = receive(&mut connection).await?
                 && vector.get(&replica) == 2
             {
                 return Ok(());
@@ -150,11 +150,11 @@ impl Impostor {
     }
 }
 
-async fn say((_, writing): &mut Connection, frame: &Frame) -> io::Result<()> {
+async fn send((_, writing): &mut Connection, frame: &Frame) -> io::Result<()> {
     writing.write_all(&encode_frame(frame).map_err(io::Error::other)?).await
 }
 
-async fn hear((reading, _): &mut Connection) -> io::Result<Frame> {
+async fn receive((reading, _): &mut Connection) -> io::Result<Frame> {
     let mut header = [0; FRAME_HEADER_BYTES];
     reading.read_exact(&mut header).await?;
     let header = FrameHeader::decode(header, FRAME_BYTES_MAX).map_err(io::Error::other)?;

@@ -7,46 +7,50 @@ use tokio::sync::oneshot::Sender;
 
 use super::World;
 use crate::network::RegionIndex;
-use crate::request::{Reply, Request};
-use crate::strategies::{CLIENT, Workload};
+use crate::request::{Request, SimulatedReply};
+use crate::strategies::{CLIENT, StrategiesWorkload};
 
 /// The time that the workload gets to define its tables before the first fault.
-pub(super) const DEFINED_US: u64 = 5_000_000;
+pub(super) const SETUP_US: u64 = 5_000_000;
 
 /// The clients that wait for a reply, by the number of their request.
-pub(super) type Waiting = BTreeMap<u64, Sender<Reply>>;
+pub(super) type WorkloadReplies = BTreeMap<u64, Sender<SimulatedReply>>;
 
 impl World {
     pub(super) fn begin_workload(&mut self) {
-        let (plan, names) = (self.around.plan.clone(), self.around.names.clone());
-        let workload =
-            Workload::new(plan, names, Rc::clone(&self.with.wire), self.with.events.clone());
-        self.with.tasks.spawn_local(workload.run());
+        let (plan, names) = (self.env.plan.clone(), self.env.names.clone());
+        let workload = StrategiesWorkload::new(
+            plan,
+            names,
+            Rc::clone(&self.handles.wire),
+            self.handles.events.clone(),
+        );
+        self.handles.tasks.spawn_local(workload.run());
         self.clients.clear();
-        self.workload = Some(Waiting::new());
+        self.workload = Some(WorkloadReplies::new());
     }
 
-    pub(super) fn workload_asks(
+    pub(super) fn on_workload_request(
         &mut self,
         region: RegionIndex,
         request: Request,
-        client: Sender<Reply>,
+        client: Sender<SimulatedReply>,
     ) {
         let (name, number) = (self.regions[region].name, request.number);
-        self.around.tell(|| format!("request {number} asks {name}: {:?}", request.what));
+        self.env.log(|| format!("request {number} asks {name}: {:?}", request.kind));
         self.workload.get_or_insert_default().insert(number, client);
-        self.ask(region, request);
+        self.dispatch(region, request);
     }
 
-    pub(super) fn workload_is_told(&mut self, number: u64, reply: Reply) {
-        self.around.tell(|| format!("request {number} is told: {reply:?}"));
+    pub(super) fn on_workload_reply(&mut self, number: u64, reply: SimulatedReply) {
+        self.env.log(|| format!("request {number} is told: {reply:?}"));
         self.answered += 1;
         match &reply {
-            Reply::Wrote { dot, shown, .. } => {
-                let checked = self.around.truth.check_answer(*dot, shown.as_deref());
-                self.around.check(checked);
+            SimulatedReply::Wrote { dot, shown, .. } => {
+                let checked = self.env.oracle.check_answer(*dot, shown.as_deref());
+                self.env.check(checked);
             }
-            Reply::Unknown | Reply::Read { .. } => {}
+            SimulatedReply::Unknown | SimulatedReply::Read { .. } => {}
             _ => drop(self.refused.insert((CLIENT, number))),
         }
         if let Some(client) = self.workload.as_mut().and_then(|waiting| waiting.remove(&number)) {

@@ -7,7 +7,7 @@ use tombolo_datatypes::{ItemState, TypeState};
 use tombolo_protocol::encode_row;
 use tombolo_replication::{ItemKey, Key, RunningHash, SealedChange, TableId};
 use tombolo_simulation::Random;
-use tombolo_storage::{Found, KeyRange, LogReader, Run, View};
+use tombolo_storage::{ChangeRun, KeyRange, LogRead, LogReader, View};
 
 use crate::{
     failure::Failure,
@@ -111,8 +111,8 @@ pub(crate) fn log(log: &mut LogReader, model: &Model, random: &mut Random) -> Re
             let up_to = if random.one_in(4) { after + random.below(3) } else { u64::MAX };
             let bytes_max = usize::try_from(random.below(3_000)).unwrap();
             let found = log.read(origin, after, up_to, bytes_max)?;
-            let wanted = Wanted { origin, after, up_to, bytes_max };
-            match wanted.check(&found, &changes, model)? {
+            let query = LogQuery { origin, after, up_to, bytes_max };
+            match query.check(&found, &changes, model)? {
                 Some(last) => after = last,
                 None if up_to < u64::MAX => {}
                 None => break,
@@ -130,47 +130,47 @@ pub(crate) fn log(log: &mut LogReader, model: &Model, random: &mut Random) -> Re
 }
 
 /// The parameters of a log read.
-pub(crate) struct Wanted {
+pub(crate) struct LogQuery {
     pub(crate) origin: ReplicaId,
     pub(crate) after: u64,
     pub(crate) up_to: u64,
     pub(crate) bytes_max: usize,
 }
 
-impl fmt::Display for Wanted {
+impl fmt::Display for LogQuery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { origin, after, up_to, bytes_max } = self;
         write!(f, "{origin} after {after} up to {up_to} in {bytes_max} bytes")
     }
 }
 
-impl Wanted {
+impl LogQuery {
     /// Checks a read and returns its last sequence, or `None` if nothing was left to read.
     pub(crate) fn check(
         &self,
-        found: &Found,
+        found: &LogRead,
         changes: &[&SealedChange],
         model: &Model,
     ) -> Result<Option<u64>, Failure> {
         let rest = &changes[usize::try_from(self.after).unwrap()..];
         match (found, rest.first()) {
-            (Found::Run(run), Some(_)) => {
+            (LogRead::ChangeRun(run), Some(_)) => {
                 let expected = self.expected(rest, hash_after(changes, self.after));
                 Failure::unless(*run == expected, || {
                     format!("{self} gave {run:?} instead of {expected:?}")
                 })?;
                 Ok(Some(run.last))
             }
-            (Found::Released, Some(next)) if model.may_be_released(next.change.dot) => Ok(None),
-            (Found::Nothing, None) => Ok(None),
-            (Found::Nothing, Some(next)) if next.change.dot.seq > self.up_to => Ok(None),
+            (LogRead::Released, Some(next)) if model.may_be_released(next.change.dot) => Ok(None),
+            (LogRead::Nothing, None) => Ok(None),
+            (LogRead::Nothing, Some(next)) if next.change.dot.seq > self.up_to => Ok(None),
             _ => Err(Failure::Wrong(format!("{self} gave {found:?}"))),
         }
     }
 
     /// Returns as many changes of `rest` as fit, and at least one.
-    fn expected(&self, rest: &[&SealedChange], hash_before: RunningHash) -> Run {
-        let mut run = Run { hash_before, changes: Vec::new(), bytes: 0, last: self.after };
+    fn expected(&self, rest: &[&SealedChange], hash_before: RunningHash) -> ChangeRun {
+        let mut run = ChangeRun { hash_before, changes: Vec::new(), bytes: 0, last: self.after };
         for sealed in rest.iter().take_while(|sealed| sealed.change.dot.seq <= self.up_to) {
             if !run.changes.is_empty() && run.bytes + sealed.bytes.len() > self.bytes_max {
                 break;

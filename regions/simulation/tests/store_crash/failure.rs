@@ -12,7 +12,7 @@ pub(crate) enum Failure {
     /// Acknowledged changes are gone. No crash excuses it.
     Lost {
         /// The number of changes found.
-        there: usize,
+        found: usize,
         /// The number of changes required.
         acknowledged: usize,
     },
@@ -20,8 +20,8 @@ pub(crate) enum Failure {
 
 impl Failure {
     /// Fails with the given message unless `holds`.
-    pub(crate) fn unless(holds: bool, what: impl FnOnce() -> String) -> Result<(), Self> {
-        if holds { Ok(()) } else { Err(Self::Wrong(what())) }
+    pub(crate) fn unless(holds: bool, message: impl FnOnce() -> String) -> Result<(), Self> {
+        if holds { Ok(()) } else { Err(Self::Wrong(message())) }
     }
 }
 
@@ -35,9 +35,9 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(why) => write!(f, "refused: {why}"),
-            Self::Wrong(what) => write!(f, "wrong: {what}"),
-            Self::Lost { there, acknowledged } => {
-                write!(f, "lost: {there} changes are there, {acknowledged} were acknowledged")
+            Self::Wrong(message) => write!(f, "wrong: {message}"),
+            Self::Lost { found, acknowledged } => {
+                write!(f, "lost: {found} changes are there, {acknowledged} were acknowledged")
             }
         }
     }

@@ -11,12 +11,12 @@ use tombolo_replication::{
 };
 use tombolo_simulation::Random;
 use tombolo_storage::{
-    Group, Installed, LogReader, Materializer, Overlay, SealedLayer, Store, View,
-    journal::{Journal, JournalReader, Position},
+    CommitGroup, LogReader, MaterializedLayer, Materializer, Overlay, SealedLayer, Store, View,
+    journal::{Journal, JournalPosition, JournalReader},
 };
 
 use crate::{
-    check::{self, Wanted},
+    check::{self, LogQuery},
     failure::Failure,
     model::{Model, Written},
     peer::Peer,
@@ -24,28 +24,28 @@ use crate::{
 };
 
 /// An open store, its leader, and the messages in flight between the actors.
-pub(crate) struct Life<'a> {
+pub(crate) struct StoreProcess<'a> {
     model: &'a mut Model,
     peer: &'a mut Peer,
     random: &'a mut Random,
-    machine: Leader,
+    leader: Leader,
     overlay: Overlay,
     journal: Journal,
     materializer: Materializer,
     reader: JournalReader,
     log: LogReader,
-    replay_from: Option<Position>,
+    replay_from: Option<JournalPosition>,
     /// The group that is closed but not yet durable.
-    in_flight: Option<Group>,
+    in_flight: Option<CommitGroup>,
     /// The layers in the materializer's mailbox.
     sealed: VecDeque<SealedLayer>,
     /// The materializer's pending replies.
-    installing: VecDeque<Installed>,
+    installing: VecDeque<MaterializedLayer>,
     /// A reader's view and its number of changes.
     held: Option<(Arc<View>, usize)>,
 }
 
-impl<'a> Life<'a> {
+impl<'a> StoreProcess<'a> {
     pub(crate) fn new(
         store: Store,
         replica: ReplicaId,
@@ -55,7 +55,7 @@ impl<'a> Life<'a> {
             model,
             peer,
             random,
-            machine: Leader::resume(replica, store.recovered),
+            leader: Leader::resume(replica, store.recovered),
             overlay: store.overlay,
             journal: store.journal,
             materializer: store.materializer,
@@ -77,17 +77,17 @@ impl<'a> Life<'a> {
         let count = usize::try_from(count).unwrap();
         let acknowledged = self.model.acknowledged();
         if count < acknowledged {
-            return Err(Failure::Lost { there: count, acknowledged });
+            return Err(Failure::Lost { found: count, acknowledged });
         }
         Failure::unless(self.model.is_between_groups(count), || {
             format!("{count} changes are there, which is no end of a group")
         })?;
         check::view(&view, self.model, count, self.random)?;
-        Failure::unless(self.machine.applied() == &**view.vector(), || {
-            format!("{:?} would be gone on from", self.machine.applied())
+        Failure::unless(self.leader.applied() == &**view.vector(), || {
+            format!("{:?} would be gone on from", self.leader.applied())
         })?;
-        Failure::unless(self.machine.catalog() == view.catalog(), || {
-            format!("{:?} would be gone on with", self.machine.catalog())
+        Failure::unless(self.leader.catalog() == view.catalog(), || {
+            format!("{:?} would be gone on with", self.leader.catalog())
         })?;
         self.model.recovered(count, self.reader.end().segment)?;
         check::log(&mut self.log, self.model, self.random)
@@ -110,7 +110,7 @@ impl<'a> Life<'a> {
                 self.held = Some((self.view(), self.model.acknowledged()));
                 Ok(())
             }
-            _ => self.look(),
+            _ => self.check_readers(),
         }
     }
 
@@ -124,10 +124,10 @@ impl<'a> Life<'a> {
             self.materialize()?;
             self.install()?;
         }
-        if let Some(rest) = self.overlay.seal_rest() {
-            self.overlay.installed(self.materializer.materialize(&rest)?);
+        if let Some(rest) = self.overlay.seal_active() {
+            self.overlay.install(self.materializer.materialize(&rest)?);
         }
-        self.look()
+        self.check_readers()
     }
 
     pub(crate) fn view(&self) -> Arc<View> {
@@ -140,7 +140,7 @@ impl<'a> Life<'a> {
     }
 
     /// Returns true if the overlay is full. Checks that work in flight will then drain it.
-    fn is_closed(&self) -> Result<bool, Failure> {
+    fn is_full(&self) -> Result<bool, Failure> {
         let full = self.overlay.is_full();
         let idle = self.in_flight.is_none()
             && self.overlay.staged_records() == 0
@@ -151,15 +151,15 @@ impl<'a> Life<'a> {
     }
 
     fn submit(&mut self) -> Result<(), Failure> {
-        if self.is_closed()? {
+        if self.is_full()? {
             return Ok(());
         }
-        let Some(Draft { command, added }) = draft(self.random, self.machine.catalog()) else {
+        let Some(Draft { command, added }) = draft(self.random, self.leader.catalog()) else {
             return Ok(());
         };
         let state = self.overlay.latest(&command.item)?;
         let now_ms = self.now_ms();
-        let Ok(decided) = self.machine.decide(now_ms, command, state.as_deref()) else {
+        let Ok(decided) = self.leader.decide(now_ms, command, state.as_deref()) else {
             return Ok(());
         };
         let Decided { change, item, state, .. } = decided;
@@ -168,18 +168,18 @@ impl<'a> Life<'a> {
     }
 
     fn change_tables(&mut self) -> Result<(), Failure> {
-        if self.is_closed()? {
+        if self.is_full()? {
             return Ok(());
         }
         let now_ms = self.now_ms();
-        let change = if let Some((name, shape)) = missing_table(self.machine.catalog()) {
-            self.machine.define(now_ms, &name, &shape)
+        let change = if let Some((name, shape)) = missing_table(self.leader.catalog()) {
+            self.leader.define(now_ms, &name, &shape)
         } else if self.random.one_in(2) {
-            self.machine.drop_table(now_ms, SCRATCH).map(Some)
+            self.leader.drop_table(now_ms, SCRATCH).map(Some)
         } else {
             let without_home = Consistency::ALL.into_iter().filter(|it| *it != Consistency::Strong);
             let consistency = one_of(self.random, &without_home.collect::<Vec<_>>());
-            self.machine.alter(now_ms, SCRATCH, consistency)
+            self.leader.alter(now_ms, SCRATCH, consistency)
         };
         match change {
             Ok(Some(change)) => self.author(change, None, &[]),
@@ -213,24 +213,24 @@ impl<'a> Life<'a> {
 
     /// Applies the peer's next change.
     fn receive(&mut self) -> Result<(), Failure> {
-        if self.is_closed()? {
+        if self.is_full()? {
             return Ok(());
         }
         if self.random.one_in(2) {
             let now_ms = self.now_ms();
             self.peer.write(self.random, now_ms)?;
         }
-        let here = self.machine.applied().get(&self.peer.replica());
+        let here = self.leader.applied().get(&self.peer.replica());
         let Some(written) = self.peer.after(here).cloned() else { return Ok(()) };
         let overlay = &self.overlay;
-        let applied = self.machine.apply(&written.sealed.change, |item| overlay.latest(item))?;
+        let applied = self.leader.apply(&written.sealed.change, |item| overlay.latest(item))?;
         let states = applied.states.into_iter().map(|(item, state)| (item, state.into()));
         self.stage(written, &states.collect::<Vec<_>>())
     }
 
     fn flush(&mut self) -> Result<(), Failure> {
         if self.in_flight.is_none() {
-            self.in_flight = self.overlay.close_group(self.machine.catalog())?;
+            self.in_flight = self.overlay.close_group(self.leader.catalog())?;
             if self.in_flight.is_some() {
                 self.model.closed();
             }
@@ -264,7 +264,7 @@ impl<'a> Life<'a> {
             format!("replay would move from {:?} to {from:?}", self.replay_from)
         })?;
         self.replay_from = from;
-        self.overlay.installed(installed);
+        self.overlay.install(installed);
         self.sealed.extend(self.overlay.next_layer());
         Ok(())
     }
@@ -288,17 +288,17 @@ impl<'a> Life<'a> {
         };
         let bytes_max = usize::try_from(self.random.below(4_000)).unwrap();
         let (origin, after) = (next.replica, next.seq - 1);
-        let wanted = Wanted { origin, after, up_to: u64::MAX, bytes_max };
+        let query = LogQuery { origin, after, up_to: u64::MAX, bytes_max };
         let found = self.log.read(origin, after, u64::MAX, bytes_max)?;
         let changes = self.model.streams(count).remove(&origin).unwrap_or_default();
         // Released changes reach the peer some other way.
-        let last = wanted.check(&found, &changes, self.model)?.unwrap_or(next.seq);
+        let last = query.check(&found, &changes, self.model)?.unwrap_or(next.seq);
         let run = usize::try_from(after).unwrap()..usize::try_from(last).unwrap();
-        changes[run].iter().try_for_each(|sealed| self.peer.take(&sealed.bytes))
+        changes[run].iter().try_for_each(|sealed| self.peer.receive(&sealed.bytes))
     }
 
     /// Checks that readers see exactly the acknowledged changes, and that a held view stays unchanged.
-    pub(crate) fn look(&mut self) -> Result<(), Failure> {
+    pub(crate) fn check_readers(&mut self) -> Result<(), Failure> {
         check::view(&self.view(), self.model, self.model.acknowledged(), self.random)?;
         if let Some((view, count)) = self.held.take() {
             check::view(&view, self.model, count, self.random)?;

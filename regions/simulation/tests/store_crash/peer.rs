@@ -20,7 +20,7 @@ use crate::{
 /// A leader without a disk.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    machine: Leader,
+    leader: Leader,
     states: BTreeMap<ItemKey, Arc<ItemState>>,
     /// Its own changes, in order.
     written: Vec<Written>,
@@ -30,16 +30,16 @@ impl Peer {
     pub(crate) fn new(replica: ReplicaId) -> Self {
         let nothing =
             Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
-        let machine = Leader::resume(replica, nothing);
-        Self { machine, states: BTreeMap::new(), written: Vec::new() }
+        let leader = Leader::resume(replica, nothing);
+        Self { leader, states: BTreeMap::new(), written: Vec::new() }
     }
 
     pub(crate) fn replica(&self) -> ReplicaId {
-        self.machine.replica()
+        self.leader.replica()
     }
 
     pub(crate) fn applied(&self) -> &VersionVector {
-        self.machine.applied()
+        self.leader.applied()
     }
 
     /// Returns its change after sequence `seq`.
@@ -49,11 +49,11 @@ impl Peer {
 
     /// Makes a random write, unless it is refused.
     pub(crate) fn write(&mut self, random: &mut Random, now_ms: u64) -> Result<(), Failure> {
-        let Some(Draft { command, added }) = draft(random, self.machine.catalog()) else {
+        let Some(Draft { command, added }) = draft(random, self.leader.catalog()) else {
             return Ok(());
         };
         let state = self.states.get(&command.item).cloned();
-        let Ok(decided) = self.machine.decide(now_ms, command, state.as_deref()) else {
+        let Ok(decided) = self.leader.decide(now_ms, command, state.as_deref()) else {
             return Ok(());
         };
         let Decided { change, item, state, .. } = decided;
@@ -64,11 +64,11 @@ impl Peer {
     }
 
     /// Applies a shipped change.
-    pub(crate) fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+    pub(crate) fn receive(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let change = decode_change(bytes)?;
         let states = &self.states;
         let state = |item: &ItemKey| Ok::<_, Infallible>(states.get(item).cloned());
-        let applied = self.machine.apply(&change, state);
+        let applied = self.leader.apply(&change, state);
         let applied = applied.map_err(|error| Failure::Wrong(format!("shipped: {error}")))?;
         self.states.extend(applied.states.into_iter().map(|(item, state)| (item, state.into())));
         Ok(())

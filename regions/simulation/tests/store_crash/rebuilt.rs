@@ -8,7 +8,7 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::{
-    Begun, OverlayOptions, Store, StoreOptions, View, disk::Disk, journal::JournalOptions,
+    OpenMode, OverlayOptions, Store, StoreOptions, View, disk::Disk, journal::JournalOptions,
 };
 
 use crate::{failure::Failure, model::Model};
@@ -36,7 +36,7 @@ pub(crate) fn digests_agree(view: &View, model: &Model) -> Result<(), Failure> {
         requests: LedgerLimits::default(),
     };
     let Store { mut overlay, mut journal, mut recovered, .. } =
-        Store::open(&disk, Begun::Now, &options)?;
+        Store::open(&disk, OpenMode::Create, &options)?;
     for group in model.first(model.acknowledged()).chunks(GROUP_CHANGES) {
         for written in group {
             let applied =

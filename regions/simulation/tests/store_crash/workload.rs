@@ -2,7 +2,7 @@
 
 use tombolo_datatypes::{DataType, Element, JsonText, Operation};
 use tombolo_replication::{
-    Catalog, Consistency, ItemKey, Key, Strategy, TableName, TableShape, leader::Command,
+    Catalog, Consistency, ItemKey, Key, Strategy, TableName, TableShape, leader::ItemCommand,
 };
 use tombolo_resolvers::ResolverKind;
 use tombolo_simulation::Random;
@@ -27,7 +27,7 @@ const KEYS: [&str; 6] = ["a", "aa", "b", "\u{0}", "é/ü", "long"];
 /// A command, with its increment if it writes to [`SUMS`].
 #[derive(Debug)]
 pub(crate) struct Draft {
-    pub(crate) command: Command,
+    pub(crate) command: ItemCommand,
     pub(crate) added: Option<i64>,
 }
 
@@ -44,14 +44,14 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
         DataType::Set => elements(random),
         DataType::Flag => Operation::Switch(random.one_in(2)),
     };
-    let command = Command::new(ItemKey { table, key: key(random) }, operation);
+    let command = ItemCommand::new(ItemKey { table, key: key(random) }, operation);
     Some(Draft { command, added: (name == SUMS).then_some(by) })
 }
 
 /// Returns the definition of the first missing table.
 pub(crate) fn missing_table(catalog: &Catalog) -> Option<(TableName, TableShape)> {
     let (name, data_type) = TABLES.iter().find(|(name, _)| catalog.by_name(name).is_none())?;
-    let resolver = ResolverKind::of(*data_type)[0];
+    let resolver = ResolverKind::for_type(*data_type)[0];
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
     let shape = TableShape { data_type: *data_type, resolver, strategy, consistency };
     Some((TableName::new(name).unwrap(), shape))

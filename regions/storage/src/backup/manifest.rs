@@ -9,7 +9,7 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{decode_version, encode_version};
 use tombolo_replication::Digest;
 
-use super::BackupError;
+use super::BackupWriteError;
 use crate::disk::{Disk, DiskFile};
 use crate::small_file;
 
@@ -17,14 +17,14 @@ pub(super) const FILE: &str = "manifest";
 const FORMAT: u32 = 1;
 
 /// The start of the last line, before the hash.
-const SEAL: &str = "# blake3 ";
+const HASH_PREFIX: &str = "# blake3 ";
 
 /// The size of one read while hashing.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// The origin, content and checksum of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Manifest {
+pub struct BackupManifest {
     /// The cluster of the region.
     pub cluster: String,
     /// The region and its incarnation at the time of the backup.
@@ -65,7 +65,7 @@ pub enum ManifestError {
 }
 
 #[derive(Serialize, Deserialize)]
-struct OfFormat {
+struct ManifestFormat {
     format: u32,
 }
 
@@ -85,7 +85,7 @@ struct Text {
     state_blake3: String,
 }
 
-impl Manifest {
+impl BackupManifest {
     /// Writes the manifest; durable at return.
     pub(super) fn write(&self, disk: &dyn Disk) -> io::Result<()> {
         small_file::replace(disk, FILE, self.to_text()?.as_bytes())
@@ -106,14 +106,14 @@ impl Manifest {
         };
         let text = toml::to_string(&text).map_err(io::Error::other)?;
         let hash = blake3::hash(text.as_bytes());
-        Ok(format!("{text}{SEAL}{}\n", hash.to_hex()))
+        Ok(format!("{text}{HASH_PREFIX}{}\n", hash.to_hex()))
     }
 
     /// Verifies and parses a manifest.
     pub fn parse(bytes: &[u8]) -> Result<Self, ManifestError> {
-        let text = sealed(bytes).ok_or(ManifestError::Damaged)?;
+        let text = verified_body(bytes).ok_or(ManifestError::Damaged)?;
         let malformed = |detail: &str| ManifestError::Malformed { detail: detail.to_owned() };
-        let OfFormat { format } =
+        let ManifestFormat { format } =
             toml::from_str(text).map_err(|error| malformed(error.message()))?;
         if format != FORMAT {
             return Err(ManifestError::Format { format });
@@ -138,24 +138,24 @@ impl Manifest {
 }
 
 /// Returns the text before the last line if its hash matches.
-fn sealed(bytes: &[u8]) -> Option<&str> {
+fn verified_body(bytes: &[u8]) -> Option<&str> {
     let text = core::str::from_utf8(bytes).ok()?;
-    let (body, hash) = text.strip_suffix('\n')?.rsplit_once(SEAL)?;
+    let (body, hash) = text.strip_suffix('\n')?.rsplit_once(HASH_PREFIX)?;
     (blake3::hash(body.as_bytes()).to_hex().as_str() == hash).then_some(body)
 }
 
 /// Returns the length and the hash of a file.
 pub(super) fn hash(
     file: &dyn DiskFile,
-    go_on: &dyn Fn() -> Result<(), BackupError>,
-) -> Result<(u64, [u8; 32]), BackupError> {
+    check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
+) -> Result<(u64, [u8; 32]), BackupWriteError> {
     let (mut hasher, length) = (blake3::Hasher::new(), file.len_bytes()?);
-    let (mut piece, mut at) = (vec![0; PIECE_BYTES], 0);
+    let (mut chunk, mut at) = (vec![0; CHUNK_BYTES], 0);
     while at < length {
-        go_on()?;
-        let part = usize::try_from(length - at).unwrap_or(PIECE_BYTES).min(PIECE_BYTES);
-        file.read_exact_at(&mut piece[..part], at)?;
-        hasher.update(&piece[..part]);
+        check_cancelled()?;
+        let part = usize::try_from(length - at).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
+        file.read_exact_at(&mut chunk[..part], at)?;
+        hasher.update(&chunk[..part]);
         at += part as u64;
     }
     Ok((length, *hasher.finalize().as_bytes()))
@@ -165,9 +165,9 @@ pub(super) fn hash(
 mod tests {
     use super::*;
 
-    fn manifest() -> Manifest {
+    fn manifest() -> BackupManifest {
         let author = ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(0xfeed));
-        Manifest {
+        BackupManifest {
             cluster: "demo".to_owned(),
             author,
             taken_at_ms: 1_790_000_000_000,
@@ -181,16 +181,16 @@ mod tests {
 
     /// If this test fails, existing backups have become unreadable: raise the format number.
     #[test]
-    fn the_text_of_a_manifest_is_this() {
+    fn the_manifest_format_is_stable() {
         let text = manifest().to_text().unwrap();
-        let (body, _) = text.rsplit_once(SEAL).unwrap();
+        let (body, _) = text.rsplit_once(HASH_PREFIX).unwrap();
         let expected = "format = 1\ncluster = \"demo\"\nregion = \"us-east\"\n\
              incarnation = \"000000000000feed\"\ntaken_at_ms = 1790000000000\n\
              vector = \"AQEHdXMtZWFzdO39AwD___________8B\"\nitems = 3\n\
              digest = \"0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a\"\nstate_bytes = 4096\n\
              state_blake3 = \"0707070707070707070707070707070707070707070707070707070707070707\"\n";
         assert_eq!(body, expected);
-        assert_eq!(Manifest::parse(text.as_bytes()), Ok(manifest()));
+        assert_eq!(BackupManifest::parse(text.as_bytes()), Ok(manifest()));
     }
 
     #[test]
@@ -199,15 +199,22 @@ mod tests {
         for at in 0..text.len() {
             let mut damaged = text.clone();
             damaged[at] ^= 1;
-            assert!(Manifest::parse(&damaged).is_err(), "byte {at}");
-            assert_eq!(Manifest::parse(&text[..at]), Err(ManifestError::Damaged), "cut at {at}");
+            assert!(BackupManifest::parse(&damaged).is_err(), "byte {at}");
+            assert_eq!(
+                BackupManifest::parse(&text[..at]),
+                Err(ManifestError::Damaged),
+                "cut at {at}"
+            );
         }
     }
 
     #[test]
-    fn a_later_format_is_named() {
+    fn a_newer_format_is_reported() {
         let body = "format = 2\nwhatever = 1\n";
-        let text = format!("{body}{SEAL}{}\n", blake3::hash(body.as_bytes()).to_hex());
-        assert_eq!(Manifest::parse(text.as_bytes()), Err(ManifestError::Format { format: 2 }));
+        let text = format!("{body}{HASH_PREFIX}{}\n", blake3::hash(body.as_bytes()).to_hex());
+        assert_eq!(
+            BackupManifest::parse(text.as_bytes()),
+            Err(ManifestError::Format { format: 2 })
+        );
     }
 }

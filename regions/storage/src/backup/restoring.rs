@@ -20,27 +20,27 @@ use std::sync::Arc;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::encode_position;
 
-use super::manifest::{self, Manifest, ManifestError};
+use super::manifest::{self, BackupManifest, ManifestError};
 use crate::disk::{Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk};
 use crate::journal::{Journal, OpenError};
-use crate::state::{Begun, FILE, State};
+use crate::state::{FILE, OpenMode, StateDatabase};
 use crate::{Identity, StorageError, Store, StoreOptions, small_file};
 
 /// The marker file of an unfinished restore.
-const MARK: &str = "restoring";
+const MARKER: &str = "restoring";
 
 const MANIFEST_BYTES_MAX: u64 = 64 << 10;
 
 /// The size of one read while copying.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// The identity and the store options of a restored region.
 #[derive(Clone, Debug)]
-pub struct Restoring {
+pub struct RestoreOptions {
     /// The cluster and the region. `None` uses those of the backup.
     pub region: Option<(String, RegionId)>,
     /// True if the backup may come from another region or cluster.
-    pub takes_foreign: bool,
+    pub allows_foreign: bool,
     /// The new incarnation.
     pub incarnation: Incarnation,
     /// The options for opening the restored store.
@@ -90,10 +90,10 @@ pub enum RestoreError {
     Storage(#[from] StorageError),
     /// The restored store opens, but its content does not match the manifest.
     #[error("what was restored shows something else than the backup says")]
-    Different,
+    ContentMismatch,
 }
 
-impl Manifest {
+impl BackupManifest {
     /// Reads the manifest of the backup in `from`.
     pub fn read(from: &Path) -> Result<Self, RestoreError> {
         let no_backup = |source| RestoreError::NoBackup { path: from.to_owned(), source };
@@ -106,7 +106,7 @@ impl Manifest {
 
 /// Returns true if a restore into this directory did not finish.
 pub(crate) fn is_half_restored(disk: &dyn Disk) -> io::Result<bool> {
-    disk.exists(MARK)
+    disk.exists(MARKER)
 }
 
 /// Restores the backup in `from` into `to`, which must be empty or missing; durable at return. Blocks, and
@@ -114,17 +114,17 @@ pub(crate) fn is_half_restored(disk: &dyn Disk) -> io::Result<bool> {
 pub fn restore(
     from: &Path,
     to: &Path,
-    restoring: &Restoring,
-) -> Result<(Manifest, Identity), RestoreError> {
-    let manifest = Manifest::read(from)?;
-    let identity = identity(&manifest, restoring)?;
+    options: &RestoreOptions,
+) -> Result<(BackupManifest, Identity), RestoreError> {
+    let manifest = BackupManifest::read(from)?;
+    let identity = identity(&manifest, options)?;
     if !is_empty(to)? {
         return Err(RestoreError::NotEmpty { path: to.to_owned() });
     }
     let state = File::open(from.join(FILE)).map_err(RestoreError::Unreadable)?;
     copy(&state, &manifest, |_, _| Ok(()))?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to)?);
-    put(&state, &manifest, &identity, &disk, &restoring.store)?;
+    install(&state, &manifest, &identity, &disk, &options.store)?;
     Ok((manifest, identity))
 }
 
@@ -132,28 +132,28 @@ pub fn restore(
 pub fn restore_disk(
     from: &dyn Disk,
     to: &Arc<dyn Disk>,
-    restoring: &Restoring,
-) -> Result<(Manifest, Identity), RestoreError> {
+    options: &RestoreOptions,
+) -> Result<(BackupManifest, Identity), RestoreError> {
     let no_backup = |source| RestoreError::NoBackup { path: PathBuf::from("."), source };
     let text = small_file::read(from, manifest::FILE).map_err(no_backup)?;
-    let manifest = Manifest::parse(&text.unwrap_or_default())?;
-    let identity = identity(&manifest, restoring)?;
+    let manifest = BackupManifest::parse(&text.unwrap_or_default())?;
+    let identity = identity(&manifest, options)?;
     if !to.list("").map_err(StorageError::Disk)?.is_empty() {
         return Err(RestoreError::NotEmpty { path: PathBuf::from(".") });
     }
     let state = from.open(FILE).map_err(RestoreError::Unreadable)?;
     copy(&state, &manifest, |_, _| Ok(()))?;
-    put(&state, &manifest, &identity, to, &restoring.store)?;
+    install(&state, &manifest, &identity, to, &options.store)?;
     Ok((manifest, identity))
 }
 
 /// A readable state file.
-pub(super) trait Source {
+pub(super) trait StateSource {
     fn len_bytes(&self) -> io::Result<u64>;
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
 }
 
-impl Source for File {
+impl StateSource for File {
     fn len_bytes(&self) -> io::Result<u64> {
         Ok(self.metadata()?.len())
     }
@@ -163,7 +163,7 @@ impl Source for File {
     }
 }
 
-impl Source for Arc<dyn DiskFile> {
+impl StateSource for Arc<dyn DiskFile> {
     fn len_bytes(&self) -> io::Result<u64> {
         (**self).len_bytes()
     }
@@ -173,17 +173,17 @@ impl Source for Arc<dyn DiskFile> {
     }
 }
 
-fn identity(manifest: &Manifest, restoring: &Restoring) -> Result<Identity, RestoreError> {
+fn identity(manifest: &BackupManifest, options: &RestoreOptions) -> Result<Identity, RestoreError> {
     let of_backup = (manifest.cluster.clone(), manifest.author.region);
-    let (cluster, region) = restoring.region.clone().unwrap_or_else(|| of_backup.clone());
-    if !restoring.takes_foreign && (&cluster, &region) != (&of_backup.0, &of_backup.1) {
+    let (cluster, region) = options.region.clone().unwrap_or_else(|| of_backup.clone());
+    if !options.allows_foreign && (&cluster, &region) != (&of_backup.0, &of_backup.1) {
         let named = |cluster: &str, region| format!("{region} of cluster {cluster}");
         return Err(RestoreError::Foreign {
             found: named(&of_backup.0, of_backup.1),
             expected: named(&cluster, region),
         });
     }
-    Ok(Identity { cluster, replica: ReplicaId::new(region, restoring.incarnation) })
+    Ok(Identity { cluster, replica: ReplicaId::new(region, options.incarnation) })
 }
 
 /// Ignores a previous owner's lock file and a mount point's `lost+found`.
@@ -204,66 +204,66 @@ fn is_empty(directory: &Path) -> Result<bool, DiskOpenError> {
 
 /// Passes the state file to a callback in chunks, and verifies it against the manifest.
 fn copy(
-    state: &dyn Source,
-    manifest: &Manifest,
-    mut piece_at: impl FnMut(&[u8], u64) -> Result<(), StorageError>,
+    state: &dyn StateSource,
+    manifest: &BackupManifest,
+    mut on_chunk: impl FnMut(&[u8], u64) -> Result<(), StorageError>,
 ) -> Result<(), RestoreError> {
     let length = state.len_bytes().map_err(RestoreError::Unreadable)?;
     if length != manifest.state_bytes {
         return Err(RestoreError::Damaged);
     }
-    let (mut hasher, mut piece, mut at) = (blake3::Hasher::new(), vec![0; PIECE_BYTES], 0);
+    let (mut hasher, mut chunk, mut at) = (blake3::Hasher::new(), vec![0; CHUNK_BYTES], 0);
     while at < length {
-        let part = usize::try_from(length - at).unwrap_or(PIECE_BYTES).min(PIECE_BYTES);
-        state.read_exact_at(&mut piece[..part], at).map_err(RestoreError::Unreadable)?;
-        hasher.update(&piece[..part]);
-        piece_at(&piece[..part], at)?;
+        let part = usize::try_from(length - at).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
+        state.read_exact_at(&mut chunk[..part], at).map_err(RestoreError::Unreadable)?;
+        hasher.update(&chunk[..part]);
+        on_chunk(&chunk[..part], at)?;
         at += part as u64;
     }
     let is_right = *hasher.finalize().as_bytes() == manifest.state_hash;
     if is_right { Ok(()) } else { Err(RestoreError::Damaged) }
 }
 
-pub(super) fn put(
-    state: &dyn Source,
-    manifest: &Manifest,
+pub(super) fn install(
+    state: &dyn StateSource,
+    manifest: &BackupManifest,
     identity: &Identity,
     disk: &Arc<dyn Disk>,
     options: &StoreOptions,
 ) -> Result<(), RestoreError> {
     let failed = StorageError::Disk;
-    small_file::replace(&**disk, MARK, b"").map_err(failed)?;
+    small_file::replace(&**disk, MARKER, b"").map_err(failed)?;
     let file = disk.create(FILE).map_err(failed)?;
-    copy(state, manifest, |piece, at| file.write_all_at(piece, at).map_err(failed))?;
+    copy(state, manifest, |chunk, at| file.write_all_at(chunk, at).map_err(failed))?;
     file.sync_data().map_err(failed)?;
     drop(file);
     disk.sync_dir("").map_err(failed)?;
-    begin_journal(disk, options, identity.cluster != manifest.cluster)?;
+    create_journal(disk, options, identity.cluster != manifest.cluster)?;
     identity.write(&**disk)?;
     // Verify the result by opening it as a region would.
     let store = Store::open_restored(disk, options)?;
     let view = store.overlay.views().load_full();
     let (digest, items) = view.digest(None)?;
     if (digest, items) != (manifest.digest, manifest.items) || **view.vector() != manifest.vector {
-        return Err(RestoreError::Different);
+        return Err(RestoreError::ContentMismatch);
     }
     drop((view, store));
-    small_file::remove(&**disk, MARK).map_err(failed)?;
+    small_file::remove(&**disk, MARKER).map_err(failed)?;
     Ok(())
 }
 
 /// Creates a journal that starts at the end of the state, so earlier changes count as released. A restore
 /// into another cluster also clears the members, so that the settings define them.
-fn begin_journal(
+fn create_journal(
     disk: &Arc<dyn Disk>,
     options: &StoreOptions,
     in_another_cluster: bool,
 ) -> Result<(), StorageError> {
-    let state = State::open(&**disk, Begun::Before, (options.cache_bytes, false))?;
-    let materialized = state.materialized()?;
+    let state = StateDatabase::open(&**disk, OpenMode::Existing, (options.cache_bytes, false))?;
+    let materialized = state.checkpoint()?;
     let head = encode_position(&materialized.position)?;
     if in_another_cluster {
-        state.leave_members(materialized)?;
+        state.clear_members(materialized)?;
     }
     let begun: Result<_, OpenError> = Journal::open(Arc::clone(disk), &options.journal, || head);
     begun?;

@@ -7,14 +7,16 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::{DataType, JsonText, Operation};
-use tombolo_replication::idempotency::{LedgerLimits, NamedRequest, RequestHash, RequestName};
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, LedgerLimits, RequestHash,
+};
 
 use super::*;
 use crate::disk::RealDisk;
 use crate::failing_disk::FailingDisk;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
 use crate::journal::JournalOptions;
-use crate::{Begun, Found, Identity, Store, StoreOptions};
+use crate::test_store::{NEVER_SEALS, TestStore, item};
+use crate::{Identity, LogRead, OpenMode, Store, StoreOptions};
 
 const CLUSTER: &str = "tombolo";
 const TAKEN_AT_MS: u64 = 1_790_000_000_000;
@@ -33,14 +35,14 @@ fn options() -> StoreOptions {
     }
 }
 
-fn as_it_was() -> Restoring {
+fn same_region() -> RestoreOptions {
     let incarnation = Incarnation(2);
-    Restoring { region: None, takes_foreign: false, incarnation, store: options() }
+    RestoreOptions { region: None, allows_foreign: false, incarnation, store: options() }
 }
 
 /// Builds a region with every kind of data, half in the state file and half in the overlay.
-fn region_with_everything() -> HandDriven {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn region_with_everything() -> TestStore {
+    let mut region = TestStore::new(NEVER_SEALS);
     let notes = region.define("notes", DataType::Register);
     let hits = region.define("hits", DataType::Counter);
     region.define("dropped", DataType::Set);
@@ -49,9 +51,9 @@ fn region_with_everything() -> HandDriven {
         for nth in 0..50 {
             region.put(&item(notes, &format!("{half}{nth}")), nth);
         }
-        let name = RequestName(if half == "state" { [1; 16] } else { [2; 16] });
-        let request = NamedRequest { name, hash: RequestHash([3; 16]) };
-        region.put_named(&item(notes, &format!("{half} named")), 5, request);
+        let key = IdempotencyKeyHash(if half == "state" { [1; 16] } else { [2; 16] });
+        let request = IdempotentRequest { key, hash: RequestHash([3; 16]) };
+        region.put_idempotent(&item(notes, &format!("{half} named")), 5, request);
         // Two writes are concurrent, so one of them loses.
         let contested = item(notes, &format!("{half} contested"));
         region.put(&contested, 1);
@@ -62,7 +64,7 @@ fn region_with_everything() -> HandDriven {
         region.operate(&item(notes, &format!("{half}0")), Operation::Delete);
         region.commit();
         if half == "state" {
-            let rest = region.overlay.seal_rest().unwrap();
+            let rest = region.overlay.seal_active().unwrap();
             region.install(&rest);
             region.drop_table("dropped");
         }
@@ -70,13 +72,13 @@ fn region_with_everything() -> HandDriven {
     region
 }
 
-fn back_up_into(view: &View, directory: &Path) -> Manifest {
+fn back_up_into(view: &View, directory: &Path) -> BackupManifest {
     let disk = RealDisk::open(directory).unwrap();
     back_up(view, &disk, (CLUSTER, author(), TAKEN_AT_MS), &|| true).unwrap()
 }
 
 /// Backs up that region. Returns the directory, the manifest and the copied view.
-fn backup() -> (TempDir, Manifest, Arc<View>) {
+fn backup() -> (TempDir, BackupManifest, Arc<View>) {
     let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
     let view = region.view();
     let manifest = back_up_into(&view, directory.path());
@@ -86,13 +88,13 @@ fn backup() -> (TempDir, Manifest, Arc<View>) {
 fn open(directory: &Path) -> (Store, Identity) {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).unwrap());
     let identity = Identity::read(&*disk).unwrap().unwrap();
-    (Store::open(&disk, Begun::Before, &options()).unwrap(), identity)
+    (Store::open(&disk, OpenMode::Existing, &options()).unwrap(), identity)
 }
 
 #[test]
-fn in_another_cluster_the_members_are_those_of_its_settings() {
+fn a_restore_into_another_cluster_clears_the_members() {
     let directories = tempfile::tempdir().unwrap();
-    let mut region = HandDriven::begin(NEVER_SEALS);
+    let mut region = TestStore::new(NEVER_SEALS);
     region.define("notes", DataType::Register);
     region.add_member("there");
     region.commit();
@@ -101,7 +103,8 @@ fn in_another_cluster_the_members_are_those_of_its_settings() {
     for (cluster, has_members) in [(CLUSTER, true), ("other", false)] {
         let to = directories.path().join(cluster);
         let of = Some((cluster.to_owned(), RegionId::new("elsewhere").unwrap()));
-        restore(&from, &to, &Restoring { region: of, takes_foreign: true, ..as_it_was() }).unwrap();
+        restore(&from, &to, &RestoreOptions { region: of, allows_foreign: true, ..same_region() })
+            .unwrap();
         let view = open(&to).0.overlay.views().load_full();
         assert_eq!(view.catalog().members().is_some(), has_members, "{cluster}");
         assert!(view.catalog().by_name("notes").is_some());
@@ -109,7 +112,7 @@ fn in_another_cluster_the_members_are_those_of_its_settings() {
 }
 
 #[test]
-fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
+fn a_restore_matches_the_view_that_was_backed_up() {
     let (mut region, directories) = (region_with_everything(), tempfile::tempdir().unwrap());
     let (from, to) = (directories.path().join("from"), directories.path().join("to"));
     let before = region.view();
@@ -123,7 +126,7 @@ fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
     assert_eq!((manifest.digest, manifest.items, items), (digest, items, 104));
     assert_eq!((&manifest.vector, manifest.taken_at_ms), (&**before.vector(), TAKEN_AT_MS));
 
-    let (read, identity) = restore(&from, &to, &as_it_was()).unwrap();
+    let (read, identity) = restore(&from, &to, &same_region()).unwrap();
     assert_eq!(read, manifest);
     let replica = ReplicaId::new(author().region, Incarnation(2));
     let expected = Identity { cluster: CLUSTER.into(), replica };
@@ -143,8 +146,11 @@ fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
         // Whole states match, including tombstones, losing writes and settlements.
         assert_eq!(rows(&after), rows(&before));
     }
-    assert_eq!(after.requests(None, ANSWERS).unwrap(), before.requests(None, ANSWERS).unwrap());
-    assert_eq!(after.requests(None, ANSWERS).unwrap().0.len(), 2);
+    assert_eq!(
+        after.requests(None, REQUEST_LIMITS).unwrap(),
+        before.requests(None, REQUEST_LIMITS).unwrap()
+    );
+    assert_eq!(after.requests(None, REQUEST_LIMITS).unwrap().0.len(), 2);
     let contested = |view: &View| {
         let found = view.contested(None, None).unwrap().collect::<Result<Vec<_>, _>>();
         found.unwrap().into_iter().map(|found| found.item).collect::<Vec<_>>()
@@ -153,23 +159,23 @@ fn what_is_restored_is_what_the_region_showed_when_the_backup_began() {
     // The log reports changes from before the backup as released.
     let mut log = store.reader.log();
     let last = before.vector().get(&author());
-    assert_eq!(log.read(author(), 0, last, 1).unwrap(), Found::Released);
-    assert_eq!(log.read(author(), last, last + 1, 1).unwrap(), Found::Nothing);
+    assert_eq!(log.read(author(), 0, last, 1).unwrap(), LogRead::Released);
+    assert_eq!(log.read(author(), last, last + 1, 1).unwrap(), LogRead::Nothing);
     let hash = before.position().streams.get(&author()).hash;
     assert_eq!(log.hash_at(author(), last).unwrap(), Some(hash));
 }
 
 #[test]
-fn a_region_without_anything_is_backed_up_too() {
-    let (region, directories) = (HandDriven::begin(NEVER_SEALS), tempfile::tempdir().unwrap());
+fn an_empty_region_can_be_backed_up() {
+    let (region, directories) = (TestStore::new(NEVER_SEALS), tempfile::tempdir().unwrap());
     let (from, to) = (directories.path().join("from"), directories.path().join("to"));
     assert_eq!(back_up_into(&region.view(), &from).items, 0);
-    restore(&from, &to, &as_it_was()).unwrap();
+    restore(&from, &to, &same_region()).unwrap();
     assert!(open(&to).0.overlay.views().load().catalog().is_empty());
 }
 
 #[test]
-fn what_is_damaged_is_found_before_anything_is_written() {
+fn damage_is_detected_before_the_first_write() {
     let (backup, _, _) = backup();
     let to = backup.path().join("to");
     let file = backup.path().join(FILE);
@@ -179,22 +185,22 @@ fn what_is_damaged_is_found_before_anything_is_written() {
     flipped[middle] ^= 1;
     for damaged in [&flipped[..], &whole[..whole.len() - 1], b""] {
         fs::write(&file, damaged).unwrap();
-        let refused = restore(backup.path(), &to, &as_it_was());
+        let refused = restore(backup.path(), &to, &same_region());
         assert!(matches!(refused, Err(RestoreError::Damaged)), "{refused:?}");
     }
     fs::write(&file, whole).unwrap();
     fs::remove_file(backup.path().join(manifest::FILE)).unwrap();
-    let refused = restore(backup.path(), &to, &as_it_was());
+    let refused = restore(backup.path(), &to, &same_region());
     assert!(matches!(refused, Err(RestoreError::NoBackup { .. })), "{refused:?}");
     assert!(!to.exists());
 }
 
 /// A state file whose reads fail.
-struct Failing {
+struct UnreadableSource {
     len_bytes: u64,
 }
 
-impl restoring::Source for Failing {
+impl restoring::StateSource for UnreadableSource {
     fn len_bytes(&self) -> io::Result<u64> {
         Ok(self.len_bytes)
     }
@@ -205,50 +211,50 @@ impl restoring::Source for Failing {
 }
 
 #[test]
-fn what_cannot_be_read_is_not_taken_for_damaged() {
+fn a_read_error_is_not_reported_as_damage() {
     let ((_backup, manifest, _), to) = (backup(), tempfile::tempdir().unwrap());
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
     let identity = Identity { cluster: CLUSTER.into(), replica: author() };
-    let state = Failing { len_bytes: manifest.state_bytes };
-    let refused = restoring::put(&state, &manifest, &identity, &disk, &options());
+    let state = UnreadableSource { len_bytes: manifest.state_bytes };
+    let refused = restoring::install(&state, &manifest, &identity, &disk, &options());
     assert!(matches!(refused, Err(RestoreError::Unreadable(_))), "{refused:?}");
 }
 
 #[test]
-fn a_directory_with_something_in_it_is_left_as_it_is() {
+fn a_non_empty_directory_is_left_untouched() {
     let (backup, _, _) = backup();
     let to = tempfile::tempdir().unwrap();
     fs::write(to.path().join("anything"), "x").unwrap();
-    let refused = restore(backup.path(), to.path(), &as_it_was());
+    let refused = restore(backup.path(), to.path(), &same_region());
     assert!(matches!(refused, Err(RestoreError::NotEmpty { .. })), "{refused:?}");
     assert_eq!(fs::read_dir(to.path()).unwrap().count(), 1);
     fs::remove_file(to.path().join("anything")).unwrap();
     let held = RealDisk::open(to.path()).unwrap();
-    let refused = restore(backup.path(), to.path(), &as_it_was());
+    let refused = restore(backup.path(), to.path(), &same_region());
     assert!(matches!(refused, Err(RestoreError::Directory(_))), "{refused:?}");
     drop(held);
-    restore(backup.path(), to.path(), &as_it_was()).unwrap();
+    restore(backup.path(), to.path(), &same_region()).unwrap();
 }
 
 #[test]
-fn of_another_region_or_cluster_only_where_it_is_told_so() {
+fn a_foreign_backup_needs_explicit_permission() {
     let (backup, _, _) = backup();
     let (here, there) = (author().region, RegionId::new("there").unwrap());
     for (cluster, region) in [("other", here), (CLUSTER, there)] {
         let to = tempfile::tempdir().unwrap();
         let named = Some((cluster.to_owned(), region));
-        let restoring = Restoring { region: named, ..as_it_was() };
+        let restoring = RestoreOptions { region: named, ..same_region() };
         let refused = restore(backup.path(), to.path(), &restoring);
         assert!(matches!(refused, Err(RestoreError::Foreign { .. })), "{refused:?}");
-        let told = Restoring { takes_foreign: true, ..restoring };
-        let (_, identity) = restore(backup.path(), to.path(), &told).unwrap();
+        let allowed = RestoreOptions { allows_foreign: true, ..restoring };
+        let (_, identity) = restore(backup.path(), to.path(), &allowed).unwrap();
         assert_eq!((&*identity.cluster, identity.replica.region), (cluster, region));
     }
 }
 
 /// Interrupts the restore after each mutating disk call in turn.
 #[test]
-fn what_is_half_restored_does_not_open() {
+fn a_half_restored_directory_does_not_open() {
     let (backup, manifest, _) = backup();
     let state = fs::File::open(backup.path().join(FILE)).unwrap();
     let identity = Identity { cluster: CLUSTER.into(), replica: author() };
@@ -257,13 +263,14 @@ fn what_is_half_restored_does_not_open() {
         let to = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
         let failing: Arc<dyn Disk> = Arc::new(FailingDisk::after(Arc::clone(&disk), calls));
-        let put = restoring::put(&state, &manifest, &identity, &failing, &options());
+        let put = restoring::install(&state, &manifest, &identity, &failing, &options());
         drop(failing);
-        let begun = Identity::read(&*disk).unwrap().map_or(Begun::Now, |_| Begun::Before);
+        let begun =
+            Identity::read(&*disk).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
         let has_state = disk.exists(FILE).unwrap();
         match Store::open(&disk, begun, &options()) {
             Err(StorageError::HalfRestored) => half += 1,
-            Ok(_) => assert!(begun == Begun::Before || !has_state, "after {calls} calls"),
+            Ok(_) => assert!(begun == OpenMode::Existing || !has_state, "after {calls} calls"),
             Err(error) => panic!("after {calls} calls: {error}"),
         }
         if put.is_ok() {
@@ -276,38 +283,38 @@ fn what_is_half_restored_does_not_open() {
 
 /// Fills the disk after each mutating call in turn.
 #[test]
-fn without_room_there_is_no_manifest_and_nothing_stays() {
+fn a_full_disk_leaves_no_partial_backup() {
     let (region, root) = (region_with_everything(), tempfile::tempdir().unwrap());
     let (view, path, mut calls) = (region.view(), root.path().join("a/b"), 0);
     let of = (CLUSTER, author(), TAKEN_AT_MS);
     loop {
-        let place = Place::make(root.path(), &path).unwrap();
+        let place = BackupTarget::create(root.path(), &path).unwrap();
         let disk = FailingDisk::after(Arc::new(place.open().unwrap()), calls);
         let written = back_up(&view, &disk, of, &|| true);
         drop(disk);
         if written.is_ok() {
             break;
         }
-        assert!(matches!(written, Err(BackupError::Full)), "after {calls} calls: {written:?}");
+        assert!(matches!(written, Err(BackupWriteError::Full)), "after {calls} calls: {written:?}");
         place.remove();
         assert_eq!(fs::read_dir(root.path()).unwrap().count(), 0);
         calls += 1;
     }
     assert!(calls > 10);
-    restore(&path, &root.path().join("to"), &as_it_was()).unwrap();
+    restore(&path, &root.path().join("to"), &same_region()).unwrap();
 }
 
 #[test]
-fn a_backup_that_is_broken_off_has_no_manifest() {
+fn a_cancelled_backup_has_no_manifest() {
     let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
     let disk = RealDisk::open(directory.path()).unwrap();
     let asked = core::cell::Cell::new(0);
-    let goes_on = || {
+    let should_continue = || {
         asked.set(asked.get() + 1);
         asked.get() < 3
     };
     let of = (CLUSTER, author(), TAKEN_AT_MS);
-    let broken_off = back_up(&region.view(), &disk, of, &goes_on);
-    assert!(matches!(broken_off, Err(BackupError::BrokenOff)), "{broken_off:?}");
+    let cancelled = back_up(&region.view(), &disk, of, &should_continue);
+    assert!(matches!(cancelled, Err(BackupWriteError::Cancelled)), "{cancelled:?}");
     assert!(!disk.exists(manifest::FILE).unwrap());
 }

@@ -20,20 +20,20 @@ use crate::exhausted::is_full;
 /// The alignment for direct I/O. Disk blocks are 512 bytes or 4 KiB.
 const BLOCK_BYTES: usize = 4 << 10;
 /// The size of the aligned buffer. Larger writes use the page cache.
-const ROOM_BYTES: usize = 1 << 20;
+const BUFFER_BYTES: usize = 1 << 20;
 
 /// A file that bypasses the page cache for sequential writes.
 #[derive(Debug)]
 pub(super) struct LogFile {
     file: RealFile,
     /// `None` if direct I/O is unavailable.
-    direct: Mutex<Option<Direct>>,
+    direct: Mutex<Option<DirectWriter>>,
 }
 
 /// A direct I/O handle and its aligned buffer.
-struct Direct {
+struct DirectWriter {
     file: File,
-    /// The allocation. The buffer is the `ROOM_BYTES` that start at the aligned index `first`.
+    /// The allocation. The buffer is the `BUFFER_BYTES` that start at the aligned index `first`.
     memory: Vec<u8>,
     first: usize,
     /// The block-aligned file offset of the buffer.
@@ -48,17 +48,17 @@ impl LogFile {
     /// Wraps `file`, which must be the file at `path`.
     pub(super) fn open(path: &Path, file: RealFile) -> io::Result<Self> {
         let file_bytes = file.len_bytes()?;
-        let direct = past_the_page_cache(path).map(|file| Direct::new(file, file_bytes));
+        let direct = open_direct(path).map(|file| DirectWriter::new(file, file_bytes));
         Ok(Self { file, direct: Mutex::new(direct) })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Direct>> {
+    fn lock(&self) -> MutexGuard<'_, Option<DirectWriter>> {
         self.direct.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(target_os = "linux")]
-fn past_the_page_cache(path: &Path) -> Option<File> {
+fn open_direct(path: &Path) -> Option<File> {
     let flag = rustix::fs::OFlags::DIRECT.bits().cast_signed();
     OpenOptions::new().read(true).write(true).custom_flags(flag).open(path).ok()
 }
@@ -75,26 +75,26 @@ impl DiskFile for LogFile {
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut direct = self.lock();
-        let Some(way) = &mut *direct else { return self.file.write_all_at(bytes, offset) };
-        if !way.takes(bytes, offset) {
+        let Some(writer) = &mut *direct else { return self.file.write_all_at(bytes, offset) };
+        if !writer.accepts(bytes, offset) {
             self.file.write_all_at(bytes, offset)?;
-            return way.go_on_at(offset + bytes.len() as u64, &self.file);
+            return writer.reposition(offset + bytes.len() as u64, &self.file);
         }
-        way.add(bytes);
-        match way.file.write_all_at(way.blocks(), way.at) {
+        writer.add(bytes);
+        match writer.file.write_all_at(writer.blocks(), writer.at) {
             Ok(()) => {
-                way.keep_last();
+                writer.keep_partial_block();
                 return Ok(());
             }
             Err(error) if is_full(&error) => {
-                way.take_back(bytes.len());
+                writer.roll_back(bytes.len());
                 return Err(error);
             }
             Err(_) => {}
         }
         // Either the file system refuses direct I/O or the disk has failed; the next sync will show which.
         // Write whole blocks, so that their earlier bytes reach the page cache too.
-        self.file.write_all_at(way.blocks(), way.at)?;
+        self.file.write_all_at(writer.blocks(), writer.at)?;
         *direct = None;
         Ok(())
     }
@@ -102,7 +102,7 @@ impl DiskFile for LogFile {
     fn set_len(&self, len_bytes: u64) -> io::Result<()> {
         let mut direct = self.lock();
         self.file.set_len(len_bytes)?;
-        direct.as_mut().map_or(Ok(()), |way| way.go_on_at(len_bytes, &self.file))
+        direct.as_mut().map_or(Ok(()), |writer| writer.reposition(len_bytes, &self.file))
     }
 
     fn len_bytes(&self) -> io::Result<u64> {
@@ -114,29 +114,29 @@ impl DiskFile for LogFile {
     }
 }
 
-impl Direct {
+impl DirectWriter {
     fn new(file: File, file_bytes: u64) -> Self {
-        let memory = vec![0; ROOM_BYTES + BLOCK_BYTES];
+        let memory = vec![0; BUFFER_BYTES + BLOCK_BYTES];
         let first = memory.as_ptr().align_offset(BLOCK_BYTES).min(BLOCK_BYTES);
         Self { file, memory, first, at: 0, length: 0, file_bytes }
     }
 
     /// Returns true if `bytes` continue the last write and fit both the buffer and the file.
-    fn takes(&self, bytes: &[u8], offset: u64) -> bool {
+    fn accepts(&self, bytes: &[u8], offset: u64) -> bool {
         let blocks_bytes = (self.length + bytes.len()).next_multiple_of(BLOCK_BYTES);
         offset == self.at + self.length as u64
-            && blocks_bytes <= ROOM_BYTES
+            && blocks_bytes <= BUFFER_BYTES
             && self.at + blocks_bytes as u64 <= self.file_bytes
     }
 
-    /// Buffers bytes that passed [`Self::takes`].
+    /// Buffers bytes that passed [`Self::accepts`].
     fn add(&mut self, bytes: &[u8]) {
         self.memory[self.first + self.length..][..bytes.len()].copy_from_slice(bytes);
         self.length += bytes.len();
     }
 
     /// Discards the last `length` buffered bytes, so that their write can be retried.
-    fn take_back(&mut self, length: usize) {
+    fn roll_back(&mut self, length: usize) {
         let end = self.length;
         self.length -= length;
         self.memory[self.first..][self.length..end].fill(0);
@@ -148,27 +148,27 @@ impl Direct {
     }
 
     /// Drops the full blocks after a successful write.
-    fn keep_last(&mut self) {
-        let room = &mut self.memory[self.first..];
+    fn keep_partial_block(&mut self) {
+        let buffer = &mut self.memory[self.first..];
         let (written, full) = (self.length, self.length - self.length % BLOCK_BYTES);
-        room.copy_within(full..written, 0);
+        buffer.copy_within(full..written, 0);
         self.length -= full;
-        room[self.length..written].fill(0);
+        buffer[self.length..written].fill(0);
         self.at += full as u64;
     }
 
     /// Positions the buffer at `end`, after the file was changed through the page cache.
-    fn go_on_at(&mut self, end: u64, file: &RealFile) -> io::Result<()> {
-        let room = &mut self.memory[self.first..];
-        room[..self.length].fill(0);
+    fn reposition(&mut self, end: u64, file: &RealFile) -> io::Result<()> {
+        let buffer = &mut self.memory[self.first..];
+        buffer[..self.length].fill(0);
         self.length = usize::try_from(end % BLOCK_BYTES as u64).map_err(io::Error::other)?;
         self.at = end - self.length as u64;
         self.file_bytes = file.len_bytes()?;
-        file.read_exact_at(&mut room[..self.length], self.at)
+        file.read_exact_at(&mut buffer[..self.length], self.at)
     }
 }
 
-impl core::fmt::Debug for Direct {
+impl core::fmt::Debug for DirectWriter {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Direct").field("at", &self.at).finish_non_exhaustive()
     }
@@ -191,7 +191,7 @@ mod tests {
 
     /// Covers small, large and non-sequential writes, up to the end of a file with a partial last block.
     #[test]
-    fn what_is_written_is_what_stands_there_whatever_way_it_takes() {
+    fn direct_and_cached_writes_read_back() {
         let directory = tempfile::tempdir().unwrap();
         let file = log(directory.path());
         let mut expected = vec![7; FILE_BYTES];
@@ -227,14 +227,14 @@ mod tests {
     }
 
     #[test]
-    fn where_the_disk_refuses_what_it_is_handed_the_page_cache_takes_it() {
+    fn refused_direct_writes_fall_back_to_the_page_cache() {
         let directory = tempfile::tempdir().unwrap();
         drop(log(directory.path()));
         let path = directory.path().join("log");
         let file = File::options().read(true).write(true).open(&path).unwrap();
         let file = LogFile::open(&path, RealFile::unlocked(file)).unwrap();
-        if let Some(way) = &mut *file.lock() {
-            way.first = (way.first + 1) % BLOCK_BYTES;
+        if let Some(writer) = &mut *file.lock() {
+            writer.first = (writer.first + 1) % BLOCK_BYTES;
         }
         for offset in [0, 3, 6] {
             file.write_all_at(b"abc", offset).unwrap();

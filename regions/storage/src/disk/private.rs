@@ -11,12 +11,12 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
-const OWNER_OF_DIRECTORY: u32 = 0o700;
-const OWNER_OF_FILE: u32 = 0o600;
-const OTHERS: u32 = 0o077;
+const DIRECTORY_MODE: u32 = 0o700;
+const FILE_MODE: u32 = 0o600;
+const NON_OWNER_BITS: u32 = 0o077;
 
 /// The names that earlier releases created with the umask. The list is final: newer files start out private.
-const MADE_BEFORE: [&str; 12] = [
+const LEGACY_NAMES: [&str; 12] = [
     ".lock",
     "applied_at",
     "catching_up",
@@ -33,32 +33,32 @@ const MADE_BEFORE: [&str; 12] = [
 
 /// Creates a private directory.
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().mode(OWNER_OF_DIRECTORY).create(path)
+    DirBuilder::new().mode(DIRECTORY_MODE).create(path)
 }
 
 /// Creates a private directory and its missing parents.
 pub(super) fn create_directories(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(OWNER_OF_DIRECTORY).create(path)
+    DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path)
 }
 
 /// Returns options that make a newly created file private.
 pub(super) fn file_options() -> OpenOptions {
     let mut options = File::options();
-    options.write(true).mode(OWNER_OF_FILE);
+    options.write(true).mode(FILE_MODE);
     options
 }
 
 /// Restricts the files of earlier releases to their owner, as far as the system permits.
-pub(super) fn close_data_to_others(directory: &Path) {
-    close_to_others(MADE_BEFORE.iter().map(|name| directory.join(name)));
+pub(super) fn make_data_private(directory: &Path) {
+    make_private(LEGACY_NAMES.iter().map(|name| directory.join(name)));
 }
 
 /// Removes group and other permissions from paths that Tombolo created. Skips missing paths and symbolic
 /// links. Continues after errors and logs the last one.
-pub(crate) fn close_to_others(paths: impl IntoIterator<Item = impl AsRef<Path>>) {
+pub(crate) fn make_private(paths: impl IntoIterator<Item = impl AsRef<Path>>) {
     let mut failed = None;
     for path in paths {
-        match leave_to_owner(path.as_ref()) {
+        match restrict_to_owner(path.as_ref()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => failed = Some((path, error)),
             _ => {}
         }
@@ -69,13 +69,13 @@ pub(crate) fn close_to_others(paths: impl IntoIterator<Item = impl AsRef<Path>>)
     }
 }
 
-fn leave_to_owner(path: &Path) -> io::Result<()> {
+fn restrict_to_owner(path: &Path) -> io::Result<()> {
     let found = fs::symlink_metadata(path)?;
     let mode = found.permissions().mode();
-    if found.is_symlink() || mode & OTHERS == 0 {
+    if found.is_symlink() || mode & NON_OWNER_BITS == 0 {
         return Ok(());
     }
-    fs::set_permissions(path, Permissions::from_mode(mode & !OTHERS))
+    fs::set_permissions(path, Permissions::from_mode(mode & !NON_OWNER_BITS))
 }
 
 #[cfg(test)]
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_disk_makes_is_its_owners_alone() {
+    fn new_files_and_directories_are_private() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("above/data");
         let disk = RealDisk::open(&path).unwrap();
@@ -109,7 +109,7 @@ mod tests {
 
     /// The user also keeps the program in the data directory.
     #[test]
-    fn what_earlier_releases_made_is_closed_and_what_is_the_users_keeps_its_rights() {
+    fn legacy_files_become_private_and_user_files_do_not() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("opt");
         let other = directory.path().join("other");

@@ -17,7 +17,7 @@ use std::{
 use thiserror::Error;
 
 use super::log_file::LogFile;
-use super::private::{close_data_to_others, create_directories, create_directory, file_options};
+use super::private::{create_directories, create_directory, file_options, make_data_private};
 use super::{Disk, DiskFile};
 use crate::Exhausted;
 
@@ -65,7 +65,7 @@ impl DiskOpenError {
     /// Returns the exhausted resource if a retry may succeed.
     pub fn exhausted(&self) -> Option<Exhausted> {
         match self {
-            Self::Io { source, .. } => Exhausted::by(source),
+            Self::Io { source, .. } => Exhausted::from_error(source),
             _ => None,
         }
     }
@@ -90,7 +90,7 @@ impl RealDisk {
                 return Err(DiskOpenError::Io { directory, source });
             }
         }
-        close_data_to_others(&directory);
+        make_data_private(&directory);
         Ok(Self { directory, lock: Arc::new(lock), folders: Mutex::default() })
     }
 
@@ -133,7 +133,7 @@ impl RealDisk {
 }
 
 impl Disk for RealDisk {
-    fn boot(&self) -> Option<String> {
+    fn boot_id(&self) -> Option<String> {
         fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
     }
 
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_climb_or_hide_are_refused() {
+    fn escaping_and_hidden_names_are_refused() {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         for name in ["", "..", "../a", "/a", "a/", "a/../b", "a/b/c", ".lock", "a b", "a\0"] {

@@ -4,7 +4,7 @@ use std::io;
 
 use thiserror::Error;
 
-use super::{Position, frame::PAYLOAD_BYTES_MAX, options::SEGMENT_BYTES_MIN};
+use super::{JournalPosition, frame::PAYLOAD_BYTES_MAX, options::SEGMENT_BYTES_MIN};
 use crate::Exhausted;
 
 /// A failure to open a journal. Durable data is unchanged.
@@ -25,15 +25,15 @@ pub enum OpenError {
     },
     /// A frame is damaged, and a later frame proves that it was durable. A power cut alone cannot cause this.
     #[error(
-        "frame {number} at {position} is damaged, yet frame {witness} was written after it was durable"
+        "frame {number} at {position} is damaged, yet frame {later_frame} was written after it was durable"
     )]
     FrameDamaged {
         /// The start of the damaged frame.
-        position: Position,
+        position: JournalPosition,
         /// The number of the damaged frame.
         number: u64,
         /// The number of the later frame.
-        witness: u64,
+        later_frame: u64,
     },
     /// A later release wrote this journal.
     #[error(
@@ -116,8 +116,8 @@ pub enum AppendError {
 
 impl AppendError {
     /// Classifies an error in preparing `segment` that left durable data intact.
-    pub(super) fn harmless(name: &str, segment: u64, source: io::Error) -> Self {
-        match Exhausted::by(&source) {
+    pub(super) fn recoverable(name: &str, segment: u64, source: io::Error) -> Self {
+        match Exhausted::from_error(&source) {
             Some(Exhausted::Space) => Self::DiskFull { segment },
             Some(Exhausted::Descriptors) => Self::OutOfDescriptors { segment },
             None => Self::Prepare { name: name.to_owned(), source },
@@ -142,24 +142,24 @@ pub enum ReadError {
     #[error("position {position} is no longer kept; the journal begins at {first}")]
     Released {
         /// The requested position.
-        position: Position,
+        position: JournalPosition,
         /// The oldest retained position.
-        first: Position,
+        first: JournalPosition,
     },
     /// The position lies past the durable end. If an earlier run stored it, the journal has lost durable
     /// data.
     #[error("position {position} is past the durable end {end}")]
     PastEnd {
         /// The requested position.
-        position: Position,
+        position: JournalPosition,
         /// The durable end.
-        end: Position,
+        end: JournalPosition,
     },
     /// No intact frame starts here. Either the disk lost it or the position is not a frame boundary.
     #[error("no whole frame begins at {position}")]
     FrameDamaged {
         /// The requested position.
-        position: Position,
+        position: JournalPosition,
     },
     /// The disk failed.
     #[error("journal segment {segment} cannot be read")]

@@ -34,7 +34,7 @@ pub(super) const ALIGN_BYTES: usize = 8;
 const CRC_AT: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum FrameRole {
     /// A payload appended by the owner.
     Payload,
     /// The first frame of a segment.
@@ -43,15 +43,15 @@ pub(super) enum Kind {
 
 /// The header fields that identify a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Stamp {
-    pub(super) kind: Kind,
+pub(super) struct FrameTag {
+    pub(super) kind: FrameRole,
     pub(super) behind: u16,
     pub(super) segment: u64,
     pub(super) number: u64,
     pub(super) nonce: u64,
 }
 
-impl Stamp {
+impl FrameTag {
     /// Returns the number below which all frames were durable when this one was written.
     pub(super) fn durable_before(&self) -> u64 {
         self.number.saturating_sub(u64::from(self.behind))
@@ -61,7 +61,7 @@ impl Stamp {
 /// The first 40 bytes of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
-    pub(super) stamp: Stamp,
+    pub(super) tag: FrameTag,
     pub(super) payload_bytes: u32,
     pub(super) crc: u32,
 }
@@ -74,35 +74,35 @@ impl Header {
             return None;
         }
         let kind = match bytes[5] {
-            0 => Kind::Payload,
-            1 => Kind::Head,
+            0 => FrameRole::Payload,
+            1 => FrameRole::Head,
             _ => return None,
         };
-        let stamp = Stamp {
+        let tag = FrameTag {
             kind,
             behind: u16::from_le_bytes(take(bytes, 6)),
             segment: u64::from_le_bytes(take(bytes, 16)),
             number: u64::from_le_bytes(take(bytes, 24)),
             nonce: u64::from_le_bytes(take(bytes, 32)),
         };
-        if stamp.segment > NUMBER_MAX || stamp.number > NUMBER_MAX {
+        if tag.segment > NUMBER_MAX || tag.number > NUMBER_MAX {
             return None;
         }
         let payload_bytes = u32::from_le_bytes(take(bytes, 8));
-        Some(Self { stamp, payload_bytes, crc: u32::from_le_bytes(take(bytes, CRC_AT)) })
+        Some(Self { tag, payload_bytes, crc: u32::from_le_bytes(take(bytes, CRC_AT)) })
     }
 
     fn encode(&self) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..4].copy_from_slice(&MAGIC);
         bytes[4] = FORMAT_VERSION;
-        bytes[5] = u8::from(self.stamp.kind == Kind::Head);
-        bytes[6..8].copy_from_slice(&self.stamp.behind.to_le_bytes());
+        bytes[5] = u8::from(self.tag.kind == FrameRole::Head);
+        bytes[6..8].copy_from_slice(&self.tag.behind.to_le_bytes());
         bytes[8..12].copy_from_slice(&self.payload_bytes.to_le_bytes());
         bytes[CRC_AT..16].copy_from_slice(&self.crc.to_le_bytes());
-        bytes[16..24].copy_from_slice(&self.stamp.segment.to_le_bytes());
-        bytes[24..32].copy_from_slice(&self.stamp.number.to_le_bytes());
-        bytes[32..].copy_from_slice(&self.stamp.nonce.to_le_bytes());
+        bytes[16..24].copy_from_slice(&self.tag.segment.to_le_bytes());
+        bytes[24..32].copy_from_slice(&self.tag.number.to_le_bytes());
+        bytes[32..].copy_from_slice(&self.tag.nonce.to_le_bytes());
         bytes
     }
 
@@ -138,8 +138,8 @@ pub(super) fn measure(pieces: &[&[u8]]) -> Result<u32, usize> {
 }
 
 /// Appends a frame to `buffer`. `payload_bytes` must come from [`measure`].
-pub(super) fn encode(buffer: &mut Vec<u8>, stamp: Stamp, payload_bytes: u32, pieces: &[&[u8]]) {
-    let mut header = Header { stamp, payload_bytes, crc: 0 };
+pub(super) fn encode(buffer: &mut Vec<u8>, tag: FrameTag, payload_bytes: u32, pieces: &[&[u8]]) {
+    let mut header = Header { tag, payload_bytes, crc: 0 };
     header.crc =
         pieces.iter().fold(header.header_crc(), |crc, piece| crc32c::crc32c_append(crc, piece));
     buffer.extend_from_slice(&header.encode());
@@ -159,9 +159,9 @@ fn take<const N: usize>(bytes: &[u8; HEADER_BYTES], at: usize) -> [u8; N] {
 mod tests {
     use super::*;
 
-    fn stamp() -> Stamp {
-        Stamp {
-            kind: Kind::Payload,
+    fn tag() -> FrameTag {
+        FrameTag {
+            kind: FrameRole::Payload,
             behind: 2,
             segment: 7,
             number: 0x0102_0304,
@@ -171,9 +171,9 @@ mod tests {
 
     /// If this test fails, existing journals have become unreadable: raise the version.
     #[test]
-    fn the_bytes_of_a_frame_are_these() {
+    fn the_frame_format_is_stable() {
         let mut buffer = Vec::new();
-        encode(&mut buffer, stamp(), 5, &[b"to", b"", b"bol"]);
+        encode(&mut buffer, tag(), 5, &[b"to", b"", b"bol"]);
         #[rustfmt::skip]
         let golden = [
             b'T', b'm', b'b', b'J',  1,  0,  2, 0,
@@ -188,16 +188,16 @@ mod tests {
     }
 
     #[test]
-    fn a_header_decodes_to_what_was_encoded() {
-        let header = Header { stamp: stamp(), payload_bytes: 9, crc: 3 };
+    fn a_header_round_trips() {
+        let header = Header { tag: tag(), payload_bytes: 9, crc: 3 };
         assert_eq!(Header::decode(&header.encode()), Some(header));
-        assert_eq!(stamp().durable_before(), 0x0102_0302);
+        assert_eq!(tag().durable_before(), 0x0102_0302);
     }
 
     #[test]
-    fn a_number_that_cannot_be_counted_on_from_is_no_frame() {
+    fn numbers_above_the_maximum_are_refused() {
         let named = |segment, number| Header {
-            stamp: Stamp { segment, number, ..stamp() },
+            tag: FrameTag { segment, number, ..tag() },
             payload_bytes: 0,
             crc: 0,
         };
@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn every_bit_of_header_and_payload_is_checked() {
         let mut buffer = Vec::new();
-        encode(&mut buffer, stamp(), 3, &[b"abc"]);
+        encode(&mut buffer, tag(), 3, &[b"abc"]);
         let whole = |bytes: &[u8]| {
             let mut header = [0; HEADER_BYTES];
             header.copy_from_slice(&bytes[..HEADER_BYTES]);
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn only_a_higher_version_counts_as_newer() {
-        let mut bytes = Header { stamp: stamp(), payload_bytes: 0, crc: 0 }.encode();
+        let mut bytes = Header { tag: tag(), payload_bytes: 0, crc: 0 }.encode();
         assert_eq!(newer_version(&bytes), None);
         bytes[4] = 0;
         assert_eq!(newer_version(&bytes), None);

@@ -31,40 +31,40 @@ use super::{
     AppendError,
     segment::{FOLDER, FileKind, fill_zeros},
 };
-use crate::disk::{Disk, DiskFile, SYNC_PART_BYTES};
+use crate::disk::{Disk, DiskFile, SYNC_CHUNK_BYTES};
 use crate::exhausted::is_full;
 
 /// The space kept free beside a new segment on a copy-on-write file system.
-const ROOM_SPARED_BYTES: u64 = 1 << 20;
+const HEADROOM_BYTES: u64 = 1 << 20;
 
 /// A handle that prepares and retires segments on any thread.
 #[derive(Clone, Debug)]
 pub struct Preparer {
-    yard: Arc<Yard>,
+    pool: Arc<SegmentPool>,
 }
 
 impl Preparer {
-    pub(super) fn new(yard: Arc<Yard>) -> Self {
-        Self { yard }
+    pub(super) fn new(pool: Arc<SegmentPool>) -> Self {
+        Self { pool }
     }
 
     /// Returns true if [`Self::prepare`] has work. Cheap enough to call after every append, sync and release.
     pub fn has_work(&self) -> bool {
-        let orders = lock(&self.yard.orders);
-        orders.ready.is_none() || !orders.released.is_empty()
+        let queue = lock(&self.pool.queue);
+        queue.ready.is_none() || !queue.released.is_empty()
     }
 
     /// Runs all pending steps. May be retried after [exhaustion](AppendError::exhausted) or
     /// [`AppendError::Prepare`].
     pub fn prepare(&self) -> Result<(), AppendError> {
-        while self.yard.step()? {}
+        while self.pool.step()? {}
         Ok(())
     }
 }
 
 /// A durable, full-size segment file without frames of its own.
 #[derive(Clone, Debug)]
-pub(super) struct Ready {
+pub(super) struct PreparedSegment {
     pub(super) number: u64,
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) file_bytes: u64,
@@ -72,7 +72,7 @@ pub(super) struct Ready {
 
 /// The segment files that the journal and the preparer share.
 #[derive(Debug)]
-pub(super) struct Yard {
+pub(super) struct SegmentPool {
     disk: Arc<dyn Disk>,
     segment_bytes: u64,
     spares_max: usize,
@@ -83,26 +83,26 @@ pub(super) struct Yard {
     /// Held for one step of disk work. Lock it before `queue`, never after.
     spares: Mutex<VecDeque<u64>>,
     /// Held only briefly.
-    orders: Mutex<Orders>,
+    queue: Mutex<SegmentQueue>,
 }
 
 #[derive(Debug)]
-struct Orders {
+struct SegmentQueue {
     /// The number of the next segment, prepared or not.
     next: u64,
-    ready: Option<Ready>,
+    ready: Option<PreparedSegment>,
     /// The number and size of each segment to retire, oldest first.
     released: VecDeque<(u64, u64)>,
 }
 
-impl Yard {
+impl SegmentPool {
     pub(super) fn new(
         disk: Arc<dyn Disk>,
         (segment_bytes, spares_max): (u64, usize),
         next: u64,
         spares: Vec<u64>,
     ) -> Self {
-        let orders = Orders { next, ready: None, released: VecDeque::new() };
+        let queue = SegmentQueue { next, ready: None, released: VecDeque::new() };
         Self {
             disk,
             segment_bytes,
@@ -110,15 +110,15 @@ impl Yard {
             poisoned: AtomicBool::new(false),
             copies_on_write: AtomicBool::new(false),
             spares: Mutex::new(spares.into()),
-            orders: Mutex::new(orders),
+            queue: Mutex::new(queue),
         }
     }
 
     /// Returns the next segment, preparing it if needed. Returns the same one until it has
-    /// [started](Self::begun).
-    pub(super) fn next(&self) -> Result<Ready, AppendError> {
+    /// [started](Self::mark_started).
+    pub(super) fn next(&self) -> Result<PreparedSegment, AppendError> {
         loop {
-            if let Some(ready) = lock(&self.orders).ready.clone() {
+            if let Some(ready) = lock(&self.queue).ready.clone() {
                 return Ok(ready);
             }
             self.step()?;
@@ -126,26 +126,26 @@ impl Yard {
     }
 
     /// Records that a segment has durably started, so that its successor may be prepared.
-    pub(super) fn begun(&self, number: u64) {
-        let mut orders = lock(&self.orders);
-        orders.ready = None;
-        orders.next = number + 1;
+    pub(super) fn mark_started(&self, number: u64) {
+        let mut queue = lock(&self.queue);
+        queue.ready = None;
+        queue.next = number + 1;
     }
 
     /// Queues segments for retirement. Readers must no longer be able to locate them.
     pub(super) fn release(&self, segments: impl IntoIterator<Item = (u64, u64)>) {
-        lock(&self.orders).released.extend(segments);
+        lock(&self.queue).released.extend(segments);
     }
 
     /// Frees disk space by removing one prepared or spare file other than segment `wanted`. Returns false if
     /// none is left.
-    pub(super) fn make_room(&self, wanted: u64) -> Result<bool, AppendError> {
+    pub(super) fn free_space(&self, wanted: u64) -> Result<bool, AppendError> {
         self.copies_on_write.store(true, Ordering::Relaxed);
         let mut spares = lock(&self.spares);
         self.check()?;
         let ready = {
-            let mut orders = lock(&self.orders);
-            orders.ready.take_if(|ready| ready.number != wanted)
+            let mut queue = lock(&self.queue);
+            queue.ready.take_if(|ready| ready.number != wanted)
         };
         let name = match (ready, spares.pop_front()) {
             (Some(ready), spare) => {
@@ -178,13 +178,13 @@ impl Yard {
         let mut spares = lock(&self.spares);
         self.check()?;
         let (next, is_ready, released) = {
-            let orders = lock(&self.orders);
-            (orders.next, orders.ready.is_some(), orders.released.front().copied())
+            let queue = lock(&self.queue);
+            (queue.next, queue.ready.is_some(), queue.released.front().copied())
         };
         let keeps = released.is_some_and(|(_, file_bytes)| {
             file_bytes == self.segment_bytes && spares.len() < self.spares_max
         });
-        let readied = if is_ready {
+        let prepared = if is_ready {
             None
         } else if let Some(spare) = spares.pop_front() {
             let reused = self.reuse(spare, next);
@@ -201,20 +201,20 @@ impl Yard {
                 created => Some(created?),
             }
         };
-        if readied.is_some() {
-            lock(&self.orders).ready = readied;
+        if prepared.is_some() {
+            lock(&self.queue).ready = prepared;
             return Ok(true);
         }
         let Some((number, _)) = released else { return Ok(false) };
-        self.put_away(number, keeps)?;
-        lock(&self.orders).released.pop_front();
+        self.retire(number, keeps)?;
+        lock(&self.queue).released.pop_front();
         if keeps {
             spares.push_back(number);
         }
         Ok(true)
     }
 
-    fn put_away(&self, number: u64, keep: bool) -> Result<(), AppendError> {
+    fn retire(&self, number: u64, keep: bool) -> Result<(), AppendError> {
         let name = FileKind::Log(number).name();
         if keep {
             self.try_on(&name, self.disk.rename(&name, &FileKind::Spare(number).name()))?;
@@ -224,19 +224,19 @@ impl Yard {
         self.sync_folder()
     }
 
-    fn reuse(&self, spare: u64, number: u64) -> Result<Ready, AppendError> {
+    fn reuse(&self, spare: u64, number: u64) -> Result<PreparedSegment, AppendError> {
         let (spare, name) = (FileKind::Spare(spare).name(), FileKind::Log(number).name());
         let file = self.try_on(&spare, self.disk.open_log(&spare))?;
         self.try_on(&spare, self.disk.rename(&spare, &name))?;
         self.sync_folder()?;
-        Ok(Ready { number, file, file_bytes: self.segment_bytes })
+        Ok(PreparedSegment { number, file, file_bytes: self.segment_bytes })
     }
 
-    fn create(&self, number: u64) -> Result<Ready, AppendError> {
+    fn create(&self, number: u64) -> Result<PreparedSegment, AppendError> {
         let name = FileKind::Log(number).name();
         let file = match self.disk.create(&name) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                self.remove_unbegun(&name, number)?;
+                self.remove_unstarted(&name, number)?;
                 self.disk.create(&name)
             }
             created => created,
@@ -250,12 +250,12 @@ impl Yard {
         self.sync_folder()?;
         // Direct I/O is only an optimization: fall back to the ordinary handle.
         let file = self.disk.open_log(&name).unwrap_or(file);
-        Ok(Ready { number, file, file_bytes: self.segment_bytes })
+        Ok(PreparedSegment { number, file, file_bytes: self.segment_bytes })
     }
 
     /// Removes a segment left by a failed attempt. Some file systems need space even for that, so a failure
     /// counts as a full disk.
-    fn remove_unbegun(&self, name: &str, number: u64) -> Result<(), AppendError> {
+    fn remove_unstarted(&self, name: &str, number: u64) -> Result<(), AppendError> {
         self.disk.remove(name).map_err(|error| {
             tracing::warn!(%error, name, "an unfinished journal segment cannot be removed yet");
             AppendError::DiskFull { segment: number }
@@ -265,15 +265,15 @@ impl Yard {
     fn fill(&self, name: &str, file: &dyn DiskFile, number: u64) -> Result<(), AppendError> {
         let mut at = 0;
         while at < self.segment_bytes {
-            let end = self.segment_bytes.min(at + SYNC_PART_BYTES);
+            let end = self.segment_bytes.min(at + SYNC_CHUNK_BYTES);
             self.try_on(name, fill_zeros(file, at, end))?;
             self.sync_filled(name, file, number)?;
             at = end;
         }
         if self.copies_on_write.load(Ordering::Relaxed) {
             // Check for headroom. If this segment took the last space, the next write would remove it again.
-            let spared = self.segment_bytes.min(ROOM_SPARED_BYTES);
-            self.try_on(name, fill_zeros(file, 0, spared))?;
+            let headroom = self.segment_bytes.min(HEADROOM_BYTES);
+            self.try_on(name, fill_zeros(file, 0, headroom))?;
             self.sync_filled(name, file, number)?;
         }
         Ok(())
@@ -301,7 +301,7 @@ impl Yard {
 
     /// Classifies a failure that left durable data intact.
     fn failed(&self, name: &str, source: io::Error) -> AppendError {
-        AppendError::harmless(name, lock(&self.orders).next, source)
+        AppendError::recoverable(name, lock(&self.queue).next, source)
     }
 }
 
@@ -318,21 +318,21 @@ mod tests {
 
     /// ZFS refuses removals on a full pool.
     #[test]
-    fn a_half_made_segment_that_cannot_be_removed_is_a_shortage_until_it_can() {
+    fn an_unremovable_partial_segment_counts_as_a_full_disk() {
         let directory = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
         disk.create_folder(FOLDER).unwrap();
         // Creating the file succeeds, but filling it fails.
         let full = Arc::new(FailingDisk::after(disk, 1));
-        let yard = Yard::new(full.clone(), (4096, 1), 2, Vec::new());
+        let pool = SegmentPool::new(full.clone(), (4096, 1), 2, Vec::new());
         for attempt in 0..3 {
-            let refused = yard.next().unwrap_err();
+            let refused = pool.next().unwrap_err();
             assert!(
                 matches!(refused, AppendError::DiskFull { segment: 2 }),
                 "{attempt}: {refused}"
             );
         }
         full.allow(usize::MAX);
-        assert_eq!(yard.next().unwrap().number, 2);
+        assert_eq!(pool.next().unwrap().number, 2);
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn payload(
 }
 
 /// Verifies the checksum of the frame at `offset` in bounded memory.
-pub(super) fn is_whole(file: &dyn DiskFile, offset: u64, header: &Header) -> io::Result<bool> {
+pub(super) fn is_intact(file: &dyn DiskFile, offset: u64, header: &Header) -> io::Result<bool> {
     let mut chunk = vec![0; CHUNK_BYTES.min(header.payload_bytes as usize)];
     let mut crc = header.header_crc();
     let (mut at, mut left) = (offset + HEADER_BYTES as u64, header.payload_bytes as usize);

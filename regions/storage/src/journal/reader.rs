@@ -11,23 +11,23 @@ use std::{
 use arc_swap::ArcSwap;
 
 use super::{
-    Position, ReadError, SegmentInfo,
-    ahead::{Ahead, Piece},
-    frame::Kind,
-    newest::Newest,
+    JournalPosition, ReadError, SegmentInfo,
+    cache::FrameCache,
+    frame::FrameRole,
     probe,
+    read_ahead::{ReadAhead, ReadAheadBuffer},
     segment::FileKind,
-    view::{Place, View},
+    view::{FrameLocation, JournalView},
 };
 use crate::disk::{Disk, DiskFile};
 
 /// A payload and its position in the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Frame {
+pub struct StoredFrame {
     /// The start of this frame.
-    pub position: Position,
+    pub position: JournalPosition,
     /// The start of the next frame, which may not exist yet.
-    pub next: Position,
+    pub next: JournalPosition,
     /// The appended bytes.
     pub payload: Vec<u8>,
 }
@@ -36,44 +36,44 @@ pub struct Frame {
 #[derive(Debug)]
 pub struct JournalReader {
     disk: Arc<dyn Disk>,
-    view: Arc<ArcSwap<View>>,
-    newest: Arc<Newest>,
+    view: Arc<ArcSwap<JournalView>>,
+    cache: Arc<FrameCache>,
     nonce: u64,
     /// The most recently read segment. Most readers are sequential, so one open file is enough.
-    open: Mutex<Option<Open>>,
+    open: Mutex<Option<OpenSegment>>,
 }
 
 #[derive(Debug)]
-struct Open {
+struct OpenSegment {
     segment: u64,
     file: Arc<dyn DiskFile>,
-    piece: Piece,
+    buffer: ReadAheadBuffer,
 }
 
 impl Clone for JournalReader {
     fn clone(&self) -> Self {
         let (disk, view) = (Arc::clone(&self.disk), Arc::clone(&self.view));
-        Self::new(disk, view, Arc::clone(&self.newest), self.nonce)
+        Self::new(disk, view, Arc::clone(&self.cache), self.nonce)
     }
 }
 
 impl JournalReader {
     pub(super) fn new(
         disk: Arc<dyn Disk>,
-        view: Arc<ArcSwap<View>>,
-        newest: Arc<Newest>,
+        view: Arc<ArcSwap<JournalView>>,
+        cache: Arc<FrameCache>,
         nonce: u64,
     ) -> Self {
-        Self { disk, view, newest, nonce, open: Mutex::new(None) }
+        Self { disk, view, cache, nonce, open: Mutex::new(None) }
     }
 
     /// Returns the oldest readable position.
-    pub fn first(&self) -> Position {
+    pub fn first(&self) -> JournalPosition {
         self.view.load().first()
     }
 
     /// Returns the position after the last durable frame. It never decreases.
-    pub fn end(&self) -> Position {
+    pub fn end(&self) -> JournalPosition {
         self.view.load().end
     }
 
@@ -90,18 +90,16 @@ impl JournalReader {
 
     /// Returns the frame at `position`, or `None` at the durable end. The end of one segment is equivalent to
     /// the start of the next.
-    pub fn read_at(&self, position: Position) -> Result<Option<Frame>, ReadError> {
-        let Some(place) = self.view.load().locate(position)? else { return Ok(None) };
-        if let Some(frame) = self.newest.at(place.position) {
+    pub fn read_at(&self, position: JournalPosition) -> Result<Option<StoredFrame>, ReadError> {
+        let Some(location) = self.view.load().locate(position)? else { return Ok(None) };
+        if let Some(frame) = self.cache.at(location.position) {
             return Ok(Some(frame));
         }
-        match self.read(place) {
+        match self.read(location) {
             Ok(Some(frame)) => Ok(Some(frame)),
-            Ok(None) => {
-                Err(self
-                    .released_or(place.position, |position| ReadError::FrameDamaged { position }))
-            }
-            Err(source) => Err(self.released_or(place.position, |position| ReadError::Io {
+            Ok(None) => Err(self
+                .released_or(location.position, |position| ReadError::FrameDamaged { position })),
+            Err(source) => Err(self.released_or(location.position, |position| ReadError::Io {
                 segment: position.segment,
                 source,
             })),
@@ -109,27 +107,30 @@ impl JournalReader {
     }
 
     /// Iterates from `position` until it reaches the current durable end or an error.
-    pub fn frames(&self, position: Position) -> Frames<'_> {
-        Frames { reader: self, next: Some(position) }
+    pub fn frames(&self, position: JournalPosition) -> StoredFrames<'_> {
+        StoredFrames { reader: self, next: Some(position) }
     }
 
-    fn read(&self, Place { position, limit }: Place) -> io::Result<Option<Frame>> {
+    fn read(
+        &self,
+        FrameLocation { position, limit }: FrameLocation,
+    ) -> io::Result<Option<StoredFrame>> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        let Open { file, piece, .. } = match &mut *open {
+        let OpenSegment { file, buffer, .. } = match &mut *open {
             Some(open) if open.segment == position.segment => open,
             other => other.insert(self.open(position.segment)?),
         };
-        let mut ahead = Ahead { file: &**file, limit, piece };
-        let expected = |stamp: super::frame::Stamp| {
-            (stamp.kind, stamp.segment, stamp.nonce)
-                == (Kind::Payload, position.segment, self.nonce)
+        let mut ahead = ReadAhead { file: &**file, limit, buffer };
+        let expected = |tag: super::frame::FrameTag| {
+            (tag.kind, tag.segment, tag.nonce) == (FrameRole::Payload, position.segment, self.nonce)
         };
         let header = probe::header(&mut ahead, position.offset, limit)?;
-        let frame = match header.filter(|header| expected(header.stamp)) {
+        let frame = match header.filter(|header| expected(header.tag)) {
             Some(header) => {
-                let next = Position { offset: position.offset + header.frame_bytes(), ..position };
+                let next =
+                    JournalPosition { offset: position.offset + header.frame_bytes(), ..position };
                 let payload = probe::payload(&mut ahead, position.offset, &header)?;
-                payload.map(|payload| Frame { position, next, payload })
+                payload.map(|payload| StoredFrame { position, next, payload })
             }
             None => None,
         };
@@ -140,16 +141,16 @@ impl JournalReader {
         Ok(frame)
     }
 
-    fn open(&self, segment: u64) -> io::Result<Open> {
+    fn open(&self, segment: u64) -> io::Result<OpenSegment> {
         let file = self.disk.open(&FileKind::Log(segment).name())?;
-        Ok(Open { segment, file, piece: Piece::default() })
+        Ok(OpenSegment { segment, file, buffer: ReadAheadBuffer::default() })
     }
 
     /// Attributes a failed read to a concurrent release if the segment is gone.
     fn released_or(
         &self,
-        position: Position,
-        otherwise: impl FnOnce(Position) -> ReadError,
+        position: JournalPosition,
+        otherwise: impl FnOnce(JournalPosition) -> ReadError,
     ) -> ReadError {
         let first = self.first();
         if position.segment < first.segment {
@@ -162,13 +163,13 @@ impl JournalReader {
 
 /// The iterator returned by [`JournalReader::frames`].
 #[derive(Debug)]
-pub struct Frames<'a> {
+pub struct StoredFrames<'a> {
     reader: &'a JournalReader,
-    next: Option<Position>,
+    next: Option<JournalPosition>,
 }
 
-impl Iterator for Frames<'_> {
-    type Item = Result<Frame, ReadError>;
+impl Iterator for StoredFrames<'_> {
+    type Item = Result<StoredFrame, ReadError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let frame = self.reader.read_at(self.next?).transpose();

@@ -17,17 +17,17 @@
 use std::{io, sync::Arc};
 
 use super::{
-    JournalOptions, OpenError, Position, SegmentInfo,
-    frame::{self, Kind, Stamp},
+    JournalOptions, JournalPosition, OpenError, SegmentInfo,
+    frame::{self, FrameRole, FrameTag},
     probe,
-    segment::{FOLDER, FileKind, Head, clear, fill_zeros, head_fits},
+    segment::{FOLDER, FileKind, SegmentHead, clear, fill_zeros, head_fits},
     tail::{self, Tail},
 };
 use crate::disk::{Disk, DiskFile};
 
 /// The state from which the writer resumes.
 #[derive(Debug)]
-pub(super) struct Recovered {
+pub(super) struct RecoveredJournal {
     pub(super) nonce: u64,
     /// Never empty. Appends go to the last segment.
     pub(super) segments: Vec<SegmentInfo>,
@@ -37,19 +37,19 @@ pub(super) struct Recovered {
 }
 
 /// An open segment file and its head, if intact.
-struct Found {
+struct SegmentFile {
     number: u64,
     file: Arc<dyn DiskFile>,
     file_bytes: u64,
-    head: Option<Head>,
+    head: Option<SegmentHead>,
 }
 
 /// All started segments, and at most one unstarted segment.
 struct Heads {
     segments: Vec<SegmentInfo>,
     /// The file and the head tag of the last started segment.
-    last: Option<(Arc<dyn DiskFile>, Stamp)>,
-    unbegun: Option<Found>,
+    last: Option<(Arc<dyn DiskFile>, FrameTag)>,
+    unstarted: Option<SegmentFile>,
 }
 
 pub(super) fn is_absent(disk: &dyn Disk) -> io::Result<bool> {
@@ -67,9 +67,9 @@ pub(super) fn recover(
     disk: &dyn Disk,
     options: &JournalOptions,
     first_head: impl FnOnce() -> Vec<u8>,
-) -> Result<Recovered, OpenError> {
-    disk.create_folder(FOLDER).map_err(on(FOLDER))?;
-    let (mut logs, spares) = survey(disk, options)?;
+) -> Result<RecoveredJournal, OpenError> {
+    disk.create_folder(FOLDER).map_err(io_error(FOLDER))?;
+    let (mut logs, spares) = scan_folder(disk, options)?;
     if logs.is_empty() {
         if let Some(segment) = spares.last() {
             return Err(OpenError::SegmentMissing { segment: segment + 1 });
@@ -80,27 +80,30 @@ pub(super) fn recover(
     if let Some(pair) = logs.windows(2).find(|pair| pair[0] + 1 != pair[1]) {
         return Err(OpenError::SegmentMissing { segment: pair[0] + 1 });
     }
-    conclude(disk, read_heads(disk, &logs)?, spares)
+    recover_tail(disk, read_heads(disk, &logs)?, spares)
 }
 
 /// Returns the numbers of segments and usable spares in ascending order. Removes leftover files.
-fn survey(disk: &dyn Disk, options: &JournalOptions) -> Result<(Vec<u64>, Vec<u64>), OpenError> {
+fn scan_folder(
+    disk: &dyn Disk,
+    options: &JournalOptions,
+) -> Result<(Vec<u64>, Vec<u64>), OpenError> {
     let (mut logs, mut spares) = (Vec::new(), Vec::new());
-    for name in disk.list(FOLDER).map_err(on(FOLDER))? {
+    for name in disk.list(FOLDER).map_err(io_error(FOLDER))? {
         let Some(kind) = FileKind::parse(&name) else { continue };
         match kind {
             FileKind::Log(number) => logs.push(number),
             FileKind::Spare(number) => {
                 let file_bytes = disk.open(&kind.name()).and_then(|file| file.len_bytes());
-                if file_bytes.map_err(on(&name))? == options.segment_bytes
+                if file_bytes.map_err(io_error(&name))? == options.segment_bytes
                     && spares.len() < options.spares_max
                 {
                     spares.push(number);
                 } else {
-                    disk.remove(&kind.name()).map_err(on(&name))?;
+                    disk.remove(&kind.name()).map_err(io_error(&name))?;
                 }
             }
-            FileKind::New(_) => disk.remove(&kind.name()).map_err(on(&name))?,
+            FileKind::New(_) => disk.remove(&kind.name()).map_err(io_error(&name))?,
         }
     }
     Ok((logs, spares))
@@ -108,19 +111,20 @@ fn survey(disk: &dyn Disk, options: &JournalOptions) -> Result<(Vec<u64>, Vec<u6
 
 /// Creates the first segment. Its final name becomes durable at the end of recovery.
 fn create_first(disk: &dyn Disk, options: &JournalOptions, head: &[u8]) -> Result<(), OpenError> {
-    let prefix = Head::prefix(0);
+    let prefix = SegmentHead::prefix(0);
     let pieces: [&[u8]; 2] = [&prefix, head];
     let head_bytes = head.len();
     let payload_bytes = frame::measure(&pieces)
         .ok()
         .filter(|_| head_fits(head, options.segment_bytes))
         .ok_or(OpenError::HeadTooLarge { head_bytes })?;
-    let stamp = Stamp { kind: Kind::Head, behind: 0, segment: 1, number: 1, nonce: options.nonce };
+    let tag =
+        FrameTag { kind: FrameRole::Head, behind: 0, segment: 1, number: 1, nonce: options.nonce };
     let mut buffer = Vec::new();
-    frame::encode(&mut buffer, stamp, payload_bytes, &pieces);
+    frame::encode(&mut buffer, tag, payload_bytes, &pieces);
 
     let (new, name) = (FileKind::New(1).name(), FileKind::Log(1).name());
-    let file = disk.create(&new).map_err(on(&new))?;
+    let file = disk.create(&new).map_err(io_error(&new))?;
     let written = fill_zeros(&*file, 0, options.segment_bytes)
         .and_then(|()| file.write_all_at(&buffer, 0))
         .and_then(|()| file.sync_data());
@@ -129,39 +133,39 @@ fn create_first(disk: &dyn Disk, options: &JournalOptions, head: &[u8]) -> Resul
     {
         tracing::debug!(%error, "the next start removes what is left of a segment");
     }
-    written.map_err(on(&new))?;
-    disk.sync_dir(FOLDER).map_err(on(FOLDER))?;
-    disk.rename(&new, &name).map_err(on(&new))
+    written.map_err(io_error(&new))?;
+    disk.sync_dir(FOLDER).map_err(io_error(FOLDER))?;
+    disk.rename(&new, &name).map_err(io_error(&new))
 }
 
-fn find(disk: &dyn Disk, number: u64) -> Result<Found, OpenError> {
+fn open_segment(disk: &dyn Disk, number: u64) -> Result<SegmentFile, OpenError> {
     let name = FileKind::Log(number).name();
-    let file = disk.open(&name).map_err(on(&name))?;
-    let file_bytes = file.len_bytes().map_err(on(&name))?;
-    let first_bytes = probe::header_bytes(&*file, 0, file_bytes).map_err(on(&name))?;
+    let file = disk.open(&name).map_err(io_error(&name))?;
+    let file_bytes = file.len_bytes().map_err(io_error(&name))?;
+    let first_bytes = probe::header_bytes(&*file, 0, file_bytes).map_err(io_error(&name))?;
     if let Some(version) = first_bytes.as_ref().and_then(frame::newer_version) {
         return Err(OpenError::VersionUnknown { segment: number, version });
     }
-    let head = Head::read(&*file, number, file_bytes).map_err(on(&name))?;
-    Ok(Found { number, file, file_bytes, head })
+    let head = SegmentHead::read(&*file, number, file_bytes).map_err(io_error(&name))?;
+    Ok(SegmentFile { number, file, file_bytes, head })
 }
 
 /// Reads all segment heads and checks each against its predecessor. Keeps only the last two files open.
 fn read_heads(disk: &dyn Disk, logs: &[u64]) -> Result<Heads, OpenError> {
-    let mut heads = Heads { segments: Vec::with_capacity(logs.len()), last: None, unbegun: None };
+    let mut heads = Heads { segments: Vec::with_capacity(logs.len()), last: None, unstarted: None };
     for &number in logs {
-        let found = find(disk, number)?;
+        let found = open_segment(disk, number)?;
         let Some(head) = found.head else {
             if Some(&number) != logs.last() {
                 return Err(OpenError::HeadDamaged { segment: number });
             }
-            heads.unbegun = Some(found);
+            heads.unstarted = Some(found);
             break;
         };
         if let (Some(before), Some((_, earlier))) = (heads.segments.last_mut(), &heads.last) {
-            follows(&head, before, earlier)?;
+            link_to_previous(&head, before, earlier)?;
         }
-        let start = Position { segment: number, offset: head.start };
+        let start = JournalPosition { segment: number, offset: head.start };
         heads.segments.push(SegmentInfo {
             number,
             start,
@@ -169,85 +173,93 @@ fn read_heads(disk: &dyn Disk, logs: &[u64]) -> Result<Heads, OpenError> {
             file_bytes: found.file_bytes,
             head: head.payload,
         });
-        heads.last = Some((found.file, head.stamp));
+        heads.last = Some((found.file, head.tag));
     }
     Ok(heads)
 }
 
 /// Finds the end of the journal and clears everything after it.
-fn conclude(disk: &dyn Disk, heads: Heads, spares: Vec<u64>) -> Result<Recovered, OpenError> {
-    let Heads { mut segments, last, unbegun } = heads;
-    let (Some((file, stamp)), Some(segment)) = (last, segments.last_mut()) else {
-        let segment = unbegun.map_or(1, |unbegun| unbegun.number);
+fn recover_tail(
+    disk: &dyn Disk,
+    heads: Heads,
+    spares: Vec<u64>,
+) -> Result<RecoveredJournal, OpenError> {
+    let Heads { mut segments, last, unstarted } = heads;
+    let (Some((file, tag)), Some(segment)) = (last, segments.last_mut()) else {
+        let segment = unstarted.map_or(1, |unstarted| unstarted.number);
         return Err(OpenError::HeadDamaged { segment });
     };
-    let tail = end_of(segment, &*file, stamp, unbegun.as_ref())?;
+    let tail = find_end(segment, &*file, tag, unstarted.as_ref())?;
     segment.end.offset = tail.end;
-    make_safe(disk, segment, &*file, unbegun)?;
+    clear_tail(disk, segment, &*file, unstarted)?;
     let name = FileKind::Log(segment.number).name();
-    let file = disk.open_log(&name).map_err(on(&name))?;
-    Ok(Recovered { nonce: stamp.nonce, segments, file, next_number: tail.next_number, spares })
+    let file = disk.open_log(&name).map_err(io_error(&name))?;
+    Ok(RecoveredJournal { nonce: tag.nonce, segments, file, next_number: tail.next_number, spares })
 }
 
 /// Checks a head against the previous segment, and records that segment's end.
-fn follows(head: &Head, before: &mut SegmentInfo, earlier: &Stamp) -> Result<(), OpenError> {
-    let fits = head.stamp.nonce == earlier.nonce
-        && head.stamp.number > earlier.number
+fn link_to_previous(
+    head: &SegmentHead,
+    before: &mut SegmentInfo,
+    earlier: &FrameTag,
+) -> Result<(), OpenError> {
+    let fits = head.tag.nonce == earlier.nonce
+        && head.tag.number > earlier.number
         && (before.start.offset..=before.file_bytes).contains(&head.previous_end);
     if !fits {
-        return Err(OpenError::HeadDamaged { segment: head.stamp.segment });
+        return Err(OpenError::HeadDamaged { segment: head.tag.segment });
     }
     before.end.offset = head.previous_end;
     Ok(())
 }
 
 /// Finds the end of the last segment. Fails if a later frame proves that durable data is damaged.
-fn end_of(
+fn find_end(
     segment: &SegmentInfo,
     file: &dyn DiskFile,
-    stamp: Stamp,
-    unbegun: Option<&Found>,
+    tag: FrameTag,
+    unstarted: Option<&SegmentFile>,
 ) -> Result<Tail, OpenError> {
     let name = FileKind::Log(segment.number).name();
     let tail =
-        tail::find(file, stamp, segment.start.offset, segment.file_bytes).map_err(on(&name))?;
+        tail::find(file, tag, segment.start.offset, segment.file_bytes).map_err(io_error(&name))?;
     let search = |file: &dyn DiskFile, number: u64, from: u64, file_bytes: u64| {
-        tail::witness(file, (number, stamp.nonce), from, file_bytes, tail.next_number)
-            .map_err(on(&FileKind::Log(number).name()))
+        tail::find_durability_proof(file, (number, tag.nonce), from, file_bytes, tail.next_number)
+            .map_err(io_error(&FileKind::Log(number).name()))
     };
-    let mut witness = search(file, segment.number, tail.end, segment.file_bytes)?;
-    if let (None, Some(unbegun)) = (witness, unbegun) {
-        witness = search(&*unbegun.file, unbegun.number, 0, unbegun.file_bytes)?;
+    let mut later_frame = search(file, segment.number, tail.end, segment.file_bytes)?;
+    if let (None, Some(unstarted)) = (later_frame, unstarted) {
+        later_frame = search(&*unstarted.file, unstarted.number, 0, unstarted.file_bytes)?;
     }
-    match witness {
+    match later_frame {
         None => Ok(tail),
-        Some(witness) => Err(OpenError::FrameDamaged {
-            position: Position { segment: segment.number, offset: tail.end },
+        Some(later_frame) => Err(OpenError::FrameDamaged {
+            position: JournalPosition { segment: segment.number, offset: tail.end },
             number: tail.next_number,
-            witness,
+            later_frame,
         }),
     }
 }
 
-fn make_safe(
+fn clear_tail(
     disk: &dyn Disk,
     segment: &SegmentInfo,
     file: &dyn DiskFile,
-    unbegun: Option<Found>,
+    unstarted: Option<SegmentFile>,
 ) -> Result<(), OpenError> {
     // Remove this file first: on a full copy-on-write disk, zeroing needs its space.
-    if let Some(unbegun) = unbegun {
-        let name = FileKind::Log(unbegun.number).name();
-        disk.remove(&name).map_err(on(&name))?;
+    if let Some(unstarted) = unstarted {
+        let name = FileKind::Log(unstarted.number).name();
+        disk.remove(&name).map_err(io_error(&name))?;
     }
     let name = FileKind::Log(segment.number).name();
     clear(file, segment.end.offset, segment.file_bytes)
         .and_then(|()| file.sync_data())
-        .map_err(on(&name))?;
-    disk.sync_dir(FOLDER).map_err(on(FOLDER))
+        .map_err(io_error(&name))?;
+    disk.sync_dir(FOLDER).map_err(io_error(FOLDER))
 }
 
-fn on(name: &str) -> impl FnOnce(io::Error) -> OpenError {
+fn io_error(name: &str) -> impl FnOnce(io::Error) -> OpenError {
     let name = name.to_owned();
     |source| OpenError::Io { name, source }
 }

@@ -3,8 +3,8 @@
 use std::{io, sync::Arc};
 
 use super::{
-    Position,
-    frame::{HEADER_BYTES, Header, Kind, NUMBER_MAX, Stamp},
+    JournalPosition,
+    frame::{FrameRole, FrameTag, HEADER_BYTES, Header, NUMBER_MAX},
     probe,
 };
 use crate::disk::DiskFile;
@@ -20,9 +20,9 @@ pub struct SegmentInfo {
     /// The segment number.
     pub number: u64,
     /// The position of the first payload frame, which may not exist yet.
-    pub start: Position,
+    pub start: JournalPosition,
     /// The end of the last durable frame.
-    pub end: Position,
+    pub end: JournalPosition,
     /// The file size, including unused space.
     pub file_bytes: u64,
     /// The bytes that the owner supplied when the segment started.
@@ -68,8 +68,8 @@ impl FileKind {
 
 /// The decoded head frame of a segment.
 #[derive(Debug)]
-pub(super) struct Head {
-    pub(super) stamp: Stamp,
+pub(super) struct SegmentHead {
+    pub(super) tag: FrameTag,
     /// The end offset of the previous segment.
     pub(super) previous_end: u64,
     /// The owner's bytes.
@@ -78,7 +78,7 @@ pub(super) struct Head {
     pub(super) start: u64,
 }
 
-impl Head {
+impl SegmentHead {
     /// Encodes the part of a head's payload that precedes the owner's bytes.
     pub(super) fn prefix(previous_end: u64) -> [u8; 8] {
         previous_end.to_le_bytes()
@@ -91,8 +91,8 @@ impl Head {
         file_bytes: u64,
     ) -> io::Result<Option<Self>> {
         let expected = |header: &Header| {
-            header.stamp.kind == Kind::Head
-                && header.stamp.segment == number
+            header.tag.kind == FrameRole::Head
+                && header.tag.segment == number
                 && header.payload_bytes >= 8
         };
         let Some(header) = probe::header(file, 0, file_bytes)?.filter(expected) else {
@@ -101,7 +101,7 @@ impl Head {
         let Some(payload) = probe::payload(file, 0, &header)? else { return Ok(None) };
         let Some((prefix, rest)) = payload.split_first_chunk() else { return Ok(None) };
         Ok(Some(Self {
-            stamp: header.stamp,
+            tag: header.tag,
             previous_end: u64::from_le_bytes(*prefix),
             payload: rest.into(),
             start: header.frame_bytes(),
@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_as_they_are_written() {
+    fn file_names_round_trip() {
         for kind in [FileKind::Log(7), FileKind::Spare(NUMBER_MAX), FileKind::New(1)] {
             let name = kind.name();
             assert_eq!(FileKind::parse(name.strip_prefix("journal/").unwrap()), Some(kind));

@@ -9,7 +9,7 @@
 use std::io;
 
 use super::{
-    frame::{ALIGN_BYTES, HEADER_BYTES, Kind, MAGIC, Stamp},
+    frame::{ALIGN_BYTES, FrameRole, FrameTag, HEADER_BYTES, MAGIC},
     probe,
 };
 use crate::disk::DiskFile;
@@ -28,18 +28,18 @@ pub(super) struct Tail {
 /// Follows the segment's intact, consecutive frames from `start` to their end.
 pub(super) fn find(
     file: &dyn DiskFile,
-    head: Stamp,
+    head: FrameTag,
     start: u64,
     file_bytes: u64,
 ) -> io::Result<Tail> {
     let mut tail = Tail { end: start, next_number: head.number + 1 };
     while let Some(header) = probe::header(file, tail.end, file_bytes)? {
-        let stamp = header.stamp;
-        let expected = stamp.kind == Kind::Payload
-            && stamp.segment == head.segment
-            && stamp.nonce == head.nonce
-            && stamp.number == tail.next_number;
-        if !expected || !probe::is_whole(file, tail.end, &header)? {
+        let tag = header.tag;
+        let expected = tag.kind == FrameRole::Payload
+            && tag.segment == head.segment
+            && tag.nonce == head.nonce
+            && tag.number == tail.next_number;
+        if !expected || !probe::is_intact(file, tail.end, &header)? {
             break;
         }
         tail.end += header.frame_bytes();
@@ -50,7 +50,7 @@ pub(super) fn find(
 
 /// Searches `segment` from `from` for an intact frame written after frame `number` became durable, and
 /// returns its number.
-pub(super) fn witness(
+pub(super) fn find_durability_proof(
     file: &dyn DiskFile,
     (segment, nonce): (u64, u64),
     from: u64,
@@ -62,18 +62,18 @@ pub(super) fn witness(
     while at + HEADER_BYTES as u64 <= file_bytes {
         let part = usize::try_from(file_bytes - at).unwrap_or(WINDOW_BYTES).min(WINDOW_BYTES);
         file.read_exact_at(&mut window[..part], at)?;
-        for (index, place) in window[..part].chunks(ALIGN_BYTES).enumerate() {
-            if !place.starts_with(&MAGIC) {
+        for (index, candidate) in window[..part].chunks(ALIGN_BYTES).enumerate() {
+            if !candidate.starts_with(&MAGIC) {
                 continue;
             }
             let offset = at + (index * ALIGN_BYTES) as u64;
             let Some(header) = probe::header(file, offset, file_bytes)? else { continue };
-            let stamp = header.stamp;
-            if (stamp.segment, stamp.nonce) == (segment, nonce)
-                && stamp.durable_before() > number
-                && probe::is_whole(file, offset, &header)?
+            let tag = header.tag;
+            if (tag.segment, tag.nonce) == (segment, nonce)
+                && tag.durable_before() > number
+                && probe::is_intact(file, offset, &header)?
             {
-                return Ok(Some(stamp.number));
+                return Ok(Some(tag.number));
             }
         }
         at += part as u64;

@@ -2,28 +2,28 @@
 
 use std::sync::Arc;
 
-use super::{Position, ReadError, SegmentInfo};
+use super::{JournalPosition, ReadError, SegmentInfo};
 
 /// A snapshot of the journal's extent, replaced after every sync and release.
 #[derive(Clone, Debug)]
-pub(super) struct View {
+pub(super) struct JournalView {
     /// Ascending, contiguous and never empty. Segments after `end` are not durable yet.
     pub(super) segments: Arc<Vec<SegmentInfo>>,
     /// The position after the last durable frame.
-    pub(super) end: Position,
+    pub(super) end: JournalPosition,
 }
 
 /// The position of a frame and the bound for reading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
-    pub(super) position: Position,
+pub(super) struct FrameLocation {
+    pub(super) position: JournalPosition,
     /// The end offset of the segment's durable frames.
     pub(super) limit: u64,
 }
 
-impl View {
+impl JournalView {
     /// Returns the oldest retained position.
-    pub(super) fn first(&self) -> Position {
+    pub(super) fn first(&self) -> JournalPosition {
         self.segments.first().map_or(self.end, |segment| segment.start)
     }
 
@@ -38,7 +38,10 @@ impl View {
     }
 
     /// Locates the frame at `position`, which may lie in a later segment. Returns `None` at the durable end.
-    pub(super) fn locate(&self, position: Position) -> Result<Option<Place>, ReadError> {
+    pub(super) fn locate(
+        &self,
+        position: JournalPosition,
+    ) -> Result<Option<FrameLocation>, ReadError> {
         let mut position = position;
         loop {
             let first = self.first();
@@ -52,7 +55,7 @@ impl View {
                 return Ok(None);
             }
             if position.segment == self.end.segment {
-                return Ok(Some(Place { position, limit: self.end.offset }));
+                return Ok(Some(FrameLocation { position, limit: self.end.offset }));
             }
             // `position` lies before the last durable segment, so its segment has a successor.
             let index = usize::try_from(position.segment - first.segment).unwrap_or(usize::MAX);
@@ -62,7 +65,7 @@ impl View {
                 return Err(ReadError::FrameDamaged { position });
             };
             if position.offset < segment.end.offset {
-                return Ok(Some(Place { position, limit: segment.end.offset }));
+                return Ok(Some(FrameLocation { position, limit: segment.end.offset }));
             }
             if position.offset > segment.end.offset {
                 return Err(ReadError::FrameDamaged { position });
@@ -76,8 +79,8 @@ impl View {
 mod tests {
     use super::*;
 
-    fn at(segment: u64, offset: u64) -> Position {
-        Position { segment, offset }
+    fn at(segment: u64, offset: u64) -> JournalPosition {
+        JournalPosition { segment, offset }
     }
 
     fn segment(number: u64, end: u64) -> SegmentInfo {
@@ -91,25 +94,25 @@ mod tests {
     }
 
     /// Segment 3 holds only a head, segment 4 is partly durable, and segment 5 is not durable.
-    fn view() -> View {
+    fn view() -> JournalView {
         let segments = vec![segment(2, 96), segment(3, 48), segment(4, 144), segment(5, 96)];
-        View { segments: Arc::new(segments), end: at(4, 96) }
+        JournalView { segments: Arc::new(segments), end: at(4, 96) }
     }
 
     #[test]
     fn a_position_inside_a_segment_stays_there() {
-        let place = view().locate(at(2, 48)).unwrap().unwrap();
-        assert_eq!(place, Place { position: at(2, 48), limit: 96 });
+        let location = view().locate(at(2, 48)).unwrap().unwrap();
+        assert_eq!(location, FrameLocation { position: at(2, 48), limit: 96 });
     }
 
     #[test]
-    fn the_end_of_a_segment_leads_on_past_segments_without_frames() {
-        let place = view().locate(at(2, 96)).unwrap().unwrap();
-        assert_eq!(place, Place { position: at(4, 48), limit: 96 });
+    fn locating_skips_empty_segments() {
+        let location = view().locate(at(2, 96)).unwrap().unwrap();
+        assert_eq!(location, FrameLocation { position: at(4, 48), limit: 96 });
     }
 
     #[test]
-    fn at_the_durable_end_there_is_nothing_and_past_it_an_error() {
+    fn the_durable_end_yields_none_and_later_positions_fail() {
         assert_eq!(view().locate(at(4, 96)).unwrap(), None);
         for past in [at(4, 97), at(5, 48), at(u64::MAX, u64::MAX)] {
             assert!(matches!(view().locate(past), Err(ReadError::PastEnd { .. })), "{past}");
@@ -120,7 +123,7 @@ mod tests {
     fn before_the_first_segment_is_released_and_between_frames_is_damaged() {
         assert!(matches!(
             view().locate(at(1, 4000)),
-            Err(ReadError::Released { first: Position { segment: 2, offset: 48 }, .. })
+            Err(ReadError::Released { first: JournalPosition { segment: 2, offset: 48 }, .. })
         ));
         assert!(matches!(view().locate(at(2, 97)), Err(ReadError::FrameDamaged { .. })));
     }

@@ -1,6 +1,6 @@
 //! This module walks every change that the journal retains.
 
-use tombolo_protocol::{JournalFrame, Record, decode_change, decode_position};
+use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
 use tombolo_replication::{SealedChange, StreamPosition, Streams};
 
 use super::malformed;
@@ -9,7 +9,7 @@ use crate::journal::JournalReader;
 
 /// A retained change and its stream position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Retained {
+pub struct RetainedChange {
     /// The stream position before the change.
     pub before: StreamPosition,
     /// The change.
@@ -21,7 +21,7 @@ impl JournalReader {
     /// Reads the whole journal.
     pub fn each_change(
         &self,
-        mut take: impl FnMut(Retained) -> Result<(), StorageError>,
+        mut visit: impl FnMut(RetainedChange) -> Result<(), StorageError>,
     ) -> Result<Streams, StorageError> {
         let segments = self.segments();
         let head = segments.first().map(|segment| decode_position(&segment.head));
@@ -31,7 +31,7 @@ impl JournalReader {
             let frame = frame?;
             for record in JournalFrame::decode(&frame.payload).map_err(malformed)?.records() {
                 match record.map_err(malformed)? {
-                    Record::Change(bytes) => {
+                    JournalRecord::Change(bytes) => {
                         let change = decode_change(bytes).map_err(malformed)?;
                         let replica = change.dot.replica;
                         let before = streams.get(&replica);
@@ -40,9 +40,9 @@ impl JournalReader {
                         }
                         streams.advance(replica, bytes);
                         let sealed = SealedChange { change, bytes: bytes.into() };
-                        take(Retained { before, sealed })?;
+                        visit(RetainedChange { before, sealed })?;
                     }
-                    Record::Position(bytes) => {
+                    JournalRecord::Position(bytes) => {
                         let adopted = decode_position(bytes).map_err(malformed)?.streams;
                         for (replica, at) in adopted.iter() {
                             if at.seq > streams.get(&replica).seq {

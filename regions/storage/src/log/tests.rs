@@ -2,27 +2,27 @@
 
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::{DataType, Operation};
-use tombolo_replication::catch_up::Adopted;
-use tombolo_replication::leader::{Command, Leader};
+use tombolo_replication::leader::{ItemCommand, Leader};
+use tombolo_replication::state_transfer::Adopted;
 use tombolo_replication::{ItemKey, SealedChange};
 
 use super::*;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
+use crate::test_store::{NEVER_SEALS, TestStore, item};
 
 /// Returns a region, a counter in it, and the changes of its own stream.
-fn region() -> (HandDriven, ItemKey, Vec<SealedChange>) {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn region() -> (TestStore, ItemKey, Vec<SealedChange>) {
+    let mut region = TestStore::new(NEVER_SEALS);
     let k = item(region.define("hits", DataType::Counter), "k");
     region.commit();
     let definition = region.reader.frames(region.reader.first()).next().unwrap().unwrap();
     let frame = JournalFrame::decode(&definition.payload).unwrap();
-    let Some(Ok(Record::Change(bytes))) = frame.records().next() else { unreachable!() };
+    let Some(Ok(JournalRecord::Change(bytes))) = frame.records().next() else { unreachable!() };
     let change = tombolo_protocol::decode_change(bytes).unwrap();
     (region, k, vec![SealedChange { change, bytes: bytes.into() }])
 }
 
 /// Commits one group of `count` increments.
-fn group(region: &mut HandDriven, k: &ItemKey, count: usize, own: &mut Vec<SealedChange>) {
+fn group(region: &mut TestStore, k: &ItemKey, count: usize, own: &mut Vec<SealedChange>) {
     own.extend((0..count).map(|_| region.operate(k, Operation::Increment(1))));
     region.commit();
 }
@@ -36,9 +36,9 @@ fn hash_after(changes: &[SealedChange]) -> RunningHash {
 }
 
 /// Returns the expected run of `count` changes after sequence `after`.
-fn run(changes: &[SealedChange], after: usize, count: usize) -> Found {
+fn run(changes: &[SealedChange], after: usize, count: usize) -> LogRead {
     let taken = bytes(&changes[after..after + count]);
-    Found::Run(Run {
+    LogRead::ChangeRun(ChangeRun {
         hash_before: hash_after(&changes[..after]),
         bytes: taken.iter().map(Vec::len).sum(),
         changes: taken,
@@ -47,7 +47,7 @@ fn run(changes: &[SealedChange], after: usize, count: usize) -> Found {
 }
 
 #[test]
-fn a_run_goes_on_through_frames_and_segments() {
+fn a_run_spans_frames_and_segments() {
     let (mut region, k, mut own) = region();
     for count in [3, 1, 40, 7, 60, 30, 30] {
         group(&mut region, &k, count, &mut own);
@@ -58,9 +58,9 @@ fn a_run_goes_on_through_frames_and_segments() {
     assert_eq!(log.read(origin, 0, u64::MAX, usize::MAX).unwrap(), run(&own, 0, own.len()));
     // Seek backwards, then continue from the cursor.
     assert_eq!(log.read(origin, 2, 50, usize::MAX).unwrap(), run(&own, 2, 48));
-    assert_eq!(log.read(origin, 50, 50, usize::MAX).unwrap(), Found::Nothing);
+    assert_eq!(log.read(origin, 50, 50, usize::MAX).unwrap(), LogRead::Nothing);
     assert_eq!(log.read(origin, 50, 51, usize::MAX).unwrap(), run(&own, 50, 1));
-    assert_eq!(log.read(origin, own.len() as u64, u64::MAX, 1).unwrap(), Found::Nothing);
+    assert_eq!(log.read(origin, own.len() as u64, u64::MAX, 1).unwrap(), LogRead::Nothing);
 }
 
 #[test]
@@ -69,9 +69,9 @@ fn a_batch_ends_where_it_is_full_and_the_next_begins_within_the_frame() {
     group(&mut region, &k, 20, &mut own);
     let mut log = region.reader.log();
     let origin = region.leader.replica();
-    let room = own[1..=3].iter().map(|sealed| sealed.bytes.len()).sum::<usize>();
-    assert_eq!(log.read(origin, 1, u64::MAX, room).unwrap(), run(&own, 1, 3));
-    assert_eq!(log.read(origin, 1, u64::MAX, room - 1).unwrap(), run(&own, 1, 2));
+    let bytes_max = own[1..=3].iter().map(|sealed| sealed.bytes.len()).sum::<usize>();
+    assert_eq!(log.read(origin, 1, u64::MAX, bytes_max).unwrap(), run(&own, 1, 3));
+    assert_eq!(log.read(origin, 1, u64::MAX, bytes_max - 1).unwrap(), run(&own, 1, 2));
     assert_eq!(log.read(origin, 3, u64::MAX, usize::MAX).unwrap(), run(&own, 3, 18));
 }
 
@@ -88,7 +88,7 @@ fn a_change_larger_than_a_batch_goes_alone() {
 
 /// The estimate is high because it includes frame headers and padding.
 #[test]
-fn about_how_long_the_rest_of_a_stream_is_stands_in_the_heads_of_segments() {
+fn segment_heads_estimate_the_remaining_size_of_a_stream() {
     let (mut region, k, mut own) = region();
     let mut other = region.other_region("b");
     for _ in 0..90 {
@@ -125,11 +125,11 @@ fn streams_that_share_frames_are_read_apart() {
         }
     }
     let nobody: Leader = region.other_region("d");
-    assert_eq!(log.read(nobody.replica(), 0, u64::MAX, 1).unwrap(), Found::Nothing);
+    assert_eq!(log.read(nobody.replica(), 0, u64::MAX, 1).unwrap(), LogRead::Nothing);
 }
 
 #[test]
-fn the_running_hash_is_told_of_every_place_the_last_one_included() {
+fn the_running_hash_is_available_at_every_sequence() {
     let (mut region, k, mut own) = region();
     for count in [5, 40, 30] {
         group(&mut region, &k, count, &mut own);
@@ -143,7 +143,7 @@ fn the_running_hash_is_told_of_every_place_the_last_one_included() {
 }
 
 #[test]
-fn what_was_released_is_said_to_be_and_what_is_left_is_read() {
+fn released_changes_are_reported_and_retained_ones_are_read() {
     let (mut region, k, mut own) = region();
     for _ in 0..40 {
         group(&mut region, &k, 3, &mut own);
@@ -159,7 +159,7 @@ fn what_was_released_is_said_to_be_and_what_is_left_is_read() {
     for log in [&mut early, &mut region.reader.log()] {
         for after in [0, 1, kept - 1] {
             let found = log.read(origin, after as u64, u64::MAX, usize::MAX).unwrap();
-            assert_eq!(found, Found::Released, "after {after}");
+            assert_eq!(found, LogRead::Released, "after {after}");
         }
         assert_eq!(log.hash_at(origin, kept as u64 - 1).unwrap(), None);
         let found = log.read(origin, kept as u64, u64::MAX, usize::MAX).unwrap();
@@ -170,7 +170,7 @@ fn what_was_released_is_said_to_be_and_what_is_left_is_read() {
 /// A cursor in a released segment must not make later changes look released: that would force a state
 /// transfer.
 #[test]
-fn a_stream_that_was_silent_while_segments_were_released_goes_on() {
+fn an_idle_stream_continues_after_a_release() {
     let (mut region, k, mut own) = region();
     let mut other = region.other_region("b");
     let mut of_other = vec![region.relay(&mut other, &k, 1)];
@@ -183,14 +183,14 @@ fn a_stream_that_was_silent_while_segments_were_released_goes_on() {
     }
     region.journal.release_before(u64::MAX);
     assert!(region.reader.first().segment > 1);
-    assert_eq!(log.read(origin, 1, u64::MAX, usize::MAX).unwrap(), Found::Nothing);
+    assert_eq!(log.read(origin, 1, u64::MAX, usize::MAX).unwrap(), LogRead::Nothing);
     of_other.push(region.relay(&mut other, &k, 1));
     region.commit();
     assert_eq!(log.read(origin, 1, u64::MAX, usize::MAX).unwrap(), run(&of_other, 1, 1));
 }
 
 #[test]
-fn nothing_is_read_that_is_not_durable() {
+fn only_durable_changes_are_read() {
     let (mut region, k, mut own) = region();
     let mut log = region.reader.log();
     own.push(region.operate(&k, Operation::Increment(1)));
@@ -203,7 +203,7 @@ fn nothing_is_read_that_is_not_durable() {
 }
 
 #[test]
-fn joined_states_between_changes_are_passed_over() {
+fn joined_states_are_skipped() {
     let (mut region, k, mut own) = region();
     let origin = region.leader.replica();
     for _ in 0..3 {
@@ -220,7 +220,7 @@ fn joined_states_between_changes_are_passed_over() {
 /// A state transfer leaves a gap in each adopted stream. The gap reads as released, and later changes read
 /// normally.
 #[test]
-fn what_was_adopted_without_its_changes_is_told_as_released() {
+fn an_adopted_range_reads_as_released() {
     let (mut region, k, _) = region();
     let mut other = region.other_region("there");
     let origin = other.replica();
@@ -229,7 +229,7 @@ fn what_was_adopted_without_its_changes_is_told_as_released() {
     // Six more changes arrive only as states.
     for _ in 0..6 {
         let state = region.overlay.latest(&k).unwrap();
-        let command = Command::new(k.clone(), Operation::Increment(1));
+        let command = ItemCommand::new(k.clone(), Operation::Increment(1));
         let decided = other.decide(1, command, state.as_deref()).unwrap();
         theirs.push(tombolo_protocol::seal(decided.change).unwrap());
     }
@@ -238,16 +238,16 @@ fn what_was_adopted_without_its_changes_is_told_as_released() {
     region.overlay.stage_position(&adopted.streams, HybridTimestamp::ZERO).unwrap();
     region.leader.adopt(&adopted, HybridTimestamp::ZERO);
     region.commit();
-    let check = |region: &HandDriven, theirs: &[SealedChange]| {
+    let check = |region: &TestStore, theirs: &[SealedChange]| {
         let mut log = region.reader.log();
         let mut read = |after, up_to| log.read(origin, after, up_to, usize::MAX).unwrap();
         assert_eq!(read(0, 8), run(theirs, 0, 2));
         for after in [2, 5, 7] {
-            assert_eq!(read(after, 8), Found::Released, "{after}");
+            assert_eq!(read(after, 8), LogRead::Released, "{after}");
         }
         assert_eq!(read(0, 8), run(theirs, 0, 2));
         let behind = theirs.len() - 8;
-        let found = if behind == 0 { Found::Nothing } else { run(theirs, 8, behind) };
+        let found = if behind == 0 { LogRead::Nothing } else { run(theirs, 8, behind) };
         assert_eq!(read(8, u64::MAX), found);
         assert_eq!(log.hash_at(origin, 8).unwrap(), Some(hash_after(&theirs[..8])));
     };

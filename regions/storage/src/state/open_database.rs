@@ -10,9 +10,9 @@ use core::sync::atomic::{AtomicBool, Ordering};
 
 use redb::{Database, WriteTransaction};
 
-use super::guarded;
+use super::catch_damage;
 use crate::StorageError;
-use crate::outage::Running;
+use crate::outage::RunMarker;
 use crate::redb_backend::PagesHandle;
 
 #[derive(Debug)]
@@ -22,45 +22,50 @@ pub(super) struct OpenDatabase {
     pages: PagesHandle,
     is_damaged: AtomicBool,
     /// The run marker, if a region runs on this database.
-    running: Option<Running>,
+    run_marker: Option<RunMarker>,
 }
 
 impl OpenDatabase {
     pub(super) fn new(database: Database, pages: PagesHandle) -> Self {
-        Self { database: Some(database), pages, is_damaged: AtomicBool::new(false), running: None }
+        Self {
+            database: Some(database),
+            pages,
+            is_damaged: AtomicBool::new(false),
+            run_marker: None,
+        }
     }
 
     /// Begins a transaction once the write buffer is within its capacity.
     pub(super) fn begin_write(&self) -> Result<WriteTransaction, StorageError> {
-        self.pages.make_room().map_err(redb::StorageError::Io)?;
+        self.pages.flush_excess().map_err(redb::StorageError::Io)?;
         Ok(self.deref().begin_write()?)
     }
 
     /// Attaches the run marker, which a clean close removes.
-    pub(super) fn runs(&mut self, running: Running) {
-        self.running = Some(running);
+    pub(super) fn set_run_marker(&mut self, run_marker: RunMarker) {
+        self.run_marker = Some(run_marker);
     }
 
     /// Closes the database, which writes to the file once more.
     pub(super) fn close(mut self) -> Result<(), StorageError> {
-        self.end()
+        self.close_once()
     }
 
-    fn end(&mut self) -> Result<(), StorageError> {
+    fn close_once(&mut self) -> Result<(), StorageError> {
         let Some(database) = self.database.take() else { return Ok(()) };
         if *self.is_damaged.get_mut() {
             core::mem::forget(database);
             return Ok(());
         }
-        guarded(|| Ok(database.close()?))?;
-        if let Some(running) = self.running.take() {
-            running.stopped();
+        catch_damage(|| Ok(database.close()?))?;
+        if let Some(run_marker) = self.run_marker.take() {
+            run_marker.clear();
         }
         Ok(())
     }
 
     /// Abandons the file: the database is never closed, and its memory is leaked.
-    pub(super) fn leave(&self) {
+    pub(super) fn abandon(&self) {
         self.is_damaged.store(true, Ordering::Relaxed);
     }
 }
@@ -83,7 +88,7 @@ impl DerefMut for OpenDatabase {
 
 impl Drop for OpenDatabase {
     fn drop(&mut self) {
-        if let Err(error) = self.end() {
+        if let Err(error) = self.close_once() {
             tracing::warn!(%error, "the state was not closed in good order");
         }
     }
@@ -97,22 +102,22 @@ mod tests {
 
     use super::*;
     use crate::disk::{Disk, RealDisk};
-    use crate::{Gathering, RedbBackend};
+    use crate::{RedbBackend, WriteBufferOptions};
 
     const ROWS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("rows");
 
     /// Corrupts all pages but the first before closing, with the cache disabled.
     #[test]
-    fn a_file_that_was_damaged_meanwhile_is_closed_without_a_panic_and_not_in_good_order() {
+    fn closing_a_damaged_file_keeps_the_run_marker_and_does_not_panic() {
         let directory = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
         let file = disk.create("state").unwrap();
-        let gathering = Gathering { room_bytes: 0, has_thread: false };
-        let backend = RedbBackend::new(Arc::clone(&file), gathering).unwrap();
+        let options = WriteBufferOptions { capacity_bytes: 0, has_thread: false };
+        let backend = RedbBackend::new(Arc::clone(&file), options).unwrap();
         let pages = backend.pages();
         let database = Database::builder().set_cache_size(0).create_with_backend(backend);
         let mut database = OpenDatabase::new(database.unwrap(), pages);
-        database.runs(Running::begin(&disk).unwrap());
+        database.set_run_marker(RunMarker::create(&disk).unwrap());
         for round in 0..3_u8 {
             let transaction = database.begin_write().unwrap();
             let mut rows = transaction.open_table(ROWS).unwrap();

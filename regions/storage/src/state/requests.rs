@@ -4,9 +4,9 @@ use core::ops::Bound;
 
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, TableDefinition, WriteTransaction};
 use tombolo_causality::HybridTimestamp;
-use tombolo_protocol::{decode_kept_record, encode_kept_record};
-use tombolo_replication::catch_up::RequestPlace;
-use tombolo_replication::idempotency::KeptRecord;
+use tombolo_protocol::{decode_ledger_record, encode_ledger_record};
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::state_transfer::RecordPosition;
 
 use crate::StorageError;
 
@@ -19,22 +19,22 @@ const KEY_BYTES: usize = 24;
 /// Adds `records`, then removes the `expired` ones.
 pub(super) fn write(
     transaction: &WriteTransaction,
-    records: &[KeptRecord],
-    gone: &[RequestPlace],
+    records: &[LedgerRecord],
+    expired: &[RecordPosition],
 ) -> Result<(), StorageError> {
     let mut requests = transaction.open_table(REQUESTS)?;
     for kept in records {
-        let key = key(kept.stamp, kept.record.request.name.0);
-        requests.insert(&key, &*encode_kept_record(kept)?)?;
+        let key = key(kept.stamp, kept.record.request.key.0);
+        requests.insert(&key, &*encode_ledger_record(kept)?)?;
     }
-    for place in gone {
+    for place in expired {
         requests.remove(&key(place.stamp, place.name.0))?;
     }
     Ok(())
 }
 
 /// Reads all records, oldest first.
-pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<KeptRecord>, StorageError> {
+pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<LedgerRecord>, StorageError> {
     let requests = match transaction.open_table(REQUESTS) {
         Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Vec::new()),
         requests => requests?,
@@ -43,10 +43,10 @@ pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<KeptRecord>, Sto
 }
 
 /// A snapshot of the records.
-pub(super) type Records = ReadOnlyTable<&'static [u8; KEY_BYTES], &'static [u8]>;
+pub(super) type RequestTable = ReadOnlyTable<&'static [u8; KEY_BYTES], &'static [u8]>;
 
 /// Opens the table, or returns `None` if it was never created.
-pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<Records>, StorageError> {
+pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<RequestTable>, StorageError> {
     match transaction.open_table(REQUESTS) {
         Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
         records => Ok(Some(records?)),
@@ -54,18 +54,18 @@ pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<Records>, Sto
 }
 
 /// Iterates over the records after `after`, oldest first.
-pub(super) fn behind(
-    records: &Records,
-    after: Option<RequestPlace>,
-) -> Result<impl Iterator<Item = Result<KeptRecord, StorageError>> + use<>, StorageError> {
+pub(super) fn scan(
+    records: &RequestTable,
+    after: Option<RecordPosition>,
+) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError> {
     let after = after.map(|after| key(after.stamp, after.name.0));
     let from = after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
     let found = records.range::<&[u8; KEY_BYTES]>((from, Bound::Unbounded))?;
     Ok(found.map(|entry| decode(entry?.1.value())))
 }
 
-fn decode(record: &[u8]) -> Result<KeptRecord, StorageError> {
-    let decoded = decode_kept_record(record);
+fn decode(record: &[u8]) -> Result<LedgerRecord, StorageError> {
+    let decoded = decode_ledger_record(record);
     decoded.map_err(|source| StorageError::Decode { what: "request record", source })
 }
 

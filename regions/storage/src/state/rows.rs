@@ -8,7 +8,7 @@ use redb::{ReadableTable, Table, WriteTransaction};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{RowReplicas, row_is_contested};
 
-use super::removals::REMOVALS;
+use super::tombstones::TOMBSTONES;
 use super::{CONTESTED, ITEMS, META};
 use crate::StorageError;
 use crate::item_bytes::after_prefix;
@@ -16,11 +16,11 @@ use crate::item_bytes::after_prefix;
 const REPLICAS: &str = "replicas";
 
 /// The item tables of one write transaction.
-pub(super) struct Rows<'a> {
+pub(super) struct ItemTables<'a> {
     items: Table<'a, &'static [u8], &'static [u8]>,
     contested: Table<'a, &'static [u8], ()>,
     /// The keys of items that may hold tombstones.
-    pub(super) removals: Table<'a, &'static [u8], ()>,
+    pub(super) tombstones: Table<'a, &'static [u8], ()>,
     meta: Table<'a, &'static str, &'static [u8]>,
     replicas: RowReplicas,
     changed_bytes: usize,
@@ -29,14 +29,14 @@ pub(super) struct Rows<'a> {
 /// Changing a row dirties at least one page.
 const PAGE_BYTES: usize = 4096;
 
-impl<'a> Rows<'a> {
+impl<'a> ItemTables<'a> {
     pub(super) fn open(transaction: &'a WriteTransaction) -> Result<Self, StorageError> {
         let meta = transaction.open_table(META)?;
         let replicas = read_replicas(&meta)?;
         Ok(Self {
             items: transaction.open_table(ITEMS)?,
             contested: transaction.open_table(CONTESTED)?,
-            removals: transaction.open_table(REMOVALS)?,
+            tombstones: transaction.open_table(TOMBSTONES)?,
             meta,
             replicas,
             changed_bytes: 0,
@@ -89,7 +89,7 @@ impl<'a> Rows<'a> {
         let end = end.as_ref().map_or(Bound::Unbounded, |end| Bound::Excluded(&end[..]));
         self.items.retain_in::<&[u8], _>((start, end), |_, _| false)?;
         self.contested.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
-        self.removals.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
+        self.tombstones.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
         Ok(())
     }
 }

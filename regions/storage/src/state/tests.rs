@@ -1,28 +1,28 @@
 //! These tests check the database after materialization.
 
-mod removals;
+mod tombstones;
 
 use tombolo_datatypes::DataType;
 
 use super::*;
 use crate::KeyRange;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
+use crate::test_store::{NEVER_SEALS, TestStore, item};
 
 /// Commits and materializes all staged changes.
-fn materialize(region: &mut HandDriven) {
+fn materialize(region: &mut TestStore) {
     region.commit();
-    let rest = region.overlay.seal_rest().unwrap();
+    let rest = region.overlay.seal_active().unwrap();
     region.install(&rest);
 }
 
 /// Counts the rows in the database.
-fn rows(region: &HandDriven) -> usize {
+fn rows(region: &TestStore) -> usize {
     region.view().snapshot.scan(Bound::Unbounded).unwrap().map(Result::unwrap).count()
 }
 
 #[test]
 fn dropping_a_table_empties_its_rows_and_no_others() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+    let mut region = TestStore::new(NEVER_SEALS);
     let (kept, dropped) =
         (region.define("kept", DataType::Register), region.define("dropped", DataType::Register));
     for key in ["a", "b", "c"] {
@@ -41,7 +41,7 @@ fn dropping_a_table_empties_its_rows_and_no_others() {
 
 #[test]
 fn a_table_that_came_and_went_between_two_commits_leaves_no_rows() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("brief", DataType::Register);
     region.put(&item(table, "a"), 1);
     region.drop_table("brief");
@@ -51,7 +51,7 @@ fn a_table_that_came_and_went_between_two_commits_leaves_no_rows() {
 
 #[test]
 fn a_table_of_the_same_name_begins_without_the_old_ones_rows() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+    let mut region = TestStore::new(NEVER_SEALS);
     let before = region.define("notes", DataType::Register);
     region.put(&item(before, "a"), 1);
     materialize(&mut region);
@@ -64,8 +64,8 @@ fn a_table_of_the_same_name_begins_without_the_old_ones_rows() {
 }
 
 #[test]
-fn position_catalog_and_place_of_replay_come_back() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn the_checkpoint_survives_reopening() {
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
     region.put(&item(table, "a"), 1);
     materialize(&mut region);
@@ -78,8 +78,8 @@ fn position_catalog_and_place_of_replay_come_back() {
 }
 
 #[test]
-fn items_that_are_written_over_and_over_take_the_room_of_two_states() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn repeated_overwrites_use_the_space_of_two_states() {
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
     let items: Vec<_> = (0..2_000).map(|key| item(table, &format!("{key:0500}"))).collect();
     let mut write_all = |value| {

@@ -1,23 +1,23 @@
 //! These tests check replay and the refusal of incomplete directories.
 
-mod set_aside;
-mod taken;
+mod quarantine;
+mod transfer;
 
 use std::sync::Arc;
 
 use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::ItemKey;
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
-use tombolo_replication::leader::Aged;
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
+use tombolo_replication::leader::ExpiredChanges;
 
 use super::*;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, SEALS_EACH_GROUP, item, open, shown};
+use crate::test_store::{NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item, open, visible};
 
 const STATE: &str = "state.redb";
 
 /// Returns a region whose counter was incremented in `count` separate groups.
-fn counted(options: OverlayOptions, count: i64) -> (HandDriven, ItemKey) {
-    let mut region = HandDriven::begin(options);
+fn counted(options: OverlayOptions, count: i64) -> (TestStore, ItemKey) {
+    let mut region = TestStore::new(options);
     let k = item(region.define("hits", DataType::Counter), "k");
     for _ in 0..count {
         region.operate(&k, Operation::Increment(1));
@@ -29,9 +29,9 @@ fn counted(options: OverlayOptions, count: i64) -> (HandDriven, ItemKey) {
 }
 
 /// Returns a fully materialized region whose old segments are released.
-fn released(options: OverlayOptions) -> HandDriven {
+fn released(options: OverlayOptions) -> TestStore {
     let (mut region, _) = counted(options, 40);
-    if let Some(rest) = region.overlay.seal_rest() {
+    if let Some(rest) = region.overlay.seal_active() {
         region.install(&rest);
     }
     region.journal.release_before(u64::MAX);
@@ -47,22 +47,22 @@ fn remove_journal(disk: &dyn Disk) {
 }
 
 #[test]
-fn replay_gives_back_view_leader_and_tables() {
+fn replay_restores_the_view_leader_and_tables() {
     let (region, k) = counted(NEVER_SEALS, 20);
     let before = region.view();
     let region = region.reopen(NEVER_SEALS);
     let after = region.view();
     assert_eq!((after.position(), after.vector()), (before.position(), before.vector()));
     assert_eq!(after.catalog(), before.catalog());
-    assert_eq!(shown(&after, &k), Some(20));
+    assert_eq!(visible(&after, &k), Some(20));
     assert_eq!(region.leader.applied(), &**before.vector());
     assert_eq!(region.leader.catalog(), before.catalog());
 }
 
 /// The overlay must not grow with the length of the journal.
 #[test]
-fn replay_materializes_what_grows_too_large() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn replay_materializes_when_the_overlay_is_full() {
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
     for at in 0..100 {
         region.put(&item(table, &at.to_string()), at);
@@ -73,17 +73,17 @@ fn replay_materializes_what_grows_too_large() {
     let region = region.reopen(options);
     assert!(all_bytes > 10 * options.seal_bytes);
     assert!(region.overlay.bytes() < 2 * options.seal_bytes);
-    assert_eq!(shown(&region.view(), &item(table, "0")), Some(0));
+    assert_eq!(visible(&region.view(), &item(table, "0")), Some(0));
     // The next start replays only the rest.
     let region = region.reopen(NEVER_SEALS);
     assert!(region.overlay.bytes() < 2 * options.seal_bytes);
-    assert_eq!(shown(&region.view(), &item(table, "99")), Some(99));
+    assert_eq!(visible(&region.view(), &item(table, "99")), Some(99));
 }
 
 /// Startup must not wait for materialization, which slows down as the state grows.
 #[test]
 fn a_full_layer_of_the_journal_waits_for_the_materializer() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
     for at in 0..100 {
         region.put(&item(table, &at.to_string()), at);
@@ -92,20 +92,23 @@ fn a_full_layer_of_the_journal_waits_for_the_materializer() {
     let seal_bytes = region.overlay.bytes() * 2 / 3;
     let (disk, _directory) = region.close();
     let options = OverlayOptions { seal_bytes, ..NEVER_SEALS };
-    let mut store = open(&disk, Begun::Before, options).unwrap();
+    let mut store = open(&disk, OpenMode::Existing, options).unwrap();
     assert_eq!(store.materialized, None);
     let sealed = store.sealed.unwrap();
-    store.overlay.installed(store.materializer.materialize(&sealed).unwrap());
+    store.overlay.install(store.materializer.materialize(&sealed).unwrap());
     assert!(store.overlay.bytes() < seal_bytes);
     let view = store.overlay.views().load_full();
-    assert_eq!([0, 99].map(|at| shown(&view, &item(table, &at.to_string()))), [Some(0), Some(99)]);
+    assert_eq!(
+        [0, 99].map(|at| visible(&view, &item(table, &at.to_string()))),
+        [Some(0), Some(99)]
+    );
 }
 
 /// Rewriting one item uses no more memory, but it lengthens replay.
 #[test]
-fn a_layer_is_sealed_for_what_it_stands_for_in_the_journal_too() {
+fn journal_size_also_seals_a_layer() {
     let options = OverlayOptions { replay_bytes: 500, ..NEVER_SEALS };
-    let mut region = HandDriven::begin(options);
+    let mut region = TestStore::new(options);
     let k = item(region.define("hits", DataType::Counter), "k");
     let mut sealed = 0;
     for _ in 0..100 {
@@ -116,39 +119,39 @@ fn a_layer_is_sealed_for_what_it_stands_for_in_the_journal_too() {
         }
     }
     assert!(sealed > 3, "{sealed}");
-    assert_eq!(shown(&region.view(), &k), Some(100));
-    assert_eq!(shown(&region.reopen(options).view(), &k), Some(100));
+    assert_eq!(visible(&region.view(), &k), Some(100));
+    assert_eq!(visible(&region.reopen(options).view(), &k), Some(100));
 }
 
 #[test]
-fn what_is_in_the_state_is_not_applied_again() {
+fn materialized_changes_are_not_replayed() {
     let (region, k) = counted(SEALS_EACH_GROUP, 12);
     let region = region.reopen(NEVER_SEALS);
-    assert_eq!((region.overlay.bytes(), shown(&region.view(), &k)), (0, Some(12)));
+    assert_eq!((region.overlay.bytes(), visible(&region.view(), &k)), (0, Some(12)));
 }
 
 #[test]
 fn a_directory_that_lost_its_state_is_refused() {
     let (region, _) = counted(NEVER_SEALS, 1);
-    let (error, ..) = region.refused(Begun::Before, |disk| disk.remove(STATE).unwrap());
+    let (error, ..) = region.reopen_error(OpenMode::Existing, |disk| disk.remove(STATE).unwrap());
     assert!(matches!(error, StorageError::Lost { what: "state" }), "{error}");
 }
 
 #[test]
 fn a_directory_that_lost_its_journal_is_refused() {
     let (region, _) = counted(SEALS_EACH_GROUP, 1);
-    let (error, ..) = region.refused(Begun::Before, remove_journal);
+    let (error, ..) = region.reopen_error(OpenMode::Existing, remove_journal);
     assert!(matches!(error, StorageError::Lost { what: "journal" }), "{error}");
 }
 
 /// The database is valid but empty, and the journal's first segments are released.
 #[test]
-fn another_ones_empty_state_is_not_taken_for_the_lost_one() {
-    let other = HandDriven::begin(NEVER_SEALS);
+fn an_empty_database_cannot_replace_a_lost_state() {
+    let other = TestStore::new(NEVER_SEALS);
     let file = other.disk.open(STATE).unwrap();
     let mut empty = vec![0; usize::try_from(file.len_bytes().unwrap()).unwrap()];
     file.read_exact_at(&mut empty, 0).unwrap();
-    let (error, ..) = released(NEVER_SEALS).refused(Begun::Before, |disk| {
+    let (error, ..) = released(NEVER_SEALS).reopen_error(OpenMode::Existing, |disk| {
         disk.remove(STATE).unwrap();
         disk.create(STATE).unwrap().write_all_at(&empty, 0).unwrap();
     });
@@ -158,12 +161,12 @@ fn another_ones_empty_state_is_not_taken_for_the_lost_one() {
 /// An older copy replaces the journal, so its end is missing.
 #[test]
 fn a_journal_that_ends_before_the_state_does_is_refused() {
-    let older = HandDriven::begin(NEVER_SEALS);
+    let older = TestStore::new(NEVER_SEALS);
     let names = older.disk.list("journal").unwrap();
     let file = older.disk.open(&format!("journal/{}", names[0])).unwrap();
     let mut copy = vec![0; usize::try_from(file.len_bytes().unwrap()).unwrap()];
     file.read_exact_at(&mut copy, 0).unwrap();
-    let (error, ..) = counted(SEALS_EACH_GROUP, 3).0.refused(Begun::Before, |disk| {
+    let (error, ..) = counted(SEALS_EACH_GROUP, 3).0.reopen_error(OpenMode::Existing, |disk| {
         remove_journal(disk);
         let file = disk.create(&format!("journal/{}", names[0])).unwrap();
         file.write_all_at(&copy, 0).unwrap();
@@ -172,9 +175,9 @@ fn a_journal_that_ends_before_the_state_does_is_refused() {
 }
 
 #[test]
-fn a_state_older_than_the_journal_reaches_back_is_refused() {
+fn a_gap_between_state_and_journal_is_refused() {
     let (mut region, k) = counted(NEVER_SEALS, 1);
-    let rest = region.overlay.seal_rest().unwrap();
+    let rest = region.overlay.seal_active().unwrap();
     region.install(&rest);
     for _ in 0..40 {
         region.operate(&k, Operation::Increment(1));
@@ -182,7 +185,7 @@ fn a_state_older_than_the_journal_reaches_back_is_refused() {
     }
     region.journal.release_before(u64::MAX);
     region.journal.preparer().prepare().unwrap();
-    let (error, ..) = region.refused(Begun::Before, |_| {});
+    let (error, ..) = region.reopen_error(OpenMode::Existing, |_| {});
     assert!(matches!(error, StorageError::Mismatched { .. }), "{error}");
 }
 
@@ -190,7 +193,7 @@ fn a_state_older_than_the_journal_reaches_back_is_refused() {
 #[test]
 fn a_directory_that_lost_its_identity_is_refused_and_keeps_the_rest() {
     let (region, k) = counted(SEALS_EACH_GROUP, 40);
-    let (error, disk, directory) = region.refused(Begun::Now, |_| {});
+    let (error, disk, directory) = region.reopen_error(OpenMode::Create, |_| {});
     assert!(matches!(error, StorageError::Lost { what: "identity" }), "{error}");
     let journal = JournalOptions::new(7);
     let options = StoreOptions {
@@ -200,20 +203,20 @@ fn a_directory_that_lost_its_identity_is_refused_and_keeps_the_rest() {
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };
-    let store = Store::open(&disk, Begun::Before, &options).unwrap();
+    let store = Store::open(&disk, OpenMode::Existing, &options).unwrap();
     assert!(store.materialized.is_some());
-    let region = HandDriven::with(store, disk, directory);
-    assert_eq!(shown(&region.view(), &k), Some(40));
+    let region = TestStore::from_store(store, disk, directory);
+    assert_eq!(visible(&region.view(), &k), Some(40));
 }
 
 #[test]
 fn a_state_without_identity_and_journal_is_refused() {
-    let (error, ..) = counted(SEALS_EACH_GROUP, 3).0.refused(Begun::Now, remove_journal);
+    let (error, ..) = counted(SEALS_EACH_GROUP, 3).0.reopen_error(OpenMode::Create, remove_journal);
     assert!(matches!(error, StorageError::Lost { what: "identity" }), "{error}");
 }
 
 #[test]
-fn a_beginning_cut_short_is_begun_again() {
+fn an_interrupted_creation_starts_over() {
     let directory = tempfile::tempdir().unwrap();
     let disk = crate::disk::RealDisk::open(directory.path()).unwrap();
     disk.create(STATE).unwrap().write_all_at(b"half a database", 0).unwrap();
@@ -227,51 +230,53 @@ fn a_beginning_cut_short_is_begun_again() {
         requests: LedgerLimits::default(),
     };
     for _ in 0..2 {
-        let store = Store::open(&disk, Begun::Now, &options).unwrap();
+        let store = Store::open(&disk, OpenMode::Create, &options).unwrap();
         assert_eq!((store.materialized, store.recovered.applied().is_empty()), (None, true));
     }
 }
 
-fn remembered(region: &mut HandDriven, request: &NamedRequest) -> Option<u64> {
+fn remembered(region: &mut TestStore, request: &IdempotentRequest) -> Option<u64> {
     region.leader.repeated(&(*request).into()).unwrap().map(|kept| kept.dot.seq)
 }
 
 /// Recovers records first from the journal, then from both the state and the journal.
 #[test]
-fn answers_to_named_requests_are_found_again_wherever_they_lie() {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn idempotency_records_are_recovered_from_journal_and_state() {
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
-    let named = |n: u8| NamedRequest { name: RequestName([n; 16]), hash: RequestHash([n; 16]) };
-    region.put_named(&item(table, "k"), 1, named(1));
+    let request =
+        |n: u8| IdempotentRequest { key: IdempotencyKeyHash([n; 16]), hash: RequestHash([n; 16]) };
+    region.put_idempotent(&item(table, "k"), 1, request(1));
     region.commit();
-    let first = remembered(&mut region, &named(1));
-    assert_eq!((first, remembered(&mut region, &named(2))), (Some(2), None));
+    let first = remembered(&mut region, &request(1));
+    assert_eq!((first, remembered(&mut region, &request(2))), (Some(2), None));
 
     let mut region = region.reopen(NEVER_SEALS);
-    assert_eq!(remembered(&mut region, &named(1)), first);
-    let rest = region.overlay.seal_rest().unwrap();
+    assert_eq!(remembered(&mut region, &request(1)), first);
+    let rest = region.overlay.seal_active().unwrap();
     region.install(&rest);
-    region.put_named(&item(table, "k"), 2, named(2));
+    region.put_idempotent(&item(table, "k"), 2, request(2));
     region.commit();
 
     let mut region = region.reopen(NEVER_SEALS);
-    assert_eq!(remembered(&mut region, &named(1)), first);
-    assert_eq!(remembered(&mut region, &named(2)), Some(3));
+    assert_eq!(remembered(&mut region, &request(1)), first);
+    assert_eq!(remembered(&mut region, &request(2)), Some(3));
 }
 
 #[test]
-fn answers_to_named_requests_go_from_the_state_when_their_time_is_over() {
-    let mut region = HandDriven::begin(SEALS_EACH_GROUP);
+fn expired_idempotency_records_leave_the_state() {
+    let mut region = TestStore::new(SEALS_EACH_GROUP);
     let table = region.define("notes", DataType::Register);
-    let named = NamedRequest { name: RequestName([1; 16]), hash: RequestHash([1; 16]) };
-    region.put_named(&item(table, "k"), 1, named);
+    let request =
+        IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
+    region.put_idempotent(&item(table, "k"), 1, request);
     let sealed = region.commit().unwrap();
     region.install(&sealed);
-    let records = |region: &HandDriven| region.materializer.requests().unwrap().len();
+    let records = |region: &TestStore| region.materializer.requests().unwrap().len();
     assert_eq!(records(&region), 1);
     let requests = region.leader.applied().clone();
-    let gone = region.leader.forget(Aged { requests, ..Aged::default() });
-    region.overlay.forget_requests(gone);
+    let expired = region.leader.expire(ExpiredChanges { requests, ..ExpiredChanges::default() });
+    region.overlay.expire_requests(expired);
     region.put(&item(table, "k"), 2);
     let sealed = region.commit().unwrap();
     region.install(&sealed);

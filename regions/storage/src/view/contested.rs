@@ -86,12 +86,12 @@ impl View {
         }
         let stored = self.snapshot.contested(from.as_ref().map(|key| &**key))?;
         sources.push((Box::new(stored) as Box<dyn Iterator<Item = _>>).peekable());
-        Ok(core::iter::from_fn(move || next_of(&mut sources)))
+        Ok(core::iter::from_fn(move || merge_next(&mut sources)))
     }
 }
 
 /// Pops the smallest key from every source that has it.
-fn next_of(sources: &mut [Keys]) -> Option<Result<Box<[u8]>, StorageError>> {
+fn merge_next(sources: &mut [Keys]) -> Option<Result<Box<[u8]>, StorageError>> {
     let mut smallest: Option<Box<[u8]>> = None;
     for source in &mut *sources {
         match source.peek() {

@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::{encode_kept_record, encode_row};
-use tombolo_replication::catch_up::RequestPlace;
-use tombolo_replication::idempotency::KeptRecord;
-use tombolo_replication::reconciler::{Held, Listing, Span};
+use tombolo_protocol::{encode_ledger_record, encode_row};
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::reconciler::{ItemCopy, Listing, Span};
+use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::{Digest, ItemKey, Key, TableId};
 
 use super::View;
 use crate::{KeyRange, StorageError};
 
 /// The cost charged for a row that has nothing to compare.
-const FORGOTTEN_BYTES: usize = 64;
+const SKIPPED_ROW_BYTES: usize = 64;
 
 /// The limits of one page.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ pub struct ListingLimits {
 
 impl View {
     /// Lists the first page of `span` and returns the remaining span, or `None` if the table does not exist.
-    /// Each digest covers the [compared](ItemState::compared) part of an item; items without one are omitted.
+    /// Each digest covers the [compared](ItemState::normalized) part of an item; items without one are omitted.
     pub fn list(
         &self,
         mut span: Span,
@@ -41,19 +41,19 @@ impl View {
         }
         let mut items: Vec<(Key, Digest)> = Vec::new();
         let (mut bytes, mut last, mut rest) = (0, None, None);
-        let cut = self.catalog.cut_in(&span.table);
+        let horizon = self.catalog.horizon_in(&span.table);
         for entry in self.scan(&span.table, &range(&span))? {
             let (key, state) = entry?;
             if items.len() >= limits.items_max || bytes >= limits.bytes_max {
-                rest = last.and_then(|last| span.cut(&last));
+                rest = last.and_then(|last| span.split_after(&last));
                 break;
             }
-            if let Some(state) = state.compared(cut) {
+            if let Some(state) = state.normalized(horizon) {
                 let row = encode_row(&state)?;
                 bytes += row.len();
                 items.push((key.clone(), Digest::of_row(&row)));
             } else {
-                bytes += FORGOTTEN_BYTES;
+                bytes += SKIPPED_ROW_BYTES;
             }
             last = Some(key);
         }
@@ -67,7 +67,7 @@ impl View {
         table: TableId,
         keys: impl IntoIterator<Item = Key>,
         limits: ListingLimits,
-    ) -> Result<Vec<Held>, StorageError> {
+    ) -> Result<Vec<ItemCopy>, StorageError> {
         let (mut held, mut bytes) = (Vec::new(), 0);
         for key in keys {
             let state = self.get(&ItemKey { table, key })?;
@@ -79,9 +79,9 @@ impl View {
                 break;
             }
             held.push(match state {
-                None => Held::Nothing,
-                Some(state) if fits => Held::State(state),
-                Some(_) => Held::TooLarge,
+                None => ItemCopy::Absent,
+                Some(state) if fits => ItemCopy::State(state),
+                Some(_) => ItemCopy::TooLarge,
             });
         }
         Ok(held)
@@ -89,10 +89,10 @@ impl View {
 }
 
 /// A page of item states, and a flag that is true on the last page.
-pub type StatesOfSpan = (Vec<(Key, Arc<ItemState>)>, bool);
+pub type StatePage = (Vec<(Key, Arc<ItemState>)>, bool);
 
 /// A page of idempotency records, and a flag that is true on the last page.
-pub type RequestsBehind = (Vec<KeptRecord>, bool);
+pub type RequestPage = (Vec<LedgerRecord>, bool);
 
 impl View {
     /// Returns the first page of states in `span`, or `None` if the table does not exist. An oversized first
@@ -101,7 +101,7 @@ impl View {
         &self,
         span: &Span,
         limits: ListingLimits,
-    ) -> Result<Option<StatesOfSpan>, StorageError> {
+    ) -> Result<Option<StatePage>, StorageError> {
         if self.catalog.by_id(&span.table).is_none() {
             return Ok(None);
         }
@@ -122,18 +122,20 @@ impl View {
     /// returned alone.
     pub fn requests(
         &self,
-        after: Option<RequestPlace>,
+        after: Option<RecordPosition>,
         limits: ListingLimits,
-    ) -> Result<RequestsBehind, StorageError> {
-        let behind = self.layers.iter().flat_map(|layer| layer.requests_behind(after, self.commit));
-        let mut all: BTreeMap<_, _> = behind.map(|kept| (RequestPlace::of(&kept), kept)).collect();
+    ) -> Result<RequestPage, StorageError> {
+        let in_layers =
+            self.layers.iter().flat_map(|layer| layer.requests_after(after, self.commit));
+        let mut all: BTreeMap<_, _> =
+            in_layers.map(|kept| (RecordPosition::of(&kept), kept)).collect();
         for kept in self.snapshot.requests(after)?.take(limits.items_max + 1) {
             let kept = kept?;
-            all.insert(RequestPlace::of(&kept), kept);
+            all.insert(RecordPosition::of(&kept), kept);
         }
         let (mut records, mut bytes) = (Vec::new(), 0);
         for kept in all.into_values() {
-            bytes += encode_kept_record(&kept)?.len();
+            bytes += encode_ledger_record(&kept)?.len();
             let is_full = records.len() >= limits.items_max || bytes > limits.bytes_max;
             if is_full && !records.is_empty() {
                 return Ok((records, false));

@@ -4,7 +4,7 @@ use tombolo_datatypes::{DataType, Operation};
 
 use super::*;
 use crate::OverlayOptions;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, SEALS_EACH_GROUP, item, number, shown};
+use crate::test_store::{NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item, number, visible};
 
 /// Returns the keys and their visible values in scan order.
 fn scanned(view: &View, table: TableId, after: Option<&str>) -> Vec<(String, Option<i64>)> {
@@ -19,8 +19,8 @@ fn within(view: &View, table: TableId, range: &KeyRange) -> Vec<(String, Option<
 
 /// Writes four groups. With [`SEALS_EACH_GROUP`], the first is in the state, the next two are in sealed
 /// layers, and the last is in the active layer.
-fn written(options: OverlayOptions) -> (HandDriven, TableId) {
-    let mut region = HandDriven::begin(options);
+fn written(options: OverlayOptions) -> (TestStore, TableId) {
+    let mut region = TestStore::new(options);
     let table = region.define("notes", DataType::Register);
     let groups =
         [[("b", 1), ("d", 1)], [("a", 2), ("d", 2)], [("d", 3), ("c", 3)], [("b", 4), ("e", 4)]];
@@ -37,7 +37,7 @@ fn written(options: OverlayOptions) -> (HandDriven, TableId) {
 }
 
 #[test]
-fn of_each_item_the_newest_is_shown_once_and_in_key_order() {
+fn a_scan_returns_each_newest_state_once_in_key_order() {
     let (mut region, table) = written(SEALS_EACH_GROUP);
     // Staged writes are not visible yet.
     region.put(&item(table, "a"), 5);
@@ -51,7 +51,7 @@ fn of_each_item_the_newest_is_shown_once_and_in_key_order() {
     assert_eq!(scanned(&view, table, Some("bb")), all[2..]);
     assert_eq!(scanned(&view, table, Some("e")), []);
     for (key, value) in all {
-        assert_eq!(shown(&view, &item(table, &key)), value);
+        assert_eq!(visible(&view, &item(table, &key)), value);
     }
 }
 
@@ -61,12 +61,12 @@ fn a_deletion_above_hides_the_value_below_and_keeps_the_item() {
     region.operate(&item(table, "d"), Operation::Delete);
     region.commit();
     let view = region.view();
-    assert_eq!(shown(&view, &item(table, "d")), None);
+    assert_eq!(visible(&view, &item(table, "d")), None);
     assert_eq!(scanned(&view, table, Some("c"))[0], ("d".to_owned(), None));
 }
 
 #[test]
-fn a_scan_ends_with_its_table_wherever_the_rows_of_others_lie() {
+fn a_scan_stays_within_its_table() {
     let (mut region, first) = written(SEALS_EACH_GROUP);
     let others = ["p", "q", "r"].map(|name| region.define(name, DataType::Register));
     for table in others {
@@ -101,10 +101,10 @@ fn a_scan_keeps_to_its_bounds_in_layers_and_state() {
 }
 
 #[test]
-fn the_digest_says_what_is_there_and_not_where_it_lies() {
+fn the_digest_is_independent_of_layering() {
     let (layered, table) = written(SEALS_EACH_GROUP);
     let (flat, _) = written(NEVER_SEALS);
-    let digests = |region: &HandDriven| {
+    let digests = |region: &TestStore| {
         let view = region.view();
         (view.digest(None).unwrap(), view.digest(Some(&table)).unwrap())
     };

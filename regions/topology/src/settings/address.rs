@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_both_kinds_of_numbers_come_back_as_given() {
+    fn host_names_and_ip_addresses_round_trip() {
         for text in ["eu-west.example.com:7403", "10.0.0.1:1", "[::1]:65535", "tombolo_eu:7403"] {
             let address: PeerAddress = text.parse().unwrap();
             assert_eq!(address.to_string(), text);

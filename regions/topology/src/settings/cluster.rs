@@ -15,7 +15,7 @@ use super::field::{Field, written_as_text};
 use super::layers::Layers;
 use super::members;
 use super::reference::{Allowed, Fact, Unit};
-use super::section::{Entry, Section, SectionValues};
+use super::section::{Section, SectionEntry, SectionValues};
 
 /// The id that separates clusters on one network: 1 to 64 of `[a-z0-9-]`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -102,7 +102,7 @@ impl fmt::Debug for SessionSecret {
 
 /// One region of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Member {
+pub struct MemberSettings {
     /// Its name.
     pub name: RegionId,
     /// The address that its peers dial. A region ignores its own.
@@ -111,7 +111,7 @@ pub struct Member {
 
 /// The cluster and its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cluster {
+pub struct ClusterSettings {
     /// The id that separates clusters on one network.
     pub id: ClusterId,
     /// The secret that prevents forged session tokens.
@@ -119,9 +119,9 @@ pub struct Cluster {
     /// True if this region joins an existing cluster.
     pub joins: bool,
     /// The regions that vote and hold no data.
-    pub witnesses: Vec<Member>,
+    pub witnesses: Vec<MemberSettings>,
     /// All regions that hold data. The first founds the agreement.
-    pub regions: Vec<Member>,
+    pub regions: Vec<MemberSettings>,
 }
 
 const ID: Fact = Fact {
@@ -162,16 +162,16 @@ pub(super) const REGIONS: Fact = Fact {
     meaning: "All regions, this one included. Without any, this region is alone.",
 };
 
-impl Cluster {
+impl ClusterSettings {
     /// The most regions that a cluster has.
     pub const REGIONS_MAX: usize = 9;
 
     /// Creates a cluster of one region.
-    pub(super) fn of_one(name: RegionId, replication: PeerAddress) -> Self {
-        Self { regions: vec![Member { name, replication }], ..Self::of_none() }
+    pub(super) fn single(name: RegionId, replication: PeerAddress) -> Self {
+        Self { regions: vec![MemberSettings { name, replication }], ..Self::empty() }
     }
 
-    fn of_none() -> Self {
+    fn empty() -> Self {
         let id = ClusterId("tombolo".to_owned());
         Self {
             id,
@@ -183,12 +183,12 @@ impl Cluster {
     }
 
     /// Returns the sequencer: the first listed region.
-    pub fn orderer(&self) -> Option<RegionId> {
+    pub fn sequencer(&self) -> Option<RegionId> {
         self.regions.first().map(|member| member.name)
     }
 
     /// Returns all regions except `region`, in order.
-    pub fn peers(&self, region: RegionId) -> impl Iterator<Item = &Member> {
+    pub fn peers(&self, region: RegionId) -> impl Iterator<Item = &MemberSettings> {
         self.regions.iter().filter(move |member| member.name != region)
     }
 
@@ -207,7 +207,7 @@ impl Cluster {
             return Err(SettingsError::SelfNotListed { name: region.to_string() });
         }
         if self.joins && count == 1 {
-            return Err(SettingsError::JoinsNobody);
+            return Err(SettingsError::NoPeerToJoin);
         }
         match all().find(|member| member.name != region && member.replication.port() == 0) {
             Some(peer) => Err(SettingsError::PeerWithoutPort { name: peer.name.to_string() }),
@@ -229,13 +229,14 @@ impl Cluster {
 
     /// Returns the section's defaults. The member list has none.
     pub(super) fn default_values() -> SectionValues {
-        Self::of_none().values()
+        Self::empty().values()
     }
 }
 
-impl Section for Cluster {
+impl Section for ClusterSettings {
     const NAME: &'static str = "cluster";
-    const ABOUT: &'static str = "The regions of the cluster. Each region lists them in the same order.";
+    const ABOUT: &'static str =
+        "The regions of the cluster. Each region lists them in the same order.";
     const FACTS: &'static [Fact] = &[ID, SESSION_SECRET, JOINS, WITNESSES, REGIONS];
 
     /// Returns the values. The per-member settings have none, since there may be several members.
@@ -246,8 +247,8 @@ impl Section for Cluster {
             (&JOINS, self.joins.value(Unit::None)),
             (&WITNESSES, self.witnesses.value(Unit::None)),
         ];
-        let own = own.map(|(fact, value)| Entry { fact, value: Some(value) });
-        let of_member = members::FACTS.iter().map(|fact| Entry { fact, value: None });
+        let own = own.map(|(fact, value)| SectionEntry { fact, value: Some(value) });
+        let of_member = members::FACTS.iter().map(|fact| SectionEntry { fact, value: None });
         SectionValues {
             name: Self::NAME,
             about: Self::ABOUT,
@@ -260,12 +261,15 @@ impl Section for Cluster {
 mod tests {
     use super::*;
 
-    fn cluster(members: &[(&str, &str)]) -> Cluster {
-        let member = |(name, address): &(&str, &str)| Member {
+    fn cluster(members: &[(&str, &str)]) -> ClusterSettings {
+        let member = |(name, address): &(&str, &str)| MemberSettings {
             name: RegionId::new(name).unwrap(),
             replication: address.parse().unwrap(),
         };
-        Cluster { regions: members.iter().map(member).collect(), ..Cluster::of_none() }
+        ClusterSettings {
+            regions: members.iter().map(member).collect(),
+            ..ClusterSettings::empty()
+        }
     }
 
     fn us_east() -> RegionId {
@@ -273,18 +277,19 @@ mod tests {
     }
 
     #[test]
-    fn the_first_region_orders_definitions_and_peers_keep_their_order() {
+    fn the_first_region_is_the_sequencer_and_peers_keep_their_order() {
         let cluster = cluster(&[("eu-west", "b:1"), ("us-east", "a:1"), ("ap-south", "c:1")]);
         assert_eq!(cluster.check(us_east()).ok(), Some(()));
-        assert_eq!(cluster.orderer(), Some(RegionId::new("eu-west").unwrap()));
+        assert_eq!(cluster.sequencer(), Some(RegionId::new("eu-west").unwrap()));
         let peers: Vec<_> = cluster.peers(us_east()).map(|peer| peer.name.to_string()).collect();
         assert_eq!(peers, ["eu-west", "ap-south"]);
     }
 
     #[test]
-    fn who_joins_names_somebody_to_join() {
-        let joining = |members| Cluster { joins: true, ..cluster(members) }.check(us_east());
-        assert!(matches!(joining(&[("us-east", "a:1")]), Err(SettingsError::JoinsNobody)));
+    fn a_joining_region_must_list_a_peer() {
+        let joining =
+            |members| ClusterSettings { joins: true, ..cluster(members) }.check(us_east());
+        assert!(matches!(joining(&[("us-east", "a:1")]), Err(SettingsError::NoPeerToJoin)));
         assert!(joining(&[("us-east", "a:1"), ("eu-west", "b:1")]).is_ok());
     }
 

@@ -43,7 +43,7 @@ pub struct EffectiveSetting {
 pub(super) struct Origins(BTreeMap<&'static str, Origin>);
 
 impl Origins {
-    pub(super) fn of(layers: &Layers) -> Self {
+    pub(super) fn from_layers(layers: &Layers) -> Self {
         Self(facts().filter_map(|fact| Some((fact.key, layers.find(fact.key)?.origin))).collect())
     }
 }

@@ -120,7 +120,7 @@ pub enum SettingsError {
     },
     /// The value is in range, but too small for another setting.
     #[error("{key} = {given} must be at least {needed}, from {beside}: {reason}")]
-    TooSmallBeside {
+    BelowDerivedMinimum {
         /// The setting that is too small.
         key: &'static str,
         /// Its value, in the unit of its name.
@@ -166,7 +166,7 @@ pub enum SettingsError {
     #[error(
         "cluster.joins is true, and cluster.regions lists no other region to join; add a member"
     )]
-    JoinsNobody,
+    NoPeerToJoin,
     /// A peer's address cannot be dialled.
     #[error("cluster.regions gives {name} port 0, which cannot be dialled; allowed: 1 to 65535")]
     PeerWithoutPort {

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use tombolo_causality::RegionId;
 
-use super::given::Given;
+use super::raw::RawSetting;
 use super::reference::Unit;
 
 /// A type that a setting can have.
 pub(super) trait Field: Sized {
     /// Parses the value, or returns `None` if its type is wrong. Does not check ranges.
-    fn parse(given: &Given<'_>, unit: Unit) -> Option<Self>;
+    fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self>;
 
     /// Converts the value to TOML.
     fn value(&self, unit: Unit) -> toml::Value;
@@ -23,8 +23,8 @@ pub(super) trait Field: Sized {
 macro_rules! whole_number {
     ($($type:ty),+) => {$(
         impl Field for $type {
-            fn parse(given: &Given<'_>, _: Unit) -> Option<Self> {
-                given.integer()?.try_into().ok()
+            fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
+                raw.integer()?.try_into().ok()
             }
 
             fn value(&self, _: Unit) -> toml::Value {
@@ -37,8 +37,8 @@ macro_rules! whole_number {
 whole_number!(i32, i64, u32, u64, usize);
 
 impl Field for bool {
-    fn parse(given: &Given<'_>, _: Unit) -> Option<Self> {
-        given.boolean()
+    fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
+        raw.boolean()
     }
 
     fn value(&self, _: Unit) -> toml::Value {
@@ -47,8 +47,8 @@ impl Field for bool {
 }
 
 impl Field for Duration {
-    fn parse(given: &Given<'_>, unit: Unit) -> Option<Self> {
-        let number = given.integer()?.try_into().ok()?;
+    fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self> {
+        let number = raw.integer()?.try_into().ok()?;
         Some(if unit == Unit::Seconds {
             Self::from_secs(number)
         } else {
@@ -63,8 +63,8 @@ impl Field for Duration {
 }
 
 impl Field for PathBuf {
-    fn parse(given: &Given<'_>, _: Unit) -> Option<Self> {
-        given.text().filter(|path| !path.is_empty() && !path.contains('\0')).map(Self::from)
+    fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
+        raw.text().filter(|path| !path.is_empty() && !path.contains('\0')).map(Self::from)
     }
 
     fn value(&self, _: Unit) -> toml::Value {
@@ -77,12 +77,10 @@ const ELEMENTS_MAX: usize = 64;
 
 /// A list: an array of texts, or one text with commas between them.
 impl<T: FromStr + Display> Field for Vec<T> {
-    fn parse(given: &Given<'_>, _: Unit) -> Option<Self> {
-        let texts = match given.elements() {
+    fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
+        let texts = match raw.elements() {
             Some(elements) => elements.map(|element| element.text()).collect::<Option<Vec<_>>>()?,
-            None => {
-                given.text()?.split(',').map(str::trim).filter(|text| !text.is_empty()).collect()
-            }
+            None => raw.text()?.split(',').map(str::trim).filter(|text| !text.is_empty()).collect(),
         };
         let is_short = texts.len() <= ELEMENTS_MAX;
         is_short.then(|| texts.into_iter().map(|text| text.parse().ok()).collect())?
@@ -97,10 +95,10 @@ macro_rules! written_as_text {
     ($($type:ty),+) => {$(
         impl $crate::settings::field::Field for $type {
             fn parse(
-                given: &$crate::settings::given::Given<'_>,
+                raw: &$crate::settings::raw::RawSetting<'_>,
                 _: $crate::settings::reference::Unit,
             ) -> Option<Self> {
-                given.text()?.parse().ok()
+                raw.text()?.parse().ok()
             }
 
             fn value(&self, _: $crate::settings::reference::Unit) -> toml::Value {

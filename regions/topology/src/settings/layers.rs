@@ -12,8 +12,8 @@ use config::{Config, ConfigError, Environment, FileFormat, Value, ValueKind};
 
 use super::error::{Origin, SettingsError, readable};
 use super::field::Field;
-use super::given::Given;
 use super::names;
+use super::raw::RawSetting;
 use super::reference::{Fact, PREFIX, SEPARATOR, variable};
 
 /// The size limit of a settings file. A normal one has a few kilobytes.
@@ -28,15 +28,15 @@ pub(super) struct Layers {
 
 impl Layers {
     /// Reads the file at `path` and merges `environment` into it.
-    pub(super) fn gather(
+    pub(super) fn load(
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Self, SettingsError> {
-        Self::of(&read(path)?, path, environment)
+        Self::parse(&read(path)?, path, environment)
     }
 
     /// Merges `environment` into `text`, the content of `path`. Skips a leading byte order mark.
-    pub(super) fn of(
+    pub(super) fn parse(
         text: &str,
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -60,7 +60,7 @@ impl Layers {
     }
 
     /// Returns the raw value of `section.setting`, if it is set.
-    pub(super) fn find(&self, key: &str) -> Option<Given<'_>> {
+    pub(super) fn find(&self, key: &str) -> Option<RawSetting<'_>> {
         let mut value = &self.merged;
         for part in key.split('.') {
             let ValueKind::Table(table) = &value.kind else { return None };
@@ -71,7 +71,7 @@ impl Layers {
             Some(_) => Origin::Environment(variable(key)),
             None => Origin::File(self.path.clone()),
         };
-        Some(Given { value, origin })
+        Some(RawSetting { value, origin })
     }
 
     /// Parses a setting into `field`. Leaves `field` unchanged if the setting is absent.

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_word_names_what_it_is_written_as() {
+    fn every_word_round_trips() {
         for word in LogLevel::WORDS {
             assert_eq!(word.parse::<LogLevel>().unwrap().as_str(), *word);
         }

@@ -2,11 +2,11 @@
 
 use super::SettingsError;
 use super::address::PeerAddress;
-use super::cluster::Member;
+use super::cluster::MemberSettings;
 use super::error::readable;
 use super::field::{Field, written_as_text};
-use super::given::Given;
 use super::nearest::nearest;
+use super::raw::RawSetting;
 use super::reference::{Allowed, Fact, Unit};
 
 written_as_text!(PeerAddress);
@@ -28,12 +28,15 @@ const REPLICATION: Fact = Fact {
 pub(super) const FACTS: &[Fact] = &[NAME, REPLICATION];
 
 /// Returns the values of `member`, in the order of [`FACTS`].
-pub(super) fn values(member: &Member) -> [toml::Value; 2] {
+pub(super) fn values(member: &MemberSettings) -> [toml::Value; 2] {
     [member.name.value(NAME.unit), member.replication.value(REPLICATION.unit)]
 }
 
 /// Parses the members of `list`, in order.
-pub(super) fn parse(given: &Given<'_>, list: &Fact) -> Result<Vec<Member>, SettingsError> {
+pub(super) fn parse(
+    given: &RawSetting<'_>,
+    list: &Fact,
+) -> Result<Vec<MemberSettings>, SettingsError> {
     let refused = || given.refuse(list.key, list.allowed());
     if let Some(text) = given.text() {
         return text.split(',').map(|member| from_text(member).ok_or_else(refused)).collect();
@@ -46,8 +49,8 @@ pub(super) fn parse(given: &Given<'_>, list: &Fact) -> Result<Vec<Member>, Setti
 const WITNESSES_MAX: usize = 4;
 
 /// The witnesses, as one line of text.
-impl Field for Vec<Member> {
-    fn parse(given: &Given<'_>, _: Unit) -> Option<Self> {
+impl Field for Vec<MemberSettings> {
+    fn parse(given: &RawSetting<'_>, _: Unit) -> Option<Self> {
         let listed: Option<Self> = given.text()?.split_terminator(',').map(from_text).collect();
         listed.filter(|listed| listed.len() <= WITNESSES_MAX)
     }
@@ -59,12 +62,16 @@ impl Field for Vec<Member> {
 }
 
 /// Parses `name=host:port`.
-fn from_text(member: &str) -> Option<Member> {
+fn from_text(member: &str) -> Option<MemberSettings> {
     let (name, replication) = member.trim().split_once('=')?;
-    Some(Member { name: name.parse().ok()?, replication: replication.parse().ok()? })
+    Some(MemberSettings { name: name.parse().ok()?, replication: replication.parse().ok()? })
 }
 
-fn from_table(element: &Given<'_>, list: &Fact, index: usize) -> Result<Member, SettingsError> {
+fn from_table(
+    element: &RawSetting<'_>,
+    list: &Fact,
+    index: usize,
+) -> Result<MemberSettings, SettingsError> {
     let table_key = format!("{}[{index}]", list.key);
     let settings = element.members().ok_or_else(|| element.refuse(&table_key, list.allowed()))?;
     if let Some((name, _)) =
@@ -76,15 +83,15 @@ fn from_table(element: &Given<'_>, list: &Fact, index: usize) -> Result<Member, 
             nearest: nearest(&format!("{}.{name}", list.key), FACTS.iter().map(|fact| fact.key)),
         });
     }
-    Ok(Member {
+    Ok(MemberSettings {
         name: setting(element, &settings, &NAME, &table_key)?,
         replication: setting(element, &settings, &REPLICATION, &table_key)?,
     })
 }
 
 fn setting<T: Field>(
-    element: &Given<'_>,
-    settings: &[(&str, Given<'_>)],
+    element: &RawSetting<'_>,
+    settings: &[(&str, RawSetting<'_>)],
     fact: &Fact,
     table_key: &str,
 ) -> Result<T, SettingsError> {

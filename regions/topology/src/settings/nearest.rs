@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_of_the_finger_finds_the_name() {
+    fn a_typo_finds_the_name() {
         assert_eq!(guess("http.worker"), Some("http.workers"));
         assert_eq!(guess("replication.hartbeat_ms"), Some("replication.heartbeat_ms"));
         assert_eq!(guess("HTTP.value_byte_max"), Some("http.value_bytes_max"));

@@ -5,8 +5,8 @@
 
 use std::fmt;
 
+use super::default_sections;
 use super::error::{Origin, SettingsError};
-use super::sections_by_default;
 
 /// The unit of a number. The key repeats it: `_bytes`, `_ms`, `_s`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,7 +59,7 @@ pub enum Allowed {
 
 impl Allowed {
     /// Returns true if this is a range that contains `number`.
-    pub(super) fn has(&self, number: i64) -> bool {
+    pub(super) fn contains(&self, number: i64) -> bool {
         match self {
             Self::Range { min, max } => {
                 u64::try_from(number).is_ok_and(|number| (*min..=*max).contains(&number))
@@ -99,7 +99,7 @@ pub struct SettingDoc {
 
 /// Returns every setting, in the order of the example file.
 pub fn reference() -> impl Iterator<Item = SettingDoc> {
-    sections_by_default().into_iter().flat_map(|section| section.entries).map(|entry| SettingDoc {
+    default_sections().into_iter().flat_map(|section| section.entries).map(|entry| SettingDoc {
         key: entry.fact.key,
         unit: entry.fact.unit,
         default: entry.value.map(|value| value.to_string()),
@@ -131,7 +131,7 @@ impl Fact {
     /// Refuses an out-of-range number set by the program. Other types cannot hold invalid values.
     pub(super) fn check(&self, value: &toml::Value) -> Result<(), SettingsError> {
         match value {
-            toml::Value::Integer(number) if !self.allowed.has(*number) => {
+            toml::Value::Integer(number) if !self.allowed.contains(*number) => {
                 Err(SettingsError::NotAllowed {
                     key: self.key.to_owned(),
                     given: number.to_string(),

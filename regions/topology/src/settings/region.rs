@@ -9,11 +9,11 @@ use super::SettingsError;
 use super::field::Field;
 use super::layers::Layers;
 use super::reference::{Allowed, Fact, Unit};
-use super::section::{Entry, Section, SectionValues};
+use super::section::{Section, SectionEntry, SectionValues};
 
 /// This region's name and data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Region {
+pub struct RegionSettings {
     /// The name of this region in the cluster.
     pub name: RegionId,
     /// The directory for all of this region's data. Only one process may use it at a time.
@@ -34,7 +34,7 @@ const DATA_DIR: Fact = Fact {
               uses it.",
 };
 
-impl Region {
+impl RegionSettings {
     /// Loads both settings, which are required.
     pub(super) fn load(layers: &Layers) -> Result<Self, SettingsError> {
         Ok(Self { name: layers.required(&NAME)?, data_dir: layers.required(&DATA_DIR)? })
@@ -42,20 +42,22 @@ impl Region {
 
     /// Returns the section without values.
     pub(super) fn without_values() -> SectionValues {
-        let entries = Self::FACTS.iter().map(|fact| Entry { fact, value: None });
+        let entries = Self::FACTS.iter().map(|fact| SectionEntry { fact, value: None });
         SectionValues { name: Self::NAME, about: Self::ABOUT, entries: entries.collect() }
     }
 }
 
-impl Section for Region {
+impl Section for RegionSettings {
     const NAME: &'static str = "region";
     const ABOUT: &'static str = "The name and the data directory of this region.";
     const FACTS: &'static [Fact] = &[NAME, DATA_DIR];
 
     fn values(&self) -> SectionValues {
         let values = [self.name.value(Unit::None), self.data_dir.value(Unit::None)];
-        let entries =
-            Self::FACTS.iter().zip(values).map(|(fact, value)| Entry { fact, value: Some(value) });
+        let entries = Self::FACTS
+            .iter()
+            .zip(values)
+            .map(|(fact, value)| SectionEntry { fact, value: Some(value) });
         SectionValues { entries: entries.collect(), ..Self::without_values() }
     }
 }

@@ -1,6 +1,6 @@
 //! This module renders settings as a TOML file that loads back unchanged, with or without comments.
 
-use super::cluster::{Cluster, Member, REGIONS};
+use super::cluster::{ClusterSettings, MemberSettings, REGIONS};
 use super::reference::Fact;
 use super::section::Section;
 use super::{Settings, members};
@@ -39,7 +39,7 @@ pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
                 out.setting(entry.fact, &value);
             }
         }
-        if section.name == Cluster::NAME {
+        if section.name == ClusterSettings::NAME {
             out.members(&settings.cluster.regions);
         }
     }
@@ -89,7 +89,7 @@ impl Output {
     }
 
     /// Writes one table per member and comments only the first.
-    fn members(&mut self, members: &[Member]) {
+    fn members(&mut self, members: &[MemberSettings]) {
         for (index, member) in members.iter().enumerate() {
             self.line("");
             if index == 0 {

@@ -78,7 +78,7 @@ pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
     ];
     match minima.into_iter().find(|minimum| minimum.given < minimum.needed) {
         Some(Minimum { key, given, needed, beside, reason }) => {
-            Err(SettingsError::TooSmallBeside { key, given, needed, beside, reason })
+            Err(SettingsError::BelowDerivedMinimum { key, given, needed, beside, reason })
         }
         None => Ok(()),
     }
@@ -115,7 +115,7 @@ mod tests {
         let mut settings = defaults();
         change(&mut settings);
         match check(&settings).unwrap_err() {
-            SettingsError::TooSmallBeside { key, needed, .. } => (key, needed),
+            SettingsError::BelowDerivedMinimum { key, needed, .. } => (key, needed),
             other => panic!("{other}"),
         }
     }
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn each_setting_that_is_one_short_of_another_is_named_with_what_would_do() {
+    fn a_value_below_its_derived_minimum_is_refused() {
         assert_eq!(
             refused(|s| s.leader.group_bytes_max = (1 << 20) + (64 << 10) - 1),
             ("leader.group_bytes_max", (1 << 20) + (64 << 10))
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_just_enough_is_accepted() {
+    fn a_value_at_its_derived_minimum_is_accepted() {
         let mut settings = defaults();
         settings.leader.group_bytes_max = (1 << 20) + (64 << 10);
         settings.journal.segment_bytes = 2 * number(settings.leader.group_bytes_max);

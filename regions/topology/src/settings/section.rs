@@ -17,12 +17,12 @@ use super::reference::{Allowed, Fact};
 pub(super) struct SectionValues {
     pub(super) name: &'static str,
     pub(super) about: &'static str,
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<SectionEntry>,
 }
 
 /// A setting with its value, if it has one.
 #[derive(Debug)]
-pub(super) struct Entry {
+pub(super) struct SectionEntry {
     pub(super) fact: &'static Fact,
     pub(super) value: Option<toml::Value>,
 }
@@ -104,7 +104,7 @@ macro_rules! section {
                     ),
                 )+];
                 let entries = Self::FACTS.iter().zip(values).map(|(fact, value)| {
-                    $crate::settings::section::Entry { fact, value: Some(value) }
+                    $crate::settings::section::SectionEntry { fact, value: Some(value) }
                 });
                 $crate::settings::section::SectionValues {
                     name: Self::NAME,

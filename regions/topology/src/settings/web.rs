@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn origins_are_equal_where_they_mean_the_same() {
+    fn equivalent_origins_are_equal() {
         let same = |one: &str, other: &str| {
             one.parse::<WebOrigin>().unwrap() == other.parse::<WebOrigin>().unwrap()
         };
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_collector_has_the_usual_port_and_path_where_none_is_given() {
+    fn a_collector_has_a_default_port_and_path() {
         for (given, whole) in [
             ("", ""),
             ("http://collector", "http://collector:4318/v1/traces"),

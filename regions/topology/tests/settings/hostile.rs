@@ -10,7 +10,7 @@ use tombolo_topology::{Settings, SettingsError};
 use crate::{REQUIRED, load, load_bytes, us_east};
 
 #[test]
-fn a_variable_that_is_not_unicode_is_refused_only_where_it_sets_something() {
+fn only_settings_variables_must_be_unicode() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("tombolo.toml");
     fs::write(&path, REQUIRED).unwrap();
@@ -41,12 +41,12 @@ fn a_file_that_is_absent_is_named() {
 
 #[test]
 fn a_file_that_is_not_toml_is_refused_with_line_and_column() {
-    let said = load("[http\n", &[]).unwrap_err().to_string();
-    assert!(said.contains("is not TOML") && said.contains("line 4"), "{said}");
-    let said = load("[http]\nworkers = 99999999999999999999\n", &[]).unwrap_err().to_string();
-    assert!(said.contains("is not TOML") && said.contains("line 5"), "{said}");
-    let said = load_bytes(b"[log]\n# Andr\xe9\n", &[]).unwrap_err().to_string();
-    assert!(said.contains("line 2 is not UTF-8; save the file as UTF-8"), "{said}");
+    let message = load("[http\n", &[]).unwrap_err().to_string();
+    assert!(message.contains("is not TOML") && message.contains("line 4"), "{message}");
+    let message = load("[http]\nworkers = 99999999999999999999\n", &[]).unwrap_err().to_string();
+    assert!(message.contains("is not TOML") && message.contains("line 5"), "{message}");
+    let message = load_bytes(b"[log]\n# Andr\xe9\n", &[]).unwrap_err().to_string();
+    assert!(message.contains("line 2 is not UTF-8; save the file as UTF-8"), "{message}");
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn a_file_in_utf_16_is_named_as_such() {
         (REQUIRED, u16::to_be_bytes),
     ] {
         let file: Vec<u8> = text.encode_utf16().flat_map(order).collect();
-        let said = load_bytes(&file, &[]).unwrap_err().to_string();
-        assert!(said.ends_with("tombolo.toml is UTF-16; save it as UTF-8"), "{said}");
+        let message = load_bytes(&file, &[]).unwrap_err().to_string();
+        assert!(message.ends_with("tombolo.toml is UTF-16; save it as UTF-8"), "{message}");
     }
 }
 
@@ -89,9 +89,9 @@ fn hostile_files_are_refused_in_few_words() {
         "[[http]]\nworkers = 1\n".to_owned(),
     ];
     for file in hostile {
-        let said = load_bytes(file.as_bytes(), &[]).unwrap_err().to_string();
+        let message = load_bytes(file.as_bytes(), &[]).unwrap_err().to_string();
         let start: String = file.chars().take(40).collect();
-        assert!(said.chars().count() < 1_500, "{start}: {said}");
-        assert!(!said.contains('\u{1b}'), "{start}: {said}");
+        assert!(message.chars().count() < 1_500, "{start}: {message}");
+        assert!(!message.contains('\u{1b}'), "{start}: {message}");
     }
 }

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use tombolo_topology::Settings;
-use tombolo_topology::settings::{HostName, LogFormat, LogLevel, Member};
+use tombolo_topology::settings::{HostName, LogFormat, LogLevel, MemberSettings};
 
 use crate::{REQUIRED, load, load_bytes, us_east};
 
 #[test]
-fn what_is_not_said_has_its_default() {
+fn omitted_settings_have_their_defaults() {
     assert_eq!(load("", &[]).unwrap(), Settings::for_region(us_east(), "/data"));
 }
 
 #[test]
-fn the_file_goes_before_defaults_and_the_environment_before_the_file() {
+fn the_environment_overrides_the_file_which_overrides_defaults() {
     let file = "[http]\nworkers = 3\nkeep_alive_s = 9\n[log]\nformat = \"json\"\n";
     let variables = [
         ("TOMBOLO__HTTP__WORKERS", "4"),
@@ -48,8 +48,8 @@ fn a_region_can_be_set_up_by_the_environment_alone() {
     assert_eq!(settings, expected);
 }
 
-fn member(name: &str, replication: &str) -> Member {
-    Member { name: name.parse().unwrap(), replication: replication.parse().unwrap() }
+fn member(name: &str, replication: &str) -> MemberSettings {
+    MemberSettings { name: name.parse().unwrap(), replication: replication.parse().unwrap() }
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn values_are_read_as_people_write_them() {
 }
 
 #[test]
-fn a_byte_order_mark_is_passed_over() {
+fn a_byte_order_mark_is_skipped() {
     let file = format!("\u{feff}{REQUIRED}[http]\r\nworkers = 3\r\n");
     assert_eq!(load_bytes(file.as_bytes(), &[]).unwrap().http.workers, 3);
     assert_eq!(load_bytes(file.as_bytes(), &[]).unwrap().region.name, us_east());

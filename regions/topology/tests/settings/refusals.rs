@@ -6,10 +6,10 @@ use crate::{load, load_bytes, us_east};
 
 /// Returns the error message for `more`, without the file's directory.
 fn refusal(more: &str, variables: &[(&str, &str)]) -> String {
-    let said = load(more, variables).unwrap_err().to_string();
-    match (said.find("in /"), said.find("tombolo.toml")) {
-        (Some(start), Some(end)) => format!("{}in {}", &said[..start], &said[end..]),
-        _ => said,
+    let message = load(more, variables).unwrap_err().to_string();
+    match (message.find("in /"), message.find("tombolo.toml")) {
+        (Some(start), Some(end)) => format!("{}in {}", &message[..start], &message[end..]),
+        _ => message,
     }
 }
 
@@ -40,7 +40,7 @@ fn unknown_names_are_refused_with_the_name_that_was_meant() {
 }
 
 #[test]
-fn values_that_are_not_allowed_are_refused_with_what_would_do() {
+fn a_refusal_lists_the_allowed_values() {
     let cases = [
         (
             "[http]\nvalue_bytes_max = 5\n",
@@ -100,8 +100,8 @@ workers = \"three\"
              allowed: 1 to 24 of a-z, 0-9 and -, beginning with a letter",
         ),
     ];
-    for (file, said) in cases {
-        assert_eq!(refusal(file, &[]), said);
+    for (file, message) in cases {
+        assert_eq!(refusal(file, &[]), message);
     }
 }
 
@@ -123,7 +123,7 @@ fn values_of_the_environment_are_refused_by_the_name_of_their_variable() {
 }
 
 #[test]
-fn what_is_required_is_asked_for() {
+fn a_missing_required_setting_is_reported() {
     let error = load_bytes(b"[region]\nname = \"us-east\"\n", &[]).unwrap_err();
     assert!(
         matches!(&error, SettingsError::Missing { key, variable, .. }
@@ -147,7 +147,7 @@ fn settings_that_do_not_go_together_are_refused_with_the_reason() {
 }
 
 #[test]
-fn a_range_holds_for_what_the_program_sets_too() {
+fn ranges_apply_to_values_set_in_code() {
     let mut settings = Settings::for_region(us_east(), "/data");
     settings.replication.compression_level = 20;
     assert_eq!(

@@ -134,7 +134,7 @@ fn a_reset_takes_the_delay_and_stays_a_reset() {
 }
 
 #[test]
-fn writing_to_an_end_that_is_gone_is_answered_with_a_reset_after_the_round_trip() {
+fn writing_to_a_closed_peer_resets_after_a_round_trip() {
     let world = World::apart(ms(20));
     let (mut client, server) = world.pair();
     drop(server);

@@ -2,10 +2,10 @@
 //! times.
 
 #[cfg(test)]
-mod contact;
-#[cfg(test)]
 mod delivery;
 #[cfg(test)]
-mod life;
+mod faults;
+#[cfg(test)]
+mod lifecycle;
 #[cfg(test)]
 mod support;

@@ -12,7 +12,7 @@ pub(crate) const fn ms(millis: u64) -> Duration {
 }
 
 /// Makes a failing test end instead of hanging.
-const PATIENCE: Duration = Duration::from_mins(1);
+const READ_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(crate) fn listener() -> (TcpListener, SocketAddr) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -41,15 +41,15 @@ impl World {
     pub(crate) fn new(there: LinkShape, back: LinkShape) -> Self {
         let (b, b_address) = listener();
         let (c, c_address) = listener();
-        let yardstick = LinkShape::with_delay(ms(5));
+        let reference = LinkShape::with_delay(ms(5));
         let plan = WanPlan::new(1)
             .place("a", b_address)
             .place("b", b_address)
             .place("c", c_address)
             .one_way("a", "b", there)
             .one_way("b", "a", back)
-            .link("a", "c", yardstick)
-            .link("b", "c", yardstick);
+            .link("a", "c", reference)
+            .link("b", "c", reference);
         Self { wan: Wan::start(&plan).unwrap(), b, c }
     }
 
@@ -60,12 +60,12 @@ impl World {
 
     /// Connects from `a` to `b`. The handshake may still be in flight at return.
     pub(crate) fn connect(&self) -> TcpStream {
-        patient(TcpStream::connect(self.wan.address("a", "b").unwrap()).unwrap())
+        with_timeout(TcpStream::connect(self.wan.address("a", "b").unwrap()).unwrap())
     }
 
     /// Accepts the next connection at `b`.
     pub(crate) fn accept(&self) -> TcpStream {
-        patient(self.b.accept().unwrap().0)
+        with_timeout(self.b.accept().unwrap().0)
     }
 
     pub(crate) fn pair(&self) -> (TcpStream, TcpStream) {
@@ -75,17 +75,18 @@ impl World {
 
     /// Lets 20 ms pass on the relay's thread by exchanging a request and a reply between `a` and `c`.
     pub(crate) fn pass_time(&self) {
-        let mut client = patient(TcpStream::connect(self.wan.address("a", "c").unwrap()).unwrap());
+        let mut client =
+            with_timeout(TcpStream::connect(self.wan.address("a", "c").unwrap()).unwrap());
         client.write_all(b"?").unwrap();
-        let mut server = patient(self.c.accept().unwrap().0);
+        let mut server = with_timeout(self.c.accept().unwrap().0);
         assert_eq!(receive(&mut server, 1), b"?");
         server.write_all(b"!").unwrap();
         assert_eq!(receive(&mut client, 1), b"!");
     }
 }
 
-fn patient(stream: TcpStream) -> TcpStream {
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+fn with_timeout(stream: TcpStream) -> TcpStream {
+    stream.set_read_timeout(Some(READ_TIMEOUT)).unwrap();
     stream.set_nodelay(true).unwrap();
     stream
 }
@@ -120,8 +121,8 @@ pub(crate) fn read_error(stream: &mut TcpStream) -> ErrorKind {
 /// Generates bytes in which every four-byte word is distinct.
 pub(crate) fn pattern(bytes: usize) -> Vec<u8> {
     let mut pattern = vec![0; bytes];
-    for (stretch, number) in pattern.chunks_exact_mut(4).zip(0u32..) {
-        stretch.copy_from_slice(&number.to_le_bytes());
+    for (word, number) in pattern.chunks_exact_mut(4).zip(0u32..) {
+        word.copy_from_slice(&number.to_le_bytes());
     }
     pattern
 }

@@ -6,10 +6,10 @@ use serde_json::Value;
 use tokio::time::timeout;
 use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Region};
 use tombolo_causality::RegionId;
-use tombolo_console::{Backend, Call, Reply};
+use tombolo_console::{AdminCall, AdminReply, Backend};
 
 use super::Api;
-use crate::route::{Door, Route};
+use crate::route::{ListenerKind, Route};
 
 /// The reason why a call has no answer.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -33,14 +33,14 @@ enum CallError {
 }
 
 impl Backend for Api {
-    fn call(&self, call: Call) -> LocalBoxFuture<'static, Result<Reply, String>> {
+    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
         let api = self.clone();
         Box::pin(async move { perform(api, call).await.map_err(|error| error.to_string()) })
     }
 }
 
-async fn perform(api: Api, call: Call) -> Result<Reply, CallError> {
-    let Call { peer, method, target, headers, body, timeout } = call;
+async fn perform(api: Api, call: AdminCall) -> Result<AdminReply, CallError> {
+    let AdminCall { peer, method, target, headers, body, timeout } = call;
     // Dropping an invalid `If-Match` would make a write unconditional.
     if headers.iter().any(|(_, value)| header::HeaderValue::from_str(value).is_err()) {
         return Err(CallError::BadHeader);
@@ -53,7 +53,7 @@ async fn perform(api: Api, call: Call) -> Result<Reply, CallError> {
         None => call_here(api, request).await?,
     };
     let etag = headers.into_iter().find(|(name, _)| name == header::ETAG.as_str());
-    Ok(Reply { status, etag: etag.map(|(_, value)| value), body })
+    Ok(AdminReply { status, etag: etag.map(|(_, value)| value), body })
 }
 
 async fn call_here(api: Api, request: ForwardRequest) -> Result<ForwardReply, CallError> {
@@ -71,7 +71,7 @@ async fn call_here(api: Api, request: ForwardRequest) -> Result<ForwardReply, Ca
 
 /// Returns true if the request only previews a failover.
 fn is_dry_run(request: &ForwardRequest) -> bool {
-    matches!(Route::parse(&request.target, Door::Admin), Some(Route::Home { .. }))
+    matches!(Route::parse(&request.target, ListenerKind::Admin), Some(Route::Home { .. }))
         && serde_json::from_slice(&request.body).is_ok_and(|body: Value| body["dry_run"] == true)
 }
 

@@ -10,20 +10,22 @@ use actix_web::dev::Payload;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, Uri};
 use actix_web::web::Bytes;
-use tombolo_actors::{Answerer, Client, ForwardAnswer, ForwardReply, ForwardRequest};
+use tombolo_actors::{ClientContext, ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest};
 use tombolo_causality::{RegionId, Session};
 use tombolo_replication::read_router::Hop;
 
 use super::Api;
-use crate::forwarding::to_be_passed_back;
+use crate::forwarding::to_forward_reply;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
-use crate::route::{Door, Route, Verb};
+use crate::route::{ListenerKind, Route, Verb};
 use crate::traces::RequestSpan;
 
-impl Answerer for Api {
+impl ForwardHandler for Api {
     fn answer(self: Arc<Self>, _from: RegionId, request: ForwardRequest) -> ForwardAnswer {
-        Box::pin(async move { self.answer_message(request, Door::Api, Hop::Forwarded).await })
+        Box::pin(
+            async move { self.answer_message(request, ListenerKind::Api, Hop::Forwarded).await },
+        )
     }
 }
 
@@ -32,19 +34,25 @@ impl Api {
     pub(crate) async fn answer_console(&self, mut request: ForwardRequest) -> ForwardReply {
         // The browser's `Host` and `Origin` were checked when its form arrived.
         request.headers.push(("host".to_owned(), "localhost".to_owned()));
-        self.answer_message(request, Door::Admin, Hop::First).await
+        self.answer_message(request, ListenerKind::Admin, Hop::First).await
     }
 
-    async fn answer_message(&self, request: ForwardRequest, door: Door, hop: Hop) -> ForwardReply {
+    async fn answer_message(
+        &self,
+        request: ForwardRequest,
+        listener: ListenerKind,
+        hop: Hop,
+    ) -> ForwardReply {
         let began = Instant::now();
         let ForwardRequest { method, target, headers: sent, body, .. } = request;
         let method = Method::from_bytes(method.as_bytes());
         let (Ok(method), Ok(uri)) = (method, target.parse::<Uri>()) else {
             let problem = Problem::NoSuchRoute { escaped: None };
-            return to_be_passed_back(problem.reply(&self.cx().letterhead)).await;
+            return to_forward_reply(problem.reply(&self.cx().responses)).await;
         };
         let is_open = |route: &Route<'_>| {
-            door == Door::Admin || route.class().is_open_to_peers(Verb::of(&method))
+            listener == ListenerKind::Admin
+                || route.class().is_open_to_peers(Verb::from_method(&method))
         };
         let mut headers = HeaderMap::with_capacity(sent.len());
         for (name, value) in sent {
@@ -54,16 +62,20 @@ impl Api {
                 headers.insert(name, value);
             }
         }
-        let route = Route::parse(uri.path(), Door::Admin).filter(is_open);
-        let span =
-            self.cx().tracer.begin(route.map(Route::class), Verb::of(&method), &headers, began);
+        let route = Route::parse(uri.path(), ListenerKind::Admin).filter(is_open);
+        let span = self.cx().tracer.begin(
+            route.map(Route::class),
+            Verb::from_method(&method),
+            &headers,
+            began,
+        );
         let mut request = ApiRequest {
-            door,
+            listener,
             method: &method,
             uri: &uri,
             headers: &headers,
             payload: Payload::from(Bytes::from(body)),
-            client: Client::new(hop, Session::new()),
+            client: ClientContext::new(hop, Session::new()),
             times: None,
             route,
             span: span.as_ref().map(RequestSpan::context),
@@ -71,11 +83,11 @@ impl Api {
         let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
         if let Some(times) = request.times {
             // The receiving region counts the request. The writing region counts its steps.
-            self.0.requests.wrote(began, times, Instant::now());
+            self.0.requests.record_write(began, times, Instant::now());
         }
         if let Some(span) = span {
             span.end(reply.status(), request.times, Instant::now());
         }
-        to_be_passed_back(reply).await
+        to_forward_reply(reply).await
     }
 }

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn other_encodings_are_told_with_and_without_a_mark() {
+    fn other_encodings_are_detected_with_and_without_a_mark() {
         let text = "\u{feff}{\"a\":1}";
         for (name, unit_bytes) in [("UTF-16", 2), ("UTF-32", 4)] {
             // Both encodings write these characters as plain code points.

@@ -17,7 +17,7 @@ const BYTES_MAX: usize = 4 << 20;
 
 /// The filters and the position of a listing.
 #[derive(Debug)]
-pub(super) struct Asked {
+pub(super) struct ConflictQuery {
     pub(super) table: Option<Arc<TableDefinition>>,
     /// Without `table`, the key is looked up in every table.
     pub(super) key: Option<Key>,
@@ -28,7 +28,7 @@ pub(super) struct Asked {
 
 /// A conflict with its table and key.
 #[derive(Debug)]
-pub(super) struct Found {
+pub(super) struct FoundConflict {
     pub(super) table: Arc<TableDefinition>,
     pub(super) key: Key,
     pub(super) record: ConflictRecord,
@@ -36,27 +36,27 @@ pub(super) struct Found {
 
 /// One page of a listing.
 #[derive(Debug, Default)]
-pub(super) struct Page {
-    pub(super) found: Vec<Found>,
+pub(super) struct ConflictPage {
+    pub(super) found: Vec<FoundConflict>,
     /// The cursor of the next page, or `None` at the end.
     pub(super) next: Option<ConflictCursor>,
     bytes: usize,
 }
 
 /// Reads the next page.
-pub(super) fn page(view: &View, asked: &Asked) -> Result<Page, StorageError> {
-    let mut page = Page::default();
-    let from = asked.start.as_ref().map(|cursor| &cursor.item);
-    let items: Items<'_> = match &asked.key {
-        Some(key) => Box::new(with_key(view, asked.table.as_ref(), key, from)),
-        None => Box::new(view.contested(asked.table.as_ref(), from)?),
+pub(super) fn page(view: &View, query: &ConflictQuery) -> Result<ConflictPage, StorageError> {
+    let mut page = ConflictPage::default();
+    let from = query.start.as_ref().map(|cursor| &cursor.item);
+    let items: Items<'_> = match &query.key {
+        Some(key) => Box::new(with_key(view, query.table.as_ref(), key, from)),
+        None => Box::new(view.contested(query.table.as_ref(), from)?),
     };
     for (at, item) in items.enumerate() {
         let item = item?;
         if at == ITEMS_MAX {
             page.next = Some(ConflictCursor { item: item.item, after: None });
         } else {
-            page.take(asked, &item);
+            page.add_item(query, &item);
         }
         if page.next.is_some() {
             break;
@@ -74,10 +74,10 @@ fn with_key<'a>(
     key: &'a Key,
     from: Option<&'a ItemKey>,
 ) -> impl Iterator<Item = Result<ContestedItem, StorageError>> + 'a {
-    let is_asked_for = |of: &&Arc<TableDefinition>| {
+    let is_selected = |of: &&Arc<TableDefinition>| {
         table.is_none_or(|table| table.id == of.id) && from.is_none_or(|from| from.table <= of.id)
     };
-    let mut tables: Vec<_> = view.catalog().iter().filter(is_asked_for).collect();
+    let mut tables: Vec<_> = view.catalog().iter().filter(is_selected).collect();
     tables.sort_unstable_by_key(|table| table.id);
     tables.into_iter().map(move |table| {
         let item = ItemKey { table: table.id, key: key.clone() };
@@ -92,7 +92,7 @@ pub(super) fn find(
     id: ConflictId,
     table: Option<&Arc<TableDefinition>>,
     key: Option<&Key>,
-) -> Result<Option<Found>, StorageError> {
+) -> Result<Option<FoundConflict>, StorageError> {
     let items: Items<'_> = match key {
         Some(key) => Box::new(with_key(view, table, key, None)),
         None => Box::new(view.contested(table, None)?),
@@ -100,32 +100,32 @@ pub(super) fn find(
     for item in items {
         let item = item?;
         if let Some(record) = records(&item).into_iter().find(|record| record.id == id) {
-            return Ok(Some(Found { table: item.table, key: item.item.key, record }));
+            return Ok(Some(FoundConflict { table: item.table, key: item.item.key, record }));
         }
     }
     Ok(None)
 }
 
-impl Page {
+impl ConflictPage {
     /// Adds an item's records after the cursor, until the page is full.
-    fn take(&mut self, asked: &Asked, item: &ContestedItem) {
-        let start = asked.start.as_ref().filter(|cursor| cursor.item == item.item);
+    fn add_item(&mut self, query: &ConflictQuery, item: &ContestedItem) {
+        let start = query.start.as_ref().filter(|cursor| cursor.item == item.item);
         let mut after = start.and_then(|cursor| cursor.after);
         for record in records(item) {
-            let place = record.place();
-            let is_asked_for = asked.outcome.is_none_or(|outcome| record.outcome == outcome);
-            if !is_asked_for || after.is_some_and(|after| place <= after) {
+            let place = record.sort_key();
+            let is_selected = query.outcome.is_none_or(|outcome| record.outcome == outcome);
+            if !is_selected || after.is_some_and(|after| place <= after) {
                 continue;
             }
             self.bytes += bytes(&record.lost) + bytes(&record.kept);
-            let has_room = self.bytes <= BYTES_MAX || self.found.is_empty();
-            if self.found.len() == asked.limit || !has_room {
+            let has_space = self.bytes <= BYTES_MAX || self.found.is_empty();
+            if self.found.len() == query.limit || !has_space {
                 self.next = Some(ConflictCursor { item: item.item.clone(), after });
                 return;
             }
             after = Some(place);
             let (table, key) = (Arc::clone(&item.table), item.item.key.clone());
-            self.found.push(Found { table, key, record });
+            self.found.push(FoundConflict { table, key, record });
         }
     }
 }

@@ -5,18 +5,18 @@ use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::{ConflictRecord, RecordedWrite};
 
-use super::page::Found;
+use super::page::FoundConflict;
 use crate::rfc3339;
 
 /// One conflict in a response.
 #[derive(Debug, Serialize)]
-pub(crate) struct Record<'a> {
+pub(crate) struct ConflictBody<'a> {
     pub(crate) id: String,
     pub(crate) table: &'a str,
     pub(crate) key: &'a str,
     pub(crate) path: &'a str,
-    pub(crate) kept: Side<'a>,
-    pub(crate) lost: Side<'a>,
+    pub(crate) kept: ConflictSideBody<'a>,
+    pub(crate) lost: ConflictSideBody<'a>,
     pub(crate) resolver: &'static str,
     pub(crate) reason: &'static str,
     pub(crate) state: &'static str,
@@ -24,7 +24,7 @@ pub(crate) struct Record<'a> {
 
 /// The kept or the lost write.
 #[derive(Debug, Serialize)]
-pub(crate) struct Side<'a> {
+pub(crate) struct ConflictSideBody<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value: Option<&'a RawValue>,
     /// True if the write was a removal.
@@ -34,21 +34,21 @@ pub(crate) struct Side<'a> {
     pub(crate) written_at: String,
 }
 
-impl Found {
-    pub(super) fn record(&self) -> Record<'_> {
-        Record::of(self.table.name.as_str(), self.key.as_str(), &self.record)
+impl FoundConflict {
+    pub(super) fn record(&self) -> ConflictBody<'_> {
+        ConflictBody::new(self.table.name.as_str(), self.key.as_str(), &self.record)
     }
 }
 
-impl<'a> Record<'a> {
-    pub(crate) fn of(table: &'a str, key: &'a str, record: &'a ConflictRecord) -> Self {
+impl<'a> ConflictBody<'a> {
+    pub(crate) fn new(table: &'a str, key: &'a str, record: &'a ConflictRecord) -> Self {
         Self {
             id: record.id.to_string(),
             table,
             key,
             path: &record.path,
-            kept: Side::of(&record.kept),
-            lost: Side::of(&record.lost),
+            kept: ConflictSideBody::new(&record.kept),
+            lost: ConflictSideBody::new(&record.lost),
             resolver: record.resolver.name(),
             reason: record.reason.name(),
             state: record.outcome.name(),
@@ -56,8 +56,8 @@ impl<'a> Record<'a> {
     }
 }
 
-impl<'a> Side<'a> {
-    pub(crate) fn of(RecordedWrite { value, written }: &'a RecordedWrite) -> Self {
+impl<'a> ConflictSideBody<'a> {
+    pub(crate) fn new(RecordedWrite { value, written }: &'a RecordedWrite) -> Self {
         Self {
             value: value.as_ref().and_then(raw),
             deleted: value.is_none(),

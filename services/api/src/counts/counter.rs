@@ -18,7 +18,7 @@ use crate::problem::Problem;
 
 /// A background count and its latest result.
 #[derive(Debug)]
-pub(super) struct Counter {
+pub(super) struct TableCounter {
     count_slice: CountSlice,
     duty_divisor: u32,
     demand: Notify,
@@ -46,7 +46,7 @@ impl Count {
     }
 }
 
-impl Counter {
+impl TableCounter {
     /// A counter that works for at most one part in `duty_divisor` of the time.
     pub(super) fn new(count_slice: CountSlice, duty_divisor: u32) -> Self {
         Self { count_slice, duty_divisor, demand: Notify::new(), latest: watch::Sender::new(None) }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_datatypes::Outcome;
 use tombolo_replication::{ItemKey, Key, TableDefinition, conflicts};
-use tombolo_resolvers::Shown;
+use tombolo_resolvers::VisibleItem;
 use tombolo_storage::{ContestedItem, KeyRange, StorageError, View};
 
 /// The number of rows that one slice reads.
@@ -32,7 +32,7 @@ pub(super) fn items(
     let resolver = table.shape.resolver.resolver();
     sum(view.scan(&table.id, &range)?.map(|row| {
         let (key, state) = row?;
-        Ok((key, u64::from(!matches!(resolver.shown(&state), Shown::Nothing))))
+        Ok((key, u64::from(!matches!(resolver.visible(&state), VisibleItem::Absent))))
     }))
 }
 

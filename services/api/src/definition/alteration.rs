@@ -9,8 +9,8 @@ use tombolo_replication::{Reconfiguration, Strategy};
 use super::{
     bad, check_members, check_words, consistency_of, mode_of, not_yet, object_of, strategy,
 };
-use crate::language;
 use crate::problem::{Problem, excerpt};
+use crate::vocabulary;
 
 /// Reads the alteration of a table that has the strategy `present`.
 pub(crate) fn parse(
@@ -28,11 +28,11 @@ pub(crate) fn parse(
     let mode = strategy.map(mode_of).transpose()?;
     let consistency = consistency_of(members)?;
 
-    let fixed = language::FIXED_MEMBERS.iter().find(|name| members.contains_key(**name));
+    let fixed = vocabulary::FIXED_MEMBERS.iter().find(|name| members.contains_key(**name));
     if let Some(name) = fixed {
         return Err(Problem::FixedMember { name });
     }
-    let unknown = |name: &&String| !language::ALTERATION_MEMBERS.contains(&name.as_str());
+    let unknown = |name: &&String| !vocabulary::ALTERATION_MEMBERS.contains(&name.as_str());
     if let Some(name) = members.keys().find(unknown) {
         return Err(Problem::UnknownMember { name: excerpt(name) });
     }
@@ -43,12 +43,13 @@ pub(crate) fn parse(
     if members.contains_key("resolver_version") {
         return Err(not_yet("a resolver of several versions"));
     }
-    let strategy = strategy.map(|asked| strategy::parse(asked, present, cluster)).transpose()?;
+    let strategy =
+        strategy.map(|requested| strategy::parse(requested, present, cluster)).transpose()?;
     if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(present))) {
         return Err(Problem::StrongNeedsHome);
     }
     // A table that stays multi-leader needs no format that earlier releases lack.
-    Ok(match strategy.filter(|asked| [*asked, present] != [Strategy::MultiLeader; 2]) {
+    Ok(match strategy.filter(|requested| [*requested, present] != [Strategy::MultiLeader; 2]) {
         Some(strategy) => {
             TableOperation::Reconfigure(Box::new(Reconfiguration::Strategy(strategy, consistency)))
         }
@@ -86,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn every_refusal_is_of_its_kind() {
+    fn each_bad_alteration_gets_its_code() {
         for (text, code) in [
             ("[]", "bad_definition"),
             ("null", "bad_definition"),

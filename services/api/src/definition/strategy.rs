@@ -37,7 +37,7 @@ pub(crate) enum StrategyBody {
 
 impl StrategyBody {
     /// Describes the effective strategy in a cluster of `members`.
-    pub(crate) fn of(strategy: Strategy, members: usize) -> Self {
+    pub(crate) fn new(strategy: Strategy, members: usize) -> Self {
         match strategy {
             Strategy::MultiLeader => Self::MultiLeader,
             Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms }) => {
@@ -58,45 +58,47 @@ impl StrategyBody {
 
 /// Parses a strategy whose words are checked. Omitted members keep their values from `present`.
 pub(super) fn parse(
-    asked: &Map<String, Value>,
+    requested: &Map<String, Value>,
     present: Strategy,
     cluster: &[RegionId],
 ) -> Result<Strategy, Problem> {
-    Ok(match mode_of(asked)? {
-        "leader_follower" => {
-            Strategy::LeaderFollower(leader_follower(asked, present.leader_follower(), cluster)?)
-        }
-        "quorum" => Strategy::Quorum(quorum(asked, present, cluster.len())?),
+    Ok(match mode_of(requested)? {
+        "leader_follower" => Strategy::LeaderFollower(leader_follower(
+            requested,
+            present.leader_follower(),
+            cluster,
+        )?),
+        "quorum" => Strategy::Quorum(quorum(requested, present, cluster.len())?),
         _ => Strategy::MultiLeader,
     })
 }
 
 fn leader_follower(
-    asked: &Map<String, Value>,
+    requested: &Map<String, Value>,
     present: Option<LeaderFollower>,
     cluster: &[RegionId],
 ) -> Result<LeaderFollower, Problem> {
-    let home = text_of(asked, "home")?.map(|name| member(name, cluster)).transpose()?;
+    let home = text_of(requested, "home")?.map(|name| member(name, cluster)).transpose()?;
     let home = home.or(present.map(|it| it.home)).ok_or_else(|| bad("`strategy` has no `home`"))?;
     let before = present.map_or(Acks::Async, |it| it.acks);
     let implied =
-        if asked.contains_key("followers") { "semi_sync" } else { before.policy().name() };
-    number(asked, "followers", 0..=usize::MAX)?;
-    let acks = match text_of(asked, "acks")?.unwrap_or(implied) {
+        if requested.contains_key("followers") { "semi_sync" } else { before.policy().name() };
+    number(requested, "followers", 0..=usize::MAX)?;
+    let acks = match text_of(requested, "acks")?.unwrap_or(implied) {
         "async" => Acks::Async,
         "sync" => Acks::Sync,
         _ if cluster.len() == 1 => {
             return Err(unfit("`semi_sync` needs a second region".to_owned()));
         }
         _ => {
-            let followers = number(asked, "followers", 1..=cluster.len() - 1)?;
+            let followers = number(requested, "followers", 1..=cluster.len() - 1)?;
             Acks::SemiSync(SemiSync { followers: followers.or(followers_of(before)).unwrap_or(1) })
         }
     };
     let survives = acks.policy().survives_failover();
-    let failover_after_ms = match (asked.get("failover_after_ms"), present) {
+    let failover_after_ms = match (requested.get("failover_after_ms"), present) {
         (Some(Value::Null), _) => None,
-        (Some(_), _) => number(asked, "failover_after_ms", FAILOVER_AFTER_MS)?,
+        (Some(_), _) => number(requested, "failover_after_ms", FAILOVER_AFTER_MS)?,
         (None, Some(present)) if before.policy().survives_failover() == survives => {
             present.failover_after_ms
         }
@@ -105,23 +107,23 @@ fn leader_follower(
     Ok(LeaderFollower { home, acks, failover_after_ms })
 }
 
-fn quorum(asked: &Map<String, Value>, present: Strategy, n: usize) -> Result<Quorum, Problem> {
-    if number(asked, "n", 0..=usize::MAX)?.is_some_and(|asked| asked != n) {
+fn quorum(requested: &Map<String, Value>, present: Strategy, n: usize) -> Result<Quorum, Problem> {
+    if number(requested, "n", 0..=usize::MAX)?.is_some_and(|requested| requested != n) {
         return Err(unfit(format!("`n` must be {n}, the number of regions that hold the table")));
     }
-    let word = text_of(asked, "preset")?;
+    let word = text_of(requested, "preset")?;
     let base = match (word, present) {
         (None, Strategy::Quorum(present)) => present.among(n),
         (Some("write_heavy"), _) => Quorum::preset(Preset::WriteHeavy, n),
         (Some("read_heavy"), _) => Quorum::preset(Preset::ReadHeavy, n),
         _ => Quorum::preset(Preset::Balanced, n),
     };
-    let w = number(asked, "w", 1..=n)?.unwrap_or(base.w);
-    let r = number(asked, "r", 1..=n)?.unwrap_or(base.r);
+    let w = number(requested, "w", 1..=n)?.unwrap_or(base.w);
+    let r = number(requested, "r", 1..=n)?.unwrap_or(base.r);
     if word.is_some() && (w, r) != (base.w, base.r) {
         return Err(unfit(format!("the preset means w={} and r={}", base.w, base.r)));
     }
-    let is_ordered = asked.get("ordered").map_or(Some(base.is_ordered), Value::as_bool);
+    let is_ordered = requested.get("ordered").map_or(Some(base.is_ordered), Value::as_bool);
     Ok(Quorum {
         n,
         w,
@@ -145,14 +147,14 @@ fn followers_of(acks: Acks) -> Option<usize> {
 }
 
 fn number<T>(
-    asked: &Map<String, Value>,
+    requested: &Map<String, Value>,
     name: &str,
     range: RangeInclusive<T>,
 ) -> Result<Option<T>, Problem>
 where
     T: TryFrom<u64> + PartialOrd + core::fmt::Display,
 {
-    let Some(value) = asked.get(name) else { return Ok(None) };
+    let Some(value) = requested.get(name) else { return Ok(None) };
     let value =
         value.as_u64().ok_or_else(|| bad(format!("`{name}` is not a whole number from 0 up")))?;
     let fitting = T::try_from(value).ok().filter(|value| range.contains(value));
@@ -171,16 +173,17 @@ mod tests {
 
     use super::*;
 
-    fn parsed(asked: &Value, present: Strategy) -> Result<Strategy, &'static str> {
+    fn parsed(requested: &Value, present: Strategy) -> Result<Strategy, &'static str> {
         let cluster = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap());
-        parse(asked.as_object().unwrap(), present, &cluster).map_err(|problem| problem.entry().code)
+        parse(requested.as_object().unwrap(), present, &cluster)
+            .map_err(|problem| problem.entry().code)
     }
 
     #[test]
-    fn each_change_keeps_what_it_does_not_name_and_is_shown_as_it_can_be_sent() {
+    fn a_change_keeps_omitted_members_and_round_trips() {
         let mode = "leader_follower";
         let mut present = Strategy::MultiLeader;
-        for (asked, shown) in [
+        for (requested, shown) in [
             (
                 json!({"mode": mode, "home": "a"}),
                 json!({"mode": mode, "home": "a", "acks": "async", "failover_after_ms": null}),
@@ -206,16 +209,16 @@ mod tests {
                 json!({"mode": "quorum", "n": 3, "w": 1, "r": 1, "ordered": true}),
             ),
         ] {
-            present = parsed(&asked, present).unwrap();
-            assert_eq!(json!(StrategyBody::of(present, 3)), shown);
+            present = parsed(&requested, present).unwrap();
+            assert_eq!(json!(StrategyBody::new(present, 3)), shown);
             assert_eq!(parsed(&shown, Strategy::MultiLeader), Ok(present));
         }
     }
 
     #[test]
-    fn every_refusal_is_of_its_kind() {
+    fn each_bad_strategy_gets_its_code() {
         let mode = "leader_follower";
-        for (asked, code) in [
+        for (requested, code) in [
             (json!({"mode": mode}), "bad_definition"),
             (json!({"mode": mode, "home": "mars"}), "regions_mismatch"),
             (json!({"mode": mode, "home": "a", "followers": 3}), "strategy_mismatch"),
@@ -226,7 +229,7 @@ mod tests {
             (json!({"mode": "quorum", "ordered": 1}), "bad_definition"),
             (json!({"mode": "quorum", "preset": "balanced", "w": 1}), "strategy_mismatch"),
         ] {
-            assert_eq!(parsed(&asked, Strategy::MultiLeader), Err(code), "{asked}");
+            assert_eq!(parsed(&requested, Strategy::MultiLeader), Err(code), "{requested}");
         }
     }
 }

@@ -34,7 +34,7 @@ fn only_the_type_is_needed() {
 #[test]
 fn every_resolver_that_is_built_can_be_asked_for() {
     for data_type in DataType::ALL {
-        for resolver in ResolverKind::of(data_type) {
+        for resolver in ResolverKind::for_type(data_type) {
             let text = format!(r#"{{"type":"{data_type}","resolver":"{resolver}"}}"#);
             let shape = parsed(&text).unwrap();
             assert_eq!((shape.data_type, shape.resolver), (data_type, *resolver));
@@ -43,7 +43,7 @@ fn every_resolver_that_is_built_can_be_asked_for() {
 }
 
 #[test]
-fn what_cannot_be_read_is_a_bad_definition() {
+fn malformed_input_is_a_bad_definition() {
     for text in [
         "[]",
         "1e400",
@@ -67,7 +67,7 @@ fn what_cannot_be_read_is_a_bad_definition() {
 }
 
 #[test]
-fn what_does_not_fit_is_named() {
+fn each_mismatch_gets_its_code() {
     for (text, expected) in [
         (r#"{"type":"register","ttl":1}"#, "unknown_member"),
         (
@@ -88,7 +88,7 @@ fn what_does_not_fit_is_named() {
 }
 
 #[test]
-fn what_is_not_built_yet_is_said_to_be_so() {
+fn unbuilt_features_are_not_supported_yet() {
     for text in [
         r#"{"type":"document","fields":{"views":{"type":"counter"}}}"#,
         r#"{"type":"text"}"#,

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use actix_web::http::StatusCode;
 use prometheus::{Histogram, IntCounter};
-use tombolo_actors::meters::{WriteTimes, counter, durations};
+use tombolo_actors::metrics::{WriteTimes, counter, durations};
 
 use crate::route::{RouteClass, Verb};
 
@@ -12,31 +12,31 @@ pub(super) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"]
 
 /// The request instruments of one region.
 #[derive(Debug)]
-pub(crate) struct Requests {
+pub(crate) struct RequestMetrics {
     /// The time from a write's arrival until it is offered to the leader.
     pub(super) parse: Histogram,
     /// The time from a durable write to its response.
     pub(super) reply: Histogram,
     /// Indexed by route, then by method. Unknown ones come last.
-    endpoints: Vec<Vec<EndpointMeters>>,
+    endpoints: Vec<Vec<EndpointMetrics>>,
 }
 
 /// The instruments of one route and method.
 #[derive(Debug)]
-pub(crate) struct EndpointMeters {
+pub(crate) struct EndpointMetrics {
     pub(crate) route: &'static str,
     pub(crate) method: &'static str,
     pub(crate) durations: Histogram,
     pub(super) by_class: [IntCounter; STATUS_CLASSES.len()],
 }
 
-impl Requests {
+impl RequestMetrics {
     pub(crate) fn new() -> Self {
         let routes = RouteClass::ALL.map(RouteClass::template).into_iter().chain(["none"]);
         let endpoints = routes.map(|route| {
             let endpoint = |method| {
                 let by_class = STATUS_CLASSES.map(|_| counter());
-                EndpointMeters { route, method, durations: durations(), by_class }
+                EndpointMetrics { route, method, durations: durations(), by_class }
             };
             Verb::ALL.map(Verb::name).into_iter().chain(["other"]).map(endpoint).collect()
         });
@@ -44,7 +44,7 @@ impl Requests {
     }
 
     /// Records an answered request. An unknown route or method is `None`.
-    pub(crate) fn answered(
+    pub(crate) fn record_request(
         &self,
         class: Option<RouteClass>,
         verb: Option<Verb>,
@@ -62,13 +62,13 @@ impl Requests {
     }
 
     /// Records the first and the last step of a write.
-    pub(crate) fn wrote(&self, began: Instant, times: WriteTimes, now: Instant) {
-        self.parse.observe((times.offered - began).as_secs_f64());
+    pub(crate) fn record_write(&self, began: Instant, times: WriteTimes, now: Instant) {
+        self.parse.observe((times.enqueued - began).as_secs_f64());
         self.reply.observe((now - times.durable).as_secs_f64());
     }
 
     /// Returns the endpoints that have had a request.
-    pub(crate) fn used(&self) -> impl Iterator<Item = &EndpointMeters> {
+    pub(crate) fn used(&self) -> impl Iterator<Item = &EndpointMetrics> {
         self.endpoints.iter().flatten().filter(|it| it.durations.get_sample_count() > 0)
     }
 }
@@ -79,12 +79,12 @@ mod tests {
 
     #[test]
     fn requests_are_told_apart_by_route_method_and_status_class() {
-        let requests = Requests::new();
+        let requests = RequestMetrics::new();
         let took = Duration::from_millis(250);
-        requests.answered(Some(RouteClass::Item), Some(Verb::Put), StatusCode::CREATED, took);
-        requests.answered(Some(RouteClass::Item), Some(Verb::Put), StatusCode::OK, took);
-        requests.answered(Some(RouteClass::Item), None, StatusCode::METHOD_NOT_ALLOWED, took);
-        requests.answered(None, Some(Verb::Get), StatusCode::NOT_FOUND, took);
+        requests.record_request(Some(RouteClass::Item), Some(Verb::Put), StatusCode::CREATED, took);
+        requests.record_request(Some(RouteClass::Item), Some(Verb::Put), StatusCode::OK, took);
+        requests.record_request(Some(RouteClass::Item), None, StatusCode::METHOD_NOT_ALLOWED, took);
+        requests.record_request(None, Some(Verb::Get), StatusCode::NOT_FOUND, took);
         let read: Vec<_> = requests
             .used()
             .map(|it| {

@@ -1,16 +1,18 @@
 //! This module describes the calls on conflicts.
 
-use super::operations::{Operation, Reply, json, read};
+use super::operations::{OperationSpec, ResponseSpec, json, read};
 use super::parameters::{
-    ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, ETAG, ONLY, ORDERED, Param, READ, SCOPE, WRITE,
+    ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, ETAG, ORDERED, Param, READ, SCOPE, WRITE,
+    WRITE_CONDITIONS,
 };
 use super::problems::{
-    BEHIND, CONCERN, KEY_OF_ITEM, ONLY_SO, PROMISES, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
+    BEHIND, CONCERN, CONDITIONS, GUARANTEES, KEY_OF_ITEM, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
 use crate::route::{RouteClass, Verb};
 
-static OF_CONFLICT: &[&[&Param]] = &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &ONLY];
-static SETTLED: &[Reply] = &[Reply {
+static OF_CONFLICT: &[&[&Param]] =
+    &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];
+static SETTLED: &[ResponseSpec] = &[ResponseSpec {
     headers: &[&ACKS, &ETAG, &SCOPE],
     ..json(200, "The record as it now is.", "Conflict")
 }];
@@ -20,16 +22,16 @@ const fn settle(
     id: &'static str,
     summary: &'static str,
     problems: &'static [&'static [&'static str]],
-) -> Operation {
-    Operation {
+) -> OperationSpec {
+    OperationSpec {
         verb: Verb::Post,
         parameters: OF_CONFLICT,
         ..read(class, id, "conflicts", summary, SETTLED, problems)
     }
 }
 
-pub(super) static OPERATIONS: [Operation; 4] = [
-    Operation {
+pub(super) static OPERATIONS: [OperationSpec; 4] = [
+    OperationSpec {
         parameters: &[&CONFLICTS, &READ],
         ..read(
             RouteClass::Conflicts,
@@ -38,7 +40,7 @@ pub(super) static OPERATIONS: [Operation; 4] = [
             "The conflicts, a page at a time: one record for each write that has lost, open or settled",
             &[json(200, "A page. It is the last where `next` is null.", "Conflicts")],
             &[
-                PROMISES,
+                GUARANTEES,
                 BEHIND,
                 KEY_OF_ITEM,
                 READ_ROWS,
@@ -51,10 +53,10 @@ pub(super) static OPERATIONS: [Operation; 4] = [
         "restore_conflict",
         "Write the lost value anew",
         &[
-            PROMISES,
+            GUARANTEES,
             CONCERN,
             UNMET,
-            ONLY_SO,
+            CONDITIONS,
             BEHIND,
             UNANSWERED,
             WRITE_ITEM,
@@ -67,10 +69,10 @@ pub(super) static OPERATIONS: [Operation; 4] = [
         "dismiss_conflict",
         "Let the lost value go",
         &[
-            PROMISES,
+            GUARANTEES,
             CONCERN,
             UNMET,
-            ONLY_SO,
+            CONDITIONS,
             BEHIND,
             UNANSWERED,
             WRITE_ITEM,
@@ -82,10 +84,10 @@ pub(super) static OPERATIONS: [Operation; 4] = [
         "undo_conflict",
         "Take back what settled a conflict: it is open again, and what was restored stands no more",
         &[
-            PROMISES,
+            GUARANTEES,
             CONCERN,
             UNMET,
-            ONLY_SO,
+            CONDITIONS,
             BEHIND,
             UNANSWERED,
             WRITE_ITEM,

@@ -1,21 +1,26 @@
 //! This module describes the console's pages and the reports that it uses.
 
-use super::operations::{Body, Operation, Reply, json, read};
+use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{LOCATION, PAGE};
 use crate::console::FORM;
 use crate::route::{RouteClass, Verb};
 
-const fn html(status: u16, meaning: &'static str) -> Reply {
-    Reply { status, meaning, body: Some(("text/html", "Text")), headers: &[] }
+const fn html(status: u16, meaning: &'static str) -> ResponseSpec {
+    ResponseSpec { status, meaning, body: Some(("text/html", "Text")), headers: &[] }
 }
 
-static PAGES: &[Reply] = &[
+static PAGES: &[ResponseSpec] = &[
     html(200, "The page."),
-    Reply { status: 303, meaning: "Another page follows.", body: None, headers: &[&LOCATION] },
+    ResponseSpec {
+        status: 303,
+        meaning: "Another page follows.",
+        body: None,
+        headers: &[&LOCATION],
+    },
     html(404, "The page does not exist."),
 ];
 
-pub(super) static OPERATIONS: [Operation; 6] = [
+pub(super) static OPERATIONS: [OperationSpec; 6] = [
     read(
         RouteClass::Settings,
         "list_settings",
@@ -48,7 +53,7 @@ pub(super) static OPERATIONS: [Operation; 6] = [
         &[json(200, "The comparisons.", "Verifications")],
         &[],
     ),
-    Operation {
+    OperationSpec {
         parameters: &[&[&PAGE]],
         ..read(
             RouteClass::ConsolePage,
@@ -59,10 +64,10 @@ pub(super) static OPERATIONS: [Operation; 6] = [
             &[&["overloaded"]],
         )
     },
-    Operation {
+    OperationSpec {
         verb: Verb::Post,
         parameters: &[&[&PAGE]],
-        body: Some(Body { meaning: "The form's fields.", media: &[FORM], schema: "Value" }),
+        body: Some(BodySpec { meaning: "The form's fields.", media: &[FORM], schema: "Value" }),
         ..read(
             RouteClass::ConsolePage,
             "post_console_form",

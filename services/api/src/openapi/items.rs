@@ -1,24 +1,25 @@
 //! This module describes the calls on items.
 
-use super::operations::{Body, JSON, Operation, Reply, json, read};
+use super::operations::{BodySpec, JSON, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{
-    ACKS, ETAG, KEY, KEY_IN_QUERY, ONLY, ORDERED, Param, RANGE, READ, SCOPE, TABLE, UNLESS, WRITE,
+    ACKS, ETAG, KEY, KEY_IN_QUERY, ORDERED, Param, RANGE, READ, READ_CONDITIONS, SCOPE, TABLE,
+    WRITE, WRITE_CONDITIONS,
 };
 use super::problems::{
-    BEHIND, CONCERN, JSON_BODY, KEY_OF_ITEM, OF_TABLE, ONLY_SO, PROMISES, READ_ITEM, READ_ROWS,
-    UNANSWERED, UNMET, WRITE_ITEM,
+    BEHIND, CONCERN, CONDITIONS, GUARANTEES, JSON_BODY, KEY_OF_ITEM, OF_TABLE, READ_ITEM,
+    READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
 use crate::route::{RouteClass, Verb};
 
-const READ_SO: &[&Param] = &[&ETAG, &SCOPE];
-const WRITTEN: &[&Param] = &[&ETAG, &ACKS, &SCOPE];
+const READ_HEADERS: &[&Param] = &[&ETAG, &SCOPE];
+const WRITE_HEADERS: &[&Param] = &[&ETAG, &ACKS, &SCOPE];
 
-const fn written(status: u16, meaning: &'static str, schema: &'static str) -> Reply {
-    Reply { headers: WRITTEN, ..json(status, meaning, schema) }
+const fn written(status: u16, meaning: &'static str, schema: &'static str) -> ResponseSpec {
+    ResponseSpec { headers: WRITE_HEADERS, ..json(status, meaning, schema) }
 }
 
-const fn tagged(meaning: &'static str, schema: &'static str) -> Reply {
-    Reply { headers: READ_SO, ..json(200, meaning, schema) }
+const fn tagged(meaning: &'static str, schema: &'static str) -> ResponseSpec {
+    ResponseSpec { headers: READ_HEADERS, ..json(200, meaning, schema) }
 }
 
 /// The calls on an item and its history, at either of their addresses.
@@ -28,8 +29,8 @@ macro_rules! items {
         $get:literal, $put:literal, $patch:literal, $delete:literal, $why:literal
     ) => {
         [
-            Operation {
-                parameters: &[&[&TABLE, &$key], &READ, &UNLESS],
+            OperationSpec {
+                parameters: &[&[&TABLE, &$key], &READ, &READ_CONDITIONS],
                 ..read(
                     $item,
                     $get,
@@ -37,24 +38,24 @@ macro_rules! items {
                     "An item as it stands in this region",
                     &[
                         tagged("The item: its value, or several side by side.", "Item"),
-                        Reply {
+                        ResponseSpec {
                             status: 304,
                             meaning: "It has the version that `If-None-Match` names.",
                             body: None,
-                            headers: READ_SO,
+                            headers: READ_HEADERS,
                         },
                     ],
-                    &[PROMISES, KEY_OF_ITEM, OF_TABLE, BEHIND, READ_ITEM, &["bad_header", "version_mismatch"]],
+                    &[GUARANTEES, KEY_OF_ITEM, OF_TABLE, BEHIND, READ_ITEM, &["bad_header", "version_mismatch"]],
                 )
             },
-            Operation {
+            OperationSpec {
                 class: $item,
                 verb: Verb::Put,
                 id: $put,
                 tag: "items",
                 summary: "Set an item's value",
-                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &ONLY],
-                body: Some(Body {
+                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                body: Some(BodySpec {
                     meaning: "The value: any JSON that the table's type holds.",
                     media: &[JSON],
                     schema: "Value",
@@ -64,10 +65,10 @@ macro_rules! items {
                     written(201, "Created, durable here.", "Written"),
                 ],
                 problems: &[
-                    PROMISES,
+                    GUARANTEES,
                     CONCERN,
                     UNMET,
-                    ONLY_SO,
+                    CONDITIONS,
                     JSON_BODY,
                     KEY_OF_ITEM,
                     OF_TABLE,
@@ -78,24 +79,24 @@ macro_rules! items {
                     &["already_written", "too_many_siblings"],
                 ],
             },
-            Operation {
+            OperationSpec {
                 class: $item,
                 verb: Verb::Patch,
                 id: $patch,
                 tag: "items",
                 summary: "Apply operations to an item, together; creates what is not there",
-                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &ONLY],
-                body: Some(Body {
+                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                body: Some(BodySpec {
                     meaning: "The operations.",
                     media: &[JSON],
                     schema: "Operations",
                 }),
                 replies: &[written(200, "Applied, durable here.", "Operated")],
                 problems: &[
-                    PROMISES,
+                    GUARANTEES,
                     CONCERN,
                     UNMET,
-                    ONLY_SO,
+                    CONDITIONS,
                     JSON_BODY,
                     KEY_OF_ITEM,
                     OF_TABLE,
@@ -105,25 +106,25 @@ macro_rules! items {
                     &["bad_patch", "wrong_type_operation", "counter_overflow", "no_such_item"],
                 ],
             },
-            Operation {
+            OperationSpec {
                 class: $item,
                 verb: Verb::Delete,
                 id: $delete,
                 tag: "items",
                 summary: "Delete an item",
-                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &ONLY],
+                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: None,
-                replies: &[Reply {
+                replies: &[ResponseSpec {
                     status: 204,
                     meaning: "Deleted, durable here.",
                     body: None,
                     headers: &[&ACKS, &SCOPE],
                 }],
                 problems: &[
-                    PROMISES,
+                    GUARANTEES,
                     CONCERN,
                     UNMET,
-                    ONLY_SO,
+                    CONDITIONS,
                     KEY_OF_ITEM,
                     OF_TABLE,
                     BEHIND,
@@ -132,7 +133,7 @@ macro_rules! items {
                     &["no_such_item", "immutable"],
                 ],
             },
-            Operation {
+            OperationSpec {
                 parameters: &[&[&TABLE, &$key], &READ],
                 ..read(
                     $history,
@@ -140,14 +141,14 @@ macro_rules! items {
                     "items",
                     "Why an item shows what it shows",
                     &[tagged("The writes behind it, and its conflicts; of a deleted item while it is remembered.", "History")],
-                    &[PROMISES, KEY_OF_ITEM, OF_TABLE, BEHIND, READ_ITEM],
+                    &[GUARANTEES, KEY_OF_ITEM, OF_TABLE, BEHIND, READ_ITEM],
                 )
             },
         ]
     };
 }
 
-pub(super) static BY_PATH: [Operation; 5] = items!(
+pub(super) static BY_PATH: [OperationSpec; 5] = items!(
     RouteClass::Item,
     RouteClass::History,
     KEY,
@@ -158,7 +159,7 @@ pub(super) static BY_PATH: [Operation; 5] = items!(
     "get_history"
 );
 
-pub(super) static BY_QUERY: [Operation; 5] = items!(
+pub(super) static BY_QUERY: [OperationSpec; 5] = items!(
     RouteClass::ItemByQuery,
     RouteClass::HistoryByQuery,
     KEY_IN_QUERY,
@@ -169,7 +170,7 @@ pub(super) static BY_QUERY: [Operation; 5] = items!(
     "get_history_by_query"
 );
 
-pub(super) static SCAN: [Operation; 1] = [Operation {
+pub(super) static SCAN: [OperationSpec; 1] = [OperationSpec {
     parameters: &[&[&TABLE], &RANGE, &READ],
     ..read(
         RouteClass::Items,
@@ -177,6 +178,6 @@ pub(super) static SCAN: [Operation; 1] = [Operation {
         "items",
         "The items of a table in key order, a page at a time",
         &[json(200, "A page. It may be short, and is the last where `next` is null.", "Items")],
-        &[PROMISES, OF_TABLE, BEHIND, READ_ROWS, &["bad_cursor"]],
+        &[GUARANTEES, OF_TABLE, BEHIND, READ_ROWS, &["bad_cursor"]],
     )
 }];

@@ -6,22 +6,22 @@ use crate::route::{RouteClass, Verb};
 
 /// One method of one route.
 #[derive(Debug)]
-pub(super) struct Operation {
+pub(super) struct OperationSpec {
     pub(super) class: RouteClass,
     pub(super) verb: Verb,
     pub(super) id: &'static str,
     pub(super) tag: &'static str,
     pub(super) summary: &'static str,
     pub(super) parameters: &'static [&'static [&'static Param]],
-    pub(super) body: Option<Body>,
-    pub(super) replies: &'static [Reply],
+    pub(super) body: Option<BodySpec>,
+    pub(super) replies: &'static [ResponseSpec],
     /// The possible error codes.
     pub(super) problems: &'static [&'static [&'static str]],
 }
 
 /// A request body.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Body {
+pub(super) struct BodySpec {
     pub(super) meaning: &'static str,
     pub(super) media: &'static [&'static str],
     pub(super) schema: &'static str,
@@ -29,7 +29,7 @@ pub(super) struct Body {
 
 /// A successful response.
 #[derive(Debug)]
-pub(super) struct Reply {
+pub(super) struct ResponseSpec {
     pub(super) status: u16,
     pub(super) meaning: &'static str,
     /// Media type and schema.
@@ -38,8 +38,8 @@ pub(super) struct Reply {
 }
 
 pub(super) const JSON: &str = "application/json";
-pub(super) const fn json(status: u16, meaning: &'static str, schema: &'static str) -> Reply {
-    Reply { status, meaning, body: Some((JSON, schema)), headers: &[] }
+pub(super) const fn json(status: u16, meaning: &'static str, schema: &'static str) -> ResponseSpec {
+    ResponseSpec { status, meaning, body: Some((JSON, schema)), headers: &[] }
 }
 
 /// Describes a read without parameters.
@@ -48,15 +48,15 @@ pub(super) const fn read(
     id: &'static str,
     tag: &'static str,
     summary: &'static str,
-    replies: &'static [Reply],
+    replies: &'static [ResponseSpec],
     problems: &'static [&'static [&'static str]],
-) -> Operation {
+) -> OperationSpec {
     let verb = Verb::Get;
-    Operation { class, verb, id, tag, summary, parameters: &[], body: None, replies, problems }
+    OperationSpec { class, verb, id, tag, summary, parameters: &[], body: None, replies, problems }
 }
 
 /// Returns all operations of `class`.
-pub(super) fn of(class: RouteClass) -> impl Iterator<Item = &'static Operation> {
+pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static OperationSpec> {
     let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCAN);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);
     let all = applications.chain(&operators::OPERATIONS).chain(&console::OPERATIONS);

@@ -1,28 +1,28 @@
 //! This module describes the calls on the region: health, links, members, digests and pages.
 
-use super::operations::{Body, JSON, Operation, Reply, json, read};
+use super::operations::{BodySpec, JSON, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{LOST, MEMBER, PEER, Param, TABLE_IN_QUERY};
 use super::problems::{
-    ADD_MEMBER, BACK_UP, JSON_BODY, MEMBERS, OF_TABLE_ASKED, REMOVE_MEMBER, STEER,
+    ADD_MEMBER, BACK_UP, JSON_BODY, LINK_ACTION, MEMBERS, OF_TABLE_IN_QUERY, REMOVE_MEMBER,
 };
 use crate::route::{RouteClass, Verb};
 
-const fn page(meaning: &'static str, media: &'static str) -> Reply {
-    Reply { status: 200, meaning, body: Some((media, "Text")), headers: &[] }
+const fn page(meaning: &'static str, media: &'static str) -> ResponseSpec {
+    ResponseSpec { status: 200, meaning, body: Some((media, "Text")), headers: &[] }
 }
 
 static OF_PEER: &[&[&Param]] = &[&[&PEER]];
-static LINK_NOW: &[Reply] = &[json(200, "The link as it now is.", "Link")];
+static LINK_NOW: &[ResponseSpec] = &[json(200, "The link as it now is.", "Link")];
 
-const fn steer(class: RouteClass, id: &'static str, summary: &'static str) -> Operation {
-    Operation {
+const fn link_action(class: RouteClass, id: &'static str, summary: &'static str) -> OperationSpec {
+    OperationSpec {
         verb: Verb::Post,
         parameters: OF_PEER,
-        ..read(class, id, "links", summary, LINK_NOW, STEER)
+        ..read(class, id, "links", summary, LINK_NOW, LINK_ACTION)
     }
 }
 
-pub(super) static OPERATIONS: [Operation; 20] = [
+pub(super) static OPERATIONS: [OperationSpec; 20] = [
     read(
         RouteClass::Region,
         "get_region",
@@ -47,7 +47,7 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         &[json(200, "It does.", "Health")],
         &[&["not_ready"]],
     ),
-    Operation {
+    OperationSpec {
         parameters: &[&[&TABLE_IN_QUERY]],
         ..read(
             RouteClass::Digests,
@@ -55,10 +55,10 @@ pub(super) static OPERATIONS: [Operation; 20] = [
             "region",
             "A digest of what is shown: equal vectors have equal digests",
             &[json(200, "The digest.", "Digest")],
-            &[OF_TABLE_ASKED],
+            &[OF_TABLE_IN_QUERY],
         )
     },
-    Operation {
+    OperationSpec {
         verb: Verb::Post,
         ..read(
             RouteClass::Verify,
@@ -69,9 +69,9 @@ pub(super) static OPERATIONS: [Operation; 20] = [
             &[&["verify_running", "stopping"]],
         )
     },
-    Operation {
+    OperationSpec {
         verb: Verb::Post,
-        body: Some(Body {
+        body: Some(BodySpec {
             meaning: "Where, on the machine of the region.",
             media: &[JSON],
             schema: "BackupRequest",
@@ -93,15 +93,15 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         &[json(200, "The links.", "Links")],
         &[],
     ),
-    steer(
+    link_action(
         RouteClass::LinkPause,
         "pause_link",
         "Stop all traffic with a region, in both directions; outlives a restart",
     ),
-    steer(RouteClass::LinkResume, "resume_link", "End a pause"),
-    Operation {
+    link_action(RouteClass::LinkResume, "resume_link", "End a pause"),
+    OperationSpec {
         problems: &[&["bad_path", "no_such_peer"], &["verify_running", "catching_up", "stopping"]],
-        ..steer(
+        ..link_action(
             RouteClass::LinkResync,
             "resync_link",
             "Begin to compare with a region all that both hold, and to repair what differs",
@@ -115,14 +115,14 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         &[json(200, "The members.", "Members")],
         &[],
     ),
-    Operation {
+    OperationSpec {
         class: RouteClass::Members,
         verb: Verb::Post,
         id: "add_member",
         tag: "members",
         summary: "Add a region; answered when all members have confirmed it",
         parameters: &[],
-        body: Some(Body {
+        body: Some(BodySpec {
             meaning: "The region that is added.",
             media: &[JSON],
             schema: "NewMember",
@@ -133,7 +133,7 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         ],
         problems: &[JSON_BODY, ADD_MEMBER, MEMBERS],
     },
-    Operation {
+    OperationSpec {
         class: RouteClass::Member,
         verb: Verb::Delete,
         id: "remove_member",
@@ -141,7 +141,7 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         summary: "Remove a region; answered when all who stay have confirmed it",
         parameters: &[&[&MEMBER, &LOST]],
         body: None,
-        replies: &[Reply {
+        replies: &[ResponseSpec {
             status: 204,
             meaning: "All who stay have confirmed it.",
             body: None,
@@ -149,7 +149,7 @@ pub(super) static OPERATIONS: [Operation; 20] = [
         }],
         problems: &[REMOVE_MEMBER, MEMBERS],
     },
-    Operation {
+    OperationSpec {
         class: RouteClass::Promotion,
         verb: Verb::Post,
         id: "promote",

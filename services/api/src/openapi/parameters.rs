@@ -12,7 +12,7 @@ use crate::conflicts;
 
 /// The location of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum ParamLocation {
     Path,
     Query,
     Header,
@@ -22,22 +22,22 @@ pub(super) enum Place {
 #[derive(Debug)]
 pub(super) struct Param {
     pub(super) name: &'static str,
-    pub(super) place: Place,
+    pub(super) location: ParamLocation,
     pub(super) is_required: bool,
     pub(super) meaning: &'static str,
     pub(super) schema: fn() -> Schema,
 }
 
 const fn in_path(name: &'static str, meaning: &'static str, schema: fn() -> Schema) -> Param {
-    Param { name, place: Place::Path, is_required: true, meaning, schema }
+    Param { name, location: ParamLocation::Path, is_required: true, meaning, schema }
 }
 
 const fn in_query(name: &'static str, meaning: &'static str, schema: fn() -> Schema) -> Param {
-    Param { name, place: Place::Query, is_required: false, meaning, schema }
+    Param { name, location: ParamLocation::Query, is_required: false, meaning, schema }
 }
 
 const fn header(name: &'static str, meaning: &'static str) -> Param {
-    Param { name, place: Place::Header, is_required: false, meaning, schema: text }
+    Param { name, location: ParamLocation::Header, is_required: false, meaning, schema: text }
 }
 
 /// Describes a required response header.
@@ -61,7 +61,7 @@ pub(super) static MEMBER: Param = in_path("region", "The member's name.", text);
 pub(super) static LOST: Param = in_query(
     "lost",
     "`true` where it is gone for good, and its disk with it: nobody waits for what it alone may know.",
-    truth,
+    boolean,
 );
 pub(super) static CONFLICT: Param =
     in_path("id", "The conflict, by the id that it has in every region.", conflict_id);
@@ -135,7 +135,7 @@ pub(super) static ORDERED: [&Param; 3] = [
     ),
 ];
 /// The conditions and the idempotency key of a write.
-pub(super) static ONLY: [&Param; 3] = [
+pub(super) static WRITE_CONDITIONS: [&Param; 3] = [
     &header(
         "If-Match",
         "Only where the item, or the table, has this version, or one of these, as `ETag` writes \
@@ -144,7 +144,7 @@ pub(super) static ONLY: [&Param; 3] = [
     ),
     &header("If-None-Match", "`*`: only where there is none."),
     &Param {
-        schema: request_name,
+        schema: idempotency_key,
         ..header(
             "Idempotency-Key",
             "With the same key the same request is done once, and answered as it was the first \
@@ -153,7 +153,7 @@ pub(super) static ONLY: [&Param; 3] = [
     },
 ];
 /// The conditions of a read.
-pub(super) static UNLESS: [&Param; 2] = [
+pub(super) static READ_CONDITIONS: [&Param; 2] = [
     &header("If-Match", "Only where the item has this version, or one of these."),
     &header("If-None-Match", "Only where it has none of these."),
 ];
@@ -193,7 +193,7 @@ pub(super) static ETAG_OF_TABLE: Param =
     always("ETag", "Changes whenever the table's definition does.");
 pub(super) static ACKS: Param =
     always("Tombolo-Acks", "The regions that had it durably when it was answered.");
-pub(super) static ACKS_WHERE_UNMET: Param =
+pub(super) static ACKS_IF_UNMET: Param =
     header("Tombolo-Acks", "Where `w` is unmet: the regions that are known to hold the write.");
 pub(super) static SCOPE: Param = Param {
     schema: scope,
@@ -231,7 +231,7 @@ fn text() -> Schema {
     ObjectBuilder::new().schema_type(Type::String).build().into()
 }
 
-fn truth() -> Schema {
+fn boolean() -> Schema {
     ObjectBuilder::new().schema_type(Type::Boolean).build().into()
 }
 
@@ -267,7 +267,7 @@ fn limit() -> Schema {
     builder.maximum(Some(1_000)).default(Some(json!(100))).build().into()
 }
 
-fn request_name() -> Schema {
+fn idempotency_key() -> Schema {
     let pattern = Some("^[!-~]{1,255}$");
     ObjectBuilder::new().schema_type(Type::String).pattern(pattern).build().into()
 }
@@ -296,14 +296,14 @@ pub(super) fn words<const N: usize>(words: [&'static str; N]) -> Schema {
 
 impl Param {
     pub(super) fn describe(&self) -> Parameter {
-        let place = match self.place {
-            Place::Path => ParameterIn::Path,
-            Place::Query => ParameterIn::Query,
-            Place::Header => ParameterIn::Header,
+        let location = match self.location {
+            ParamLocation::Path => ParameterIn::Path,
+            ParamLocation::Query => ParameterIn::Query,
+            ParamLocation::Header => ParameterIn::Header,
         };
         ParameterBuilder::new()
             .name(self.name)
-            .parameter_in(place)
+            .parameter_in(location)
             .required(if self.is_required { Required::True } else { Required::False })
             .description(Some(self.meaning))
             .schema(Some((self.schema)()))

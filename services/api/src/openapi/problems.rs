@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use actix_web::http::Method;
 use tombolo_actors::{
-    BackupError, MemberError, RequestError, RouteError, Shortfall, SubmitError, TableError,
+    MemberError, RegionBackupError, RequestError, RouteError, Shortfall, SubmitError, TableError,
     VerifyError,
 };
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, OperationError, Outcome};
 use tombolo_protocol::{EncodeError, SessionTokenError};
 use tombolo_replication::TableName;
-use tombolo_replication::leader::Refusal;
-use tombolo_storage::backup::PlaceError;
+use tombolo_replication::leader::WriteRefusal;
+use tombolo_storage::backup::BackupTargetError;
 
 use crate::percent::{Plus, decode};
-use crate::problem::{Entry, Problem};
+use crate::problem::{Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];
 
@@ -30,11 +30,11 @@ pub(super) const OF_THE_CONTRACT: Codes = &["unknown_parameter"];
 /// The errors of a table's name in the path.
 pub(super) const OF_TABLE: Codes = &["bad_path", "bad_table_name", "no_such_table"];
 /// The errors of a table's name in the query.
-pub(super) const OF_TABLE_ASKED: Codes =
+pub(super) const OF_TABLE_IN_QUERY: Codes =
     &["bad_table_name", "no_such_table", "stopping", "storage_unreadable"];
 pub(super) const KEY_OF_ITEM: Codes = &["bad_key"];
 /// The errors of invalid guarantees.
-pub(super) const PROMISES: Codes = &["bad_parameter", "strong_needs_home"];
+pub(super) const GUARANTEES: Codes = &["bad_parameter", "strong_needs_home"];
 /// The error of an invalid write concern.
 pub(super) const CONCERN: Codes = &["write_concern_too_large"];
 /// The error of a write concern that times out.
@@ -51,7 +51,7 @@ pub(super) const BEHIND: Codes = &[
 /// The error of a forwarded write whose outcome is unknown.
 pub(super) const UNANSWERED: Codes = &["forward_unanswered"];
 /// The errors of conditions and idempotency keys.
-pub(super) const ONLY_SO: Codes =
+pub(super) const CONDITIONS: Codes =
     &["bad_header", "version_mismatch", "idempotency_key_reused", "too_many_idempotency_keys"];
 pub(super) const READ_ITEM: Codes = &["no_such_item", "storage_unreadable", "version_unwritable"];
 pub(super) const READ_ROWS: Codes = &["storage_unreadable", "version_unwritable"];
@@ -155,7 +155,8 @@ pub(super) const ADD_MEMBER: Codes =
     &["bad_member", "unknown_member", "member_exists", "too_many_members"];
 pub(super) const REMOVE_MEMBER: Codes =
     &["bad_path", "no_such_member", "last_member", "asked_to_leave"];
-pub(super) const STEER: &[Codes] = &[&["bad_path", "no_such_peer", "stopping", "storage_failed"]];
+pub(super) const LINK_ACTION: &[Codes] =
+    &[&["bad_path", "no_such_peer", "stopping", "storage_failed"]];
 
 /// Groups `codes` by status, and describes each status.
 pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u16, String> {
@@ -173,7 +174,7 @@ pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u
 }
 
 /// Returns the error table's entry for every code.
-pub(super) fn entries() -> Vec<Entry> {
+pub(super) fn entries() -> Vec<ProblemEntry> {
     samples().iter().chain(&samples_of_strategies()).map(Problem::entry).collect()
 }
 
@@ -223,15 +224,17 @@ fn samples() -> Vec<Problem> {
         Problem::Verify(VerifyError::Running),
         Problem::Verify(VerifyError::CatchingUp),
         Problem::BadBackup { detail: nothing() },
-        Problem::Backup(BackupError::NotConfigured),
-        Problem::Backup(BackupError::Place(PlaceError::Taken { path: nothing().into() })),
-        Problem::Backup(BackupError::Place(PlaceError::Outside {
+        Problem::Backup(RegionBackupError::NotConfigured),
+        Problem::Backup(RegionBackupError::Place(BackupTargetError::NotEmpty {
+            path: nothing().into(),
+        })),
+        Problem::Backup(RegionBackupError::Place(BackupTargetError::Outside {
             path: nothing().into(),
             root: nothing().into(),
             detail: none(),
         })),
-        Problem::Backup(BackupError::Running),
-        Problem::Backup(BackupError::Failed { detail: nothing() }),
+        Problem::Backup(RegionBackupError::Running),
+        Problem::Backup(RegionBackupError::Failed { detail: nothing() }),
         Problem::Version(EncodeError::Compression),
         Problem::Submit(SubmitError::Overloaded),
         Problem::Submit(SubmitError::StorageFull),
@@ -240,28 +243,30 @@ fn samples() -> Vec<Problem> {
         Problem::Submit(SubmitError::Stopping),
         Problem::Submit(SubmitError::Unreadable { detail: nothing() }),
         Problem::Submit(SubmitError::Unknown),
-        Problem::Submit(SubmitError::Refused(Refusal::TableExists)),
-        Problem::Submit(SubmitError::Refused(Refusal::VersionMismatch)),
-        Problem::Submit(SubmitError::Refused(Refusal::RequestNameReused)),
-        Problem::Submit(SubmitError::Refused(Refusal::TooManyNamedRequests { room_in_ms: 0 })),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::TableExists)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::IdempotencyKeyReused)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::TooManyIdempotencyKeys {
+            retry_after_ms: 0,
+        })),
         Problem::BadHeader { name: nothing(), detail: nothing() },
         Problem::ForeignCursor,
         Problem::NoSuchConflict,
         Problem::BadSession(SessionTokenError::Damaged),
         Problem::WriteConcernTooLarge { w: 0, regions: 0 },
-        Problem::Submit(SubmitError::Refused(Refusal::TooManyTables)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::TooManyTables)),
         Problem::Table(TableError::Pending { regions: Vec::new() }),
         Problem::NoSuchMember { name: nothing() },
         Problem::BadMember { detail: nothing() },
         Problem::Member(MemberError::Pending { regions: Vec::new() }),
-        Problem::Member(MemberError::AskedToLeave),
+        Problem::Member(MemberError::SelfRemoval),
         Problem::Submit(SubmitError::NotAMember),
-        Problem::Submit(SubmitError::Refused(Refusal::MemberExists)),
-        Problem::Submit(SubmitError::Refused(Refusal::TooManyMembers)),
-        Problem::Submit(SubmitError::Refused(Refusal::LastMember)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::MemberExists)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::TooManyMembers)),
+        Problem::Submit(SubmitError::Refused(WriteRefusal::LastMember)),
     ];
     samples.extend(malformed.into_iter().flatten());
-    let refused = |error| Problem::Submit(SubmitError::Refused(Refusal::Operation(error)));
+    let refused = |error| Problem::Submit(SubmitError::Refused(WriteRefusal::Operation(error)));
     samples.extend(
         [
             OperationError::WrongValue { data_type },
@@ -288,6 +293,6 @@ fn samples_of_strategies() -> Vec<Problem> {
         RequestError::Route(RouteError::Stale).into(),
         RequestError::ClaimUndecided(String::new()).into(),
         RequestError::QuorumUnavailable(shortfall.clone()).into(),
-        RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_named: false }.into(),
+        RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent: false }.into(),
     ]
 }

@@ -13,8 +13,8 @@ use utoipa::{PartialSchema, ToSchema};
 
 use super::parameters;
 use crate::{
-    backups, counts, digests, homes, language, links, members, problem, region, series, settings,
-    tables, verify,
+    backups, counts, digests, homes, links, members, problem, region, series, settings, tables,
+    verify, vocabulary,
 };
 
 /// Any JSON, at most 64 deep; numbers come back with the digits they were sent with.
@@ -112,7 +112,7 @@ fn resolver() -> Schema {
 }
 
 fn mode() -> Schema {
-    parameters::words(language::STRATEGY_MODES)
+    parameters::words(vocabulary::STRATEGY_MODES)
 }
 
 /// Returns all schemas by name.
@@ -131,23 +131,23 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<TableAlteration>(&mut all);
     add::<region::RegionBody<'_>>(&mut all);
     add::<region::Health>(&mut all);
-    add::<tables::List<'_>>(&mut all);
-    add::<digests::Body>(&mut all);
-    add::<verify::Body>(&mut all);
-    add::<verify::History>(&mut all);
-    add::<settings::List>(&mut all);
-    add::<counts::Body>(&mut all);
-    add::<series::Body>(&mut all);
-    add::<homes::Asked>(&mut all);
-    add::<homes::Body>(&mut all);
-    add::<backups::Asked>(&mut all);
-    add::<backups::Body>(&mut all);
-    add::<links::List>(&mut all);
-    add::<members::List>(&mut all);
+    add::<tables::TablesBody<'_>>(&mut all);
+    add::<digests::DigestBody>(&mut all);
+    add::<verify::VerificationBody>(&mut all);
+    add::<verify::VerificationsBody>(&mut all);
+    add::<settings::SettingsBody>(&mut all);
+    add::<counts::CountsBody>(&mut all);
+    add::<series::SeriesBody>(&mut all);
+    add::<homes::HomeRequestBody>(&mut all);
+    add::<homes::HomeBody>(&mut all);
+    add::<backups::BackupRequestBody>(&mut all);
+    add::<backups::BackupBody>(&mut all);
+    add::<links::LinksBody>(&mut all);
+    add::<members::MembersBody>(&mut all);
     add::<members::Member>(&mut all);
     add::<crate::agreement::Promotion>(&mut all);
     add::<NewMember>(&mut all);
-    add::<problem::Body<'_>>(&mut all);
+    add::<problem::ProblemBody<'_>>(&mut all);
     all
 }
 

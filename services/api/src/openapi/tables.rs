@@ -1,18 +1,20 @@
 //! This module describes the calls on tables.
 
-use super::operations::{Body, JSON, Operation, Reply, json, read};
-use super::parameters::{ACKS, ETAG_OF_TABLE, ONLY, Param, READ, SCOPE, TABLE, UNLESS, WRITE};
+use super::operations::{BodySpec, JSON, OperationSpec, ResponseSpec, json, read};
+use super::parameters::{
+    ACKS, ETAG_OF_TABLE, Param, READ, READ_CONDITIONS, SCOPE, TABLE, WRITE, WRITE_CONDITIONS,
+};
 use super::problems::{
-    ALTER, BEHIND, CONCERN, DEFINE, DROP, JSON_BODY, OF_TABLE, ONLY_SO, PROMISES, UNMET,
+    ALTER, BEHIND, CONCERN, CONDITIONS, DEFINE, DROP, GUARANTEES, JSON_BODY, OF_TABLE, UNMET,
 };
 use crate::route::{RouteClass, Verb};
 
-const SHOWN: &[&Param] = &[&ETAG_OF_TABLE, &SCOPE];
-const HOME: &[Reply] = &[json(200, "The home.", "Home")];
-const DONE: &[&Param] = &[&ETAG_OF_TABLE, &ACKS, &SCOPE];
+const READ_HEADERS: &[&Param] = &[&ETAG_OF_TABLE, &SCOPE];
+const HOME: &[ResponseSpec] = &[json(200, "The home.", "Home")];
+const WRITE_HEADERS: &[&Param] = &[&ETAG_OF_TABLE, &ACKS, &SCOPE];
 
-pub(super) static OPERATIONS: [Operation; 7] = [
-    Operation {
+pub(super) static OPERATIONS: [OperationSpec; 7] = [
+    OperationSpec {
         parameters: &[&[&TABLE]],
         ..read(
             RouteClass::Home,
@@ -23,14 +25,14 @@ pub(super) static OPERATIONS: [Operation; 7] = [
             &[OF_TABLE, &["strategy_mismatch", "storage_unreadable", "stopping"]],
         )
     },
-    Operation {
+    OperationSpec {
         class: RouteClass::Home,
         verb: Verb::Post,
         id: "move_home",
         tag: "tables",
         summary: "Move a table's home, and wait until it serves",
         parameters: &[&[&TABLE]],
-        body: Some(Body {
+        body: Some(BodySpec {
             meaning: "Only `region` is needed.",
             media: &[JSON],
             schema: "HomeRequest",
@@ -44,7 +46,7 @@ pub(super) static OPERATIONS: [Operation; 7] = [
             &["home_unavailable", "quorum_unavailable"],
         ],
     },
-    Operation {
+    OperationSpec {
         parameters: &[&READ],
         ..read(
             RouteClass::Tables,
@@ -52,78 +54,81 @@ pub(super) static OPERATIONS: [Operation; 7] = [
             "tables",
             "All tables, by name",
             &[json(200, "The tables.", "Tables")],
-            &[PROMISES, BEHIND],
+            &[GUARANTEES, BEHIND],
         )
     },
-    Operation {
-        parameters: &[&[&TABLE], &READ, &UNLESS],
+    OperationSpec {
+        parameters: &[&[&TABLE], &READ, &READ_CONDITIONS],
         ..read(
             RouteClass::Table,
             "get_table",
             "tables",
             "A table's definition",
             &[
-                Reply {
-                    headers: SHOWN,
+                ResponseSpec {
+                    headers: READ_HEADERS,
                     ..json(200, "The definition, its defaults filled in.", "Table")
                 },
-                Reply {
+                ResponseSpec {
                     status: 304,
                     meaning: "It has the version that `If-None-Match` names.",
                     body: None,
-                    headers: SHOWN,
+                    headers: READ_HEADERS,
                 },
             ],
-            &[PROMISES, OF_TABLE, BEHIND, &["bad_header", "version_mismatch"]],
+            &[GUARANTEES, OF_TABLE, BEHIND, &["bad_header", "version_mismatch"]],
         )
     },
-    Operation {
+    OperationSpec {
         class: RouteClass::Table,
         verb: Verb::Put,
         id: "define_table",
         tag: "tables",
         summary: "Define a table in all regions",
-        parameters: &[&[&TABLE], &WRITE, &ONLY],
-        body: Some(Body {
+        parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
+        body: Some(BodySpec {
             meaning: "Only `type` is needed.",
             media: &[JSON],
             schema: "TableDefinition",
         }),
         replies: &[
-            Reply { headers: DONE, ..json(200, "An equal table exists.", "Table") },
-            Reply { headers: DONE, ..json(201, "Every region holds it.", "Table") },
+            ResponseSpec { headers: WRITE_HEADERS, ..json(200, "An equal table exists.", "Table") },
+            ResponseSpec { headers: WRITE_HEADERS, ..json(201, "Every region holds it.", "Table") },
         ],
-        problems: &[PROMISES, CONCERN, ONLY_SO, JSON_BODY, DEFINE],
+        problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, DEFINE],
     },
-    Operation {
+    OperationSpec {
         class: RouteClass::Table,
         verb: Verb::Patch,
         id: "change_table",
         tag: "tables",
         summary: "Change a table's strategy or default consistency in all regions",
-        parameters: &[&[&TABLE], &WRITE, &ONLY],
-        body: Some(Body {
+        parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
+        body: Some(BodySpec {
             meaning: "At least one of its members.",
             media: &[JSON],
             schema: "TableAlteration",
         }),
-        replies: &[Reply { headers: DONE, ..json(200, "Every region has it so.", "Table") }],
-        problems: &[PROMISES, CONCERN, ONLY_SO, JSON_BODY, OF_TABLE, ALTER],
+        replies: &[ResponseSpec {
+            headers: WRITE_HEADERS,
+            ..json(200, "Every region has it so.", "Table")
+        }],
+        problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, OF_TABLE, ALTER],
     },
-    Operation {
+    OperationSpec {
         class: RouteClass::Table,
         verb: Verb::Delete,
         id: "drop_table",
         tag: "tables",
         summary: "Drop a table with all its items",
-        parameters: &[&[&TABLE], &WRITE, &ONLY],
+        parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
         body: None,
-        replies: &[Reply {
+        replies: &[ResponseSpec {
             status: 204,
             meaning: "It is gone here.",
             body: None,
             headers: &[&ACKS, &SCOPE],
         }],
-        problems: &[PROMISES, CONCERN, UNMET, ONLY_SO, OF_TABLE, DROP],
+        problems: &[GUARANTEES, CONCERN, UNMET, CONDITIONS, OF_TABLE, DROP],
     },
 ];

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::language::PARAMETERS;
 use crate::route::Route;
+use crate::vocabulary::PARAMETERS;
 
 /// Returns a path of `class` with its variables filled in.
 fn sample(class: RouteClass) -> String {
@@ -12,14 +12,14 @@ fn sample(class: RouteClass) -> String {
 }
 
 #[test]
-fn every_route_and_method_is_documented_where_it_is_served_and_nothing_else_is() {
-    for door in [Door::Api, Door::Admin] {
-        let document = document(door);
+fn exactly_the_served_routes_and_methods_are_documented() {
+    for listener in [ListenerKind::Api, ListenerKind::Admin] {
+        let document = document(listener);
         let mut served = BTreeSet::new();
         for class in RouteClass::ALL {
             let path = sample(class);
-            let Some(route) = Route::parse(&path, door) else { continue };
-            for verb in Verb::ALL.into_iter().filter(|verb| route.takes(*verb)) {
+            let Some(route) = Route::parse(&path, listener) else { continue };
+            for verb in Verb::ALL.into_iter().filter(|verb| route.accepts(*verb)) {
                 served.insert((class.template(), verb.name()));
             }
         }
@@ -36,7 +36,7 @@ fn every_route_and_method_is_documented_where_it_is_served_and_nothing_else_is()
             documented.extend(verbs.map(|verb| (path.as_str(), verb.name())));
             assert!(Verb::ALL.iter().any(|verb| of(verb).is_some()), "{path} takes nothing");
         }
-        assert_eq!(documented, served, "{door:?}");
+        assert_eq!(documented, served, "{listener:?}");
     }
 }
 
@@ -68,7 +68,7 @@ fn every_code_is_documented_and_refuses_something() {
     let of_all = of_all.chain(problems::OF_THE_CONTRACT).chain(problems::OF_STATE);
     let refusing: BTreeSet<_> = RouteClass::ALL
         .into_iter()
-        .flat_map(operations::of)
+        .flat_map(operations::for_class)
         .flat_map(|operation| operation.problems.iter().copied().flatten())
         .chain(of_all)
         // These belong to no operation. The document's introduction describes them.
@@ -82,7 +82,7 @@ fn every_code_is_documented_and_refuses_something() {
 fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
     let mut documented = BTreeSet::new();
     for class in RouteClass::ALL {
-        for operation in operations::of(class) {
+        for operation in operations::for_class(class) {
             let read = parameters_read(class, operation.verb);
             for name in &read {
                 assert!(PARAMETERS.contains(name), "{}: {name}", operation.id);
@@ -98,9 +98,9 @@ fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
 }
 
 #[test]
-fn every_schema_that_is_named_is_there_and_every_id_stands_once() {
-    for door in [Door::Api, Door::Admin] {
-        let text = serde_json::to_string(&document(door)).unwrap();
+fn referenced_schemas_exist_and_ids_are_unique() {
+    for listener in [ListenerKind::Api, ListenerKind::Admin] {
+        let text = serde_json::to_string(&document(listener)).unwrap();
         let document: serde_json::Value = serde_json::from_str(&text).unwrap();
         assert_eq!(document["openapi"], "3.1.0");
         let schemas = document["components"]["schemas"].as_object().unwrap();
@@ -109,8 +109,8 @@ fn every_schema_that_is_named_is_there_and_every_id_stands_once() {
             assert!(schemas.contains_key(name), "{name}");
         }
         let tags = document["tags"].as_array().unwrap();
-        for class in door.classes() {
-            for operation in operations::of(class) {
+        for class in listener.classes() {
+            for operation in operations::for_class(class) {
                 assert!(tags.iter().any(|tag| tag["name"] == operation.tag), "{}", operation.id);
             }
         }

@@ -7,12 +7,12 @@ use actix_web::http::header::{self, HeaderName, HeaderValue};
 use serde::Serialize;
 use tombolo_actors::{MemberError, RequestError, SubmitError, TableError};
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::Refusal;
+use tombolo_replication::leader::WriteRefusal;
 use utoipa::ToSchema;
 
 use super::Problem;
-use super::table::{Entry, Retry};
-use crate::reply::{Letterhead, acknowledged_by, scoped, scoped_globally};
+use super::table::{ProblemEntry, Retry};
+use crate::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
 /// The default delay before a retry.
 const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
@@ -20,7 +20,7 @@ const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
 /// The reason why a request failed (RFC 9457).
 #[derive(Serialize, ToSchema)]
 #[schema(as = Problem)]
-pub(crate) struct Body<'a> {
+pub(crate) struct ProblemBody<'a> {
     r#type: String,
     title: &'a str,
     status: u16,
@@ -51,8 +51,8 @@ pub(crate) struct Body<'a> {
 
 impl Problem {
     /// Builds the response.
-    pub(crate) fn reply(&self, letterhead: &Letterhead) -> HttpResponse {
-        let Entry { status, code, title, retry, outcome } = self.entry();
+    pub(crate) fn reply(&self, responses: &ResponseHeaders) -> HttpResponse {
+        let ProblemEntry { status, code, title, retry, outcome } = self.entry();
         let shortfall = match self {
             Self::Request(
                 RequestError::QuorumUnavailable(shortfall)
@@ -60,14 +60,14 @@ impl Problem {
             ) => Some(shortfall),
             _ => None,
         };
-        let body = Body {
+        let body = ProblemBody {
             r#type: format!("urn:tombolo:problem:{code}"),
             title,
             status: status.as_u16(),
             detail: self.to_string(),
             code,
             retryable: retry != Retry::No,
-            outcome: outcome.word(),
+            outcome: outcome.name(),
             offset: match self {
                 Self::Json(error) => Some(error.offset),
                 _ => None,
@@ -81,31 +81,35 @@ impl Problem {
         };
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
-        let mut reply = letterhead.reply(status, content_type, body);
+        let mut reply = responses.reply(status, content_type, body);
         if retry == Retry::Later {
             reply.headers_mut().insert(header::RETRY_AFTER, self.retry_after_s());
         }
         if let Self::Request(RequestError::ConcernUnmet { shortfall, .. }) = self {
-            acknowledged_by(&mut reply, &shortfall.received);
+            set_acks(&mut reply, &shortfall.received);
         }
         if let Some((name, value)) = self.header() {
             reply.headers_mut().insert(name, HeaderValue::from_static(value));
         }
         match self {
-            Self::Submit(SubmitError::Refused(Refusal::VersionMismatch)) => scoped(reply),
-            Self::Table(TableError::Submit(SubmitError::Refused(Refusal::VersionMismatch))) => {
-                scoped_globally(reply)
+            Self::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)) => {
+                with_region_scope(reply)
             }
+            Self::Table(TableError::Submit(SubmitError::Refused(
+                WriteRefusal::VersionMismatch,
+            ))) => with_global_scope(reply),
             _ => reply,
         }
     }
 
     fn retry_after_s(&self) -> HeaderValue {
         match self {
-            Self::Submit(SubmitError::Refused(Refusal::TooManyNamedRequests { room_in_ms }))
+            Self::Submit(SubmitError::Refused(WriteRefusal::TooManyIdempotencyKeys {
+                retry_after_ms,
+            }))
             | Self::Table(TableError::Submit(SubmitError::Refused(
-                Refusal::TooManyNamedRequests { room_in_ms },
-            ))) => HeaderValue::from(room_in_ms.div_ceil(1_000).max(1)),
+                WriteRefusal::TooManyIdempotencyKeys { retry_after_ms },
+            ))) => HeaderValue::from(retry_after_ms.div_ceil(1_000).max(1)),
             _ => RETRY_AFTER_S,
         }
     }
@@ -136,8 +140,8 @@ impl Problem {
                 | MemberError::Unsettled { regions },
             ) => Some(regions.iter().map(RegionId::as_str).collect()),
             Self::Request(RequestError::HomeUnavailable { home: region, .. })
-            | Self::Table(TableError::OrdererUnreachable { region })
-            | Self::Member(MemberError::OrdererUnreachable { region }) => {
+            | Self::Table(TableError::SequencerUnreachable { region })
+            | Self::Member(MemberError::SequencerUnreachable { region }) => {
                 Some(vec![region.as_str()])
             }
             _ => None,

@@ -4,25 +4,25 @@ mod request;
 
 use actix_web::http::StatusCode;
 use tombolo_actors::{
-    BackupError, MemberError, PauseError, ResyncError, RouteError, SubmitError, TableError,
+    MemberError, PauseError, RegionBackupError, ResyncError, RouteError, SubmitError, TableError,
     VerifyError,
 };
 use tombolo_datatypes::OperationError;
-use tombolo_replication::leader::Refusal;
-use tombolo_storage::backup::PlaceError;
+use tombolo_replication::leader::WriteRefusal;
+use tombolo_storage::backup::BackupTargetError;
 
 use super::Problem;
 
 /// One row of the error table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct ProblemEntry {
     pub(crate) status: StatusCode,
     /// The stable code, in snake case.
     pub(crate) code: &'static str,
     /// The code in words.
     pub(crate) title: &'static str,
     pub(crate) retry: Retry,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: ProblemOutcome,
 }
 
 /// The advice on repeating the exact request.
@@ -38,7 +38,7 @@ pub(crate) enum Retry {
 
 /// The effect of a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum ProblemOutcome {
     /// It has no effect, now or later.
     NotApplied,
     /// It is durable in one region.
@@ -47,8 +47,8 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-impl Outcome {
-    pub(crate) fn word(self) -> &'static str {
+impl ProblemOutcome {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::NotApplied => "not_applied",
             Self::AppliedLocally => "applied_locally",
@@ -58,81 +58,84 @@ impl Outcome {
 }
 
 /// Describes a permanent error without effect.
-const fn refused(status: StatusCode, code: &'static str, title: &'static str) -> Entry {
-    Entry { status, code, title, retry: Retry::No, outcome: Outcome::NotApplied }
+const fn refused(status: StatusCode, code: &'static str, title: &'static str) -> ProblemEntry {
+    ProblemEntry { status, code, title, retry: Retry::No, outcome: ProblemOutcome::NotApplied }
 }
 
 /// Describes a temporary error without effect.
-const fn unavailable(code: &'static str, title: &'static str) -> Entry {
+const fn unavailable(code: &'static str, title: &'static str) -> ProblemEntry {
     let status = StatusCode::SERVICE_UNAVAILABLE;
-    Entry { status, code, title, retry: Retry::Later, outcome: Outcome::NotApplied }
+    ProblemEntry { status, code, title, retry: Retry::Later, outcome: ProblemOutcome::NotApplied }
 }
 
-const OVERLOADED: Entry = unavailable("overloaded", "The region is overloaded");
-const STORAGE_FULL: Entry = Entry {
+const OVERLOADED: ProblemEntry = unavailable("overloaded", "The region is overloaded");
+const STORAGE_FULL: ProblemEntry = ProblemEntry {
     status: StatusCode::INSUFFICIENT_STORAGE,
     ..unavailable("storage_full", "The region's disk is full")
 };
-const CLOCK_AHEAD: Entry =
+const CLOCK_AHEAD: ProblemEntry =
     unavailable("clock_ahead", "The region's clock is far ahead of most others'");
-const STARTING: Entry = unavailable("starting", "The region is starting");
-const CATCHING_UP: Entry = unavailable("catching_up", "The region catches up with the others");
-const STOPPING: Entry = unavailable("stopping", "The region is stopping");
-const NO_SUCH_TABLE: Entry = refused(StatusCode::NOT_FOUND, "no_such_table", "No such table");
-const NO_SUCH_ITEM: Entry = refused(StatusCode::NOT_FOUND, "no_such_item", "No such item");
-const NO_SUCH_CONFLICT: Entry =
+const STARTING: ProblemEntry = unavailable("starting", "The region is starting");
+const CATCHING_UP: ProblemEntry =
+    unavailable("catching_up", "The region catches up with the others");
+const STOPPING: ProblemEntry = unavailable("stopping", "The region is stopping");
+const NO_SUCH_TABLE: ProblemEntry =
+    refused(StatusCode::NOT_FOUND, "no_such_table", "No such table");
+const NO_SUCH_ITEM: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_item", "No such item");
+const NO_SUCH_CONFLICT: ProblemEntry =
     refused(StatusCode::NOT_FOUND, "no_such_conflict", "No such conflict");
-const TOO_LARGE: Entry =
+const TOO_LARGE: ProblemEntry =
     refused(StatusCode::PAYLOAD_TOO_LARGE, "value_too_large", "The value is too large");
-const NO_SUCH_PEER: Entry = refused(StatusCode::NOT_FOUND, "no_such_peer", "No such peer");
-const NOT_A_MEMBER: Entry =
+const NO_SUCH_PEER: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_peer", "No such peer");
+const NOT_A_MEMBER: ProblemEntry =
     refused(StatusCode::CONFLICT, "not_a_member", "The region was removed from its cluster");
-const NO_SUCH_MEMBER: Entry = refused(StatusCode::NOT_FOUND, "no_such_member", "No such member");
-const BAD_KEY: Entry = refused(StatusCode::BAD_REQUEST, "bad_key", "Not a key");
-const TABLE_EXISTS: Entry =
+const NO_SUCH_MEMBER: ProblemEntry =
+    refused(StatusCode::NOT_FOUND, "no_such_member", "No such member");
+const BAD_KEY: ProblemEntry = refused(StatusCode::BAD_REQUEST, "bad_key", "Not a key");
+const TABLE_EXISTS: ProblemEntry =
     refused(StatusCode::CONFLICT, "table_exists", "The table exists and is defined otherwise");
-const TOO_MANY_TABLES: Entry =
+const TOO_MANY_TABLES: ProblemEntry =
     refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_tables", "Too many tables");
-const VERSION_MISMATCH: Entry =
+const VERSION_MISMATCH: ProblemEntry =
     refused(StatusCode::PRECONDITION_FAILED, "version_mismatch", "It is not as it was");
-const REQUEST_NAME_REUSED: Entry = refused(
+const IDEMPOTENCY_KEY_REUSED: ProblemEntry = refused(
     StatusCode::UNPROCESSABLE_ENTITY,
     "idempotency_key_reused",
     "The idempotency key was given to another request",
 );
-const TOO_MANY_NAMED_REQUESTS: Entry = Entry {
+const TOO_MANY_IDEMPOTENCY_KEYS: ProblemEntry = ProblemEntry {
     status: StatusCode::TOO_MANY_REQUESTS,
     ..unavailable("too_many_idempotency_keys", "No room for another idempotency key")
 };
-const WRONG_OPERATION: Entry = refused(
+const WRONG_OPERATION: ProblemEntry = refused(
     StatusCode::UNPROCESSABLE_ENTITY,
     "wrong_type_operation",
     "The table's type has no such operation",
 );
-const COUNTER_OVERFLOW: Entry = refused(
+const COUNTER_OVERFLOW: ProblemEntry = refused(
     StatusCode::UNPROCESSABLE_ENTITY,
     "counter_overflow",
     "The counter would leave its range",
 );
 /// The error precedes any change, so a retry is safe.
-const UNREADABLE: Entry = Entry {
+const UNREADABLE: ProblemEntry = ProblemEntry {
     status: StatusCode::INTERNAL_SERVER_ERROR,
     code: "storage_unreadable",
     title: "What is stored cannot be read",
     retry: Retry::Yes,
-    outcome: Outcome::NotApplied,
+    outcome: ProblemOutcome::NotApplied,
 };
-const WRITE_UNKNOWN: Entry = Entry {
+const WRITE_UNKNOWN: ProblemEntry = ProblemEntry {
     status: StatusCode::INTERNAL_SERVER_ERROR,
     code: "storage_failed",
     title: "What was asked may or may not have been done",
     retry: Retry::No,
-    outcome: Outcome::Unknown,
+    outcome: ProblemOutcome::Unknown,
 };
 
 impl Problem {
     /// Looks up the problem's row.
-    pub(crate) fn entry(&self) -> Entry {
+    pub(crate) fn entry(&self) -> ProblemEntry {
         use StatusCode as S;
         let unfit = |code, title| refused(S::UNPROCESSABLE_ENTITY, code, title);
         let malformed = |code, title| refused(S::BAD_REQUEST, code, title);
@@ -161,11 +164,11 @@ impl Problem {
                 "The body is not declared as JSON",
             ),
             Self::TooLarge { .. } => TOO_LARGE,
-            Self::BodyTimeout { .. } => Entry {
+            Self::BodyTimeout { .. } => ProblemEntry {
                 retry: Retry::Yes,
                 ..refused(S::REQUEST_TIMEOUT, "body_timeout", "The body took too long")
             },
-            Self::BodyIncomplete => Entry {
+            Self::BodyIncomplete => ProblemEntry {
                 retry: Retry::Yes,
                 ..malformed("body_incomplete", "The body did not arrive whole")
             },
@@ -205,7 +208,7 @@ impl Problem {
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify(*error),
             Self::Backup(error) => backup(error),
             Self::Unreadable(_) => UNREADABLE,
-            Self::Version(_) => Entry { code: "version_unwritable", ..WRITE_UNKNOWN },
+            Self::Version(_) => ProblemEntry { code: "version_unwritable", ..WRITE_UNKNOWN },
             Self::Pause(error) => pause(error),
             Self::Submit(error) => submit(error),
             Self::Table(error) => table(error),
@@ -216,7 +219,7 @@ impl Problem {
     }
 }
 
-fn pause(error: &PauseError) -> Entry {
+fn pause(error: &PauseError) -> ProblemEntry {
     match error {
         PauseError::UnknownPeer(_) => NO_SUCH_PEER,
         PauseError::Stopping => STOPPING,
@@ -224,9 +227,9 @@ fn pause(error: &PauseError) -> Entry {
     }
 }
 
-fn verify(error: VerifyError) -> Entry {
+fn verify(error: VerifyError) -> ProblemEntry {
     match error {
-        VerifyError::Running => Entry {
+        VerifyError::Running => ProblemEntry {
             retry: Retry::Yes,
             ..refused(
                 StatusCode::CONFLICT,
@@ -240,32 +243,36 @@ fn verify(error: VerifyError) -> Entry {
     }
 }
 
-fn backup(error: &BackupError) -> Entry {
+fn backup(error: &RegionBackupError) -> ProblemEntry {
     let unfit = |code, title| refused(StatusCode::UNPROCESSABLE_ENTITY, code, title);
     let conflict = |code, title| refused(StatusCode::CONFLICT, code, title);
     match error {
-        BackupError::NotConfigured => {
+        RegionBackupError::NotConfigured => {
             unfit("backups_not_configured", "The region has no directory for backups")
         }
-        BackupError::Place(PlaceError::Taken { .. }) => {
+        RegionBackupError::Place(BackupTargetError::NotEmpty { .. }) => {
             conflict("backup_path_taken", "Something is there already")
         }
-        BackupError::Place(_) => {
+        RegionBackupError::Place(_) => {
             unfit("backup_path_refused", "Not a directory that can be written to")
         }
-        BackupError::Running => Entry {
+        RegionBackupError::Running => ProblemEntry {
             retry: Retry::Yes,
             ..conflict("backup_running", "A backup is being written already")
         },
-        BackupError::CatchingUp => CATCHING_UP,
-        BackupError::Full => STORAGE_FULL,
-        BackupError::Stopping => STOPPING,
+        RegionBackupError::CatchingUp => CATCHING_UP,
+        RegionBackupError::Full => STORAGE_FULL,
+        RegionBackupError::Stopping => STOPPING,
         // A failed backup leaves no files.
-        _ => Entry { code: "backup_failed", title: "The backup was not written", ..UNREADABLE },
+        _ => ProblemEntry {
+            code: "backup_failed",
+            title: "The backup was not written",
+            ..UNREADABLE
+        },
     }
 }
 
-fn submit(error: &SubmitError) -> Entry {
+fn submit(error: &SubmitError) -> ProblemEntry {
     match error {
         SubmitError::Overloaded => OVERLOADED,
         SubmitError::StorageFull => STORAGE_FULL,
@@ -286,7 +293,7 @@ fn submit(error: &SubmitError) -> Entry {
     }
 }
 
-fn route(error: RouteError) -> Entry {
+fn route(error: RouteError) -> ProblemEntry {
     match error {
         RouteError::Overloaded => OVERLOADED,
         RouteError::Stopping => STOPPING,
@@ -295,41 +302,41 @@ fn route(error: RouteError) -> Entry {
     }
 }
 
-fn refusal_entry(refusal: &Refusal) -> Entry {
+fn refusal_entry(refusal: &WriteRefusal) -> ProblemEntry {
     match refusal {
-        Refusal::NoSuchTable => NO_SUCH_TABLE,
-        Refusal::NoHome => request::NO_HOME,
-        Refusal::TableExists => TABLE_EXISTS,
-        Refusal::TooManyTables => TOO_MANY_TABLES,
-        Refusal::VersionMismatch => VERSION_MISMATCH,
-        Refusal::RequestNameReused => REQUEST_NAME_REUSED,
-        Refusal::TooManyNamedRequests { .. } => TOO_MANY_NAMED_REQUESTS,
-        Refusal::MemberExists => refused(
+        WriteRefusal::NoSuchTable => NO_SUCH_TABLE,
+        WriteRefusal::NoHome => request::NO_HOME,
+        WriteRefusal::TableExists => TABLE_EXISTS,
+        WriteRefusal::TooManyTables => TOO_MANY_TABLES,
+        WriteRefusal::VersionMismatch => VERSION_MISMATCH,
+        WriteRefusal::IdempotencyKeyReused => IDEMPOTENCY_KEY_REUSED,
+        WriteRefusal::TooManyIdempotencyKeys { .. } => TOO_MANY_IDEMPOTENCY_KEYS,
+        WriteRefusal::MemberExists => refused(
             StatusCode::CONFLICT,
             "member_exists",
             "The region is a member and has another address",
         ),
-        Refusal::NoSuchMember => NO_SUCH_MEMBER,
-        Refusal::TooManyMembers => {
+        WriteRefusal::NoSuchMember => NO_SUCH_MEMBER,
+        WriteRefusal::TooManyMembers => {
             refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_members", "Too many members")
         }
-        Refusal::LastMember => {
+        WriteRefusal::LastMember => {
             refused(StatusCode::CONFLICT, "last_member", "It is the only member")
         }
-        Refusal::NotAMember => NOT_A_MEMBER,
-        Refusal::Operation(error) => operation(error),
+        WriteRefusal::NotAMember => NOT_A_MEMBER,
+        WriteRefusal::Operation(error) => operation(error),
         _ => refused(StatusCode::UNPROCESSABLE_ENTITY, "refused", "Refused"),
     }
 }
 
-fn operation(error: &OperationError) -> Entry {
+fn operation(error: &OperationError) -> ProblemEntry {
     use OperationError as E;
     let unfit = |code, title| refused(StatusCode::UNPROCESSABLE_ENTITY, code, title);
     let conflict = |code, title| refused(StatusCode::CONFLICT, code, title);
     match error {
         E::NoSuchItem => NO_SUCH_ITEM,
         E::CounterOverflow { .. } => COUNTER_OVERFLOW,
-        E::NotOfThisType { .. } => WRONG_OPERATION,
+        E::Unsupported { .. } => WRONG_OPERATION,
         E::WrongValue { .. } => unfit("wrong_value", "The table's type holds no such value"),
         E::TooLarge { .. } => TOO_LARGE,
         E::Immutable => unfit("immutable", "What is written stands for ever"),
@@ -346,8 +353,8 @@ fn operation(error: &OperationError) -> Entry {
     }
 }
 
-fn table(error: &TableError) -> Entry {
-    let pending = |outcome| Entry {
+fn table(error: &TableError) -> ProblemEntry {
+    let pending = |outcome| ProblemEntry {
         outcome,
         ..unavailable("definition_pending", "Not every region has confirmed the definition")
     };
@@ -356,31 +363,31 @@ fn table(error: &TableError) -> Entry {
         TableError::UpgradeNeeded { .. } => {
             unavailable("upgrade_needed", "A member runs an earlier release")
         }
-        TableError::Pending { .. } => pending(Outcome::AppliedLocally),
-        TableError::Unsettled { .. } => pending(Outcome::NotApplied),
-        TableError::OrdererUnreachable { .. } | TableError::Undecided { .. } => {
-            pending(Outcome::Unknown)
+        TableError::Pending { .. } => pending(ProblemOutcome::AppliedLocally),
+        TableError::Unsettled { .. } => pending(ProblemOutcome::NotApplied),
+        TableError::SequencerUnreachable { .. } | TableError::Undecided { .. } => {
+            pending(ProblemOutcome::Unknown)
         }
         TableError::Submit(error) => submit(error),
         _ => WRITE_UNKNOWN,
     }
 }
 
-fn member(error: &MemberError) -> Entry {
-    let pending = |outcome| Entry {
+fn member(error: &MemberError) -> ProblemEntry {
+    let pending = |outcome| ProblemEntry {
         outcome,
         ..unavailable("membership_pending", "Not every member has confirmed it")
     };
     match error {
-        MemberError::Pending { .. } => pending(Outcome::AppliedLocally),
+        MemberError::Pending { .. } => pending(ProblemOutcome::AppliedLocally),
         MemberError::RemovalPending { .. }
         | MemberError::Unsettled { .. }
         | MemberError::StillConnected { .. }
-        | MemberError::UnsettledThere { .. } => pending(Outcome::NotApplied),
-        MemberError::OrdererUnreachable { .. }
+        | MemberError::SequencerUnsettled { .. } => pending(ProblemOutcome::NotApplied),
+        MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }
-        | MemberError::NotPromoted => pending(Outcome::Unknown),
-        MemberError::AskedToLeave => refused(
+        | MemberError::NotPromoted => pending(ProblemOutcome::Unknown),
+        MemberError::SelfRemoval => refused(
             StatusCode::CONFLICT,
             "asked_to_leave",
             "Only a member that stays can be asked to remove another",

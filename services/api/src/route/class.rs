@@ -1,6 +1,6 @@
 //! A route class is a route without its variables. Metrics and the API document group requests by it.
 
-use super::{ConflictAction, Door, KeyPlace, LinkAction, Route, Verb};
+use super::{ConflictAction, KeyLocation, LinkAction, ListenerKind, Route, Verb};
 
 /// A route, whatever table, key or peer it names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,13 +127,13 @@ impl RouteClass {
     }
 
     /// Returns true if the response depends on the region's tables or items.
-    pub(crate) fn rests_on_state(self) -> bool {
+    pub(crate) fn needs_data(self) -> bool {
         let path = self.template().replace(['{', '}'], "");
-        Route::parse(&path, Door::Admin).is_some_and(Route::rests_on_state)
+        Route::parse(&path, ListenerKind::Admin).is_some_and(Route::needs_data)
     }
 
     /// Returns true below `/v1/`. Elsewhere browsers, probes and scrapers may add their own parameters.
-    pub(crate) fn knows_its_parameters(self) -> bool {
+    pub(crate) fn refuses_unknown_parameters(self) -> bool {
         self.template().starts_with("/v1/")
     }
 
@@ -151,10 +151,10 @@ impl RouteClass {
                 | Self::Series
                 | Self::Verifications
         );
-        !self.is_for_operators() || is_report && verb == Some(Verb::Get)
+        !self.is_admin_only() || is_report && verb == Some(Verb::Get)
     }
 
-    pub(crate) fn is_for_operators(self) -> bool {
+    pub(crate) fn is_admin_only(self) -> bool {
         match self {
             Self::Digests
             | Self::Home
@@ -196,11 +196,11 @@ impl RouteClass {
     }
 }
 
-impl Door {
+impl ListenerKind {
     /// Returns the listener's routes.
     pub(crate) fn classes(self) -> impl Iterator<Item = RouteClass> {
         let classes = RouteClass::ALL.into_iter();
-        classes.filter(move |class| self == Self::Admin || !class.is_for_operators())
+        classes.filter(move |class| self == Self::Admin || !class.is_admin_only())
     }
 }
 
@@ -209,11 +209,11 @@ impl Route<'_> {
         match self {
             Self::Tables => RouteClass::Tables,
             Self::Table { .. } => RouteClass::Table,
-            Self::Item { key: KeyPlace::Path(_), .. } => RouteClass::Item,
-            Self::Item { key: KeyPlace::Query, .. } => RouteClass::ItemByQuery,
+            Self::Item { key: KeyLocation::Path(_), .. } => RouteClass::Item,
+            Self::Item { key: KeyLocation::Query, .. } => RouteClass::ItemByQuery,
             Self::Items { .. } => RouteClass::Items,
-            Self::History { key: KeyPlace::Path(_), .. } => RouteClass::History,
-            Self::History { key: KeyPlace::Query, .. } => RouteClass::HistoryByQuery,
+            Self::History { key: KeyLocation::Path(_), .. } => RouteClass::History,
+            Self::History { key: KeyLocation::Query, .. } => RouteClass::HistoryByQuery,
             Self::Conflicts => RouteClass::Conflicts,
             Self::Conflict { action: ConflictAction::Restore, .. } => RouteClass::ConflictRestore,
             Self::Conflict { action: ConflictAction::Dismiss, .. } => RouteClass::ConflictDismiss,
@@ -255,7 +255,7 @@ mod tests {
     fn peers_may_write_to_no_admin_route() {
         for class in RouteClass::ALL {
             for verb in Verb::ALL.into_iter().filter(|verb| !verb.is_safe()) {
-                assert_eq!(class.is_open_to_peers(Some(verb)), !class.is_for_operators());
+                assert_eq!(class.is_open_to_peers(Some(verb)), !class.is_admin_only());
             }
         }
         assert!(RouteClass::Members.is_open_to_peers(Some(Verb::Get)));
@@ -263,11 +263,11 @@ mod tests {
     }
 
     #[test]
-    fn a_template_names_the_route_it_is_the_template_of() {
+    fn each_template_parses_to_its_class() {
         for (number, class) in RouteClass::ALL.into_iter().enumerate() {
             assert_eq!(class as usize, number, "{class:?}");
             let path = class.template().replace(['{', '}'], "");
-            let parsed = Route::parse(&path, Door::Admin).map(Route::class);
+            let parsed = Route::parse(&path, ListenerKind::Admin).map(Route::class);
             assert_eq!(parsed, Some(class), "{path}");
         }
     }

@@ -37,8 +37,8 @@ pub(super) fn page(
             beyond = Some(key);
             break;
         }
-        let shown = resolver.shown(&state);
-        let version = Version::of(&state, resolver)?;
+        let shown = resolver.visible(&state);
+        let version = Version::from_state(&state, resolver)?;
         if let Some(item) = item_json::read(&key, shown, &version) {
             let is_full =
                 items == bounds.items || items > 0 && out.len() + item.len() > bounds.bytes;

@@ -12,7 +12,7 @@ use super::sampler::{Endpoint, Point};
 /// Each array of a route or a link has one entry for each of `times`.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Series)]
-pub(crate) struct Body {
+pub(crate) struct SeriesBody {
     interval_s: u64,
     /// The end of each interval, in seconds since 1970, ascending.
     times: Vec<u64>,
@@ -44,21 +44,21 @@ struct LinkSeries {
     pending_changes: Vec<Option<u64>>,
 }
 
-impl Body {
-    pub(super) fn of(interval: Duration, points: &[Point]) -> Self {
+impl SeriesBody {
+    pub(super) fn new(interval: Duration, points: &[Point]) -> Self {
         let routes: BTreeSet<_> = points.iter().flat_map(|point| point.routes.keys()).collect();
         let peers: BTreeSet<_> = points.iter().flat_map(|point| point.links.keys()).collect();
         Self {
             interval_s: interval.as_secs(),
             times: points.iter().map(|point| point.time_s).collect(),
-            routes: routes.into_iter().map(|route| RouteSeries::of(*route, points)).collect(),
-            links: peers.into_iter().map(|peer| LinkSeries::of(*peer, points)).collect(),
+            routes: routes.into_iter().map(|route| RouteSeries::new(*route, points)).collect(),
+            links: peers.into_iter().map(|peer| LinkSeries::new(*peer, points)).collect(),
         }
     }
 }
 
 impl RouteSeries {
-    fn of((route, method): Endpoint, points: &[Point]) -> Self {
+    fn new((route, method): Endpoint, points: &[Point]) -> Self {
         let rows: Vec<_> = points.iter().map(|point| point.routes.get(&(route, method))).collect();
         Self {
             method,
@@ -72,7 +72,7 @@ impl RouteSeries {
 }
 
 impl LinkSeries {
-    fn of(peer: RegionId, points: &[Point]) -> Self {
+    fn new(peer: RegionId, points: &[Point]) -> Self {
         let rows: Vec<_> = points.iter().map(|point| point.links.get(&peer)).collect();
         Self {
             peer: peer.to_string(),

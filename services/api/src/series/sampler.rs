@@ -8,7 +8,7 @@ use prometheus::proto::{Bucket, Histogram};
 use tombolo_actors::{LinkState, LinkStatus};
 use tombolo_causality::RegionId;
 
-use crate::metrics::Requests;
+use crate::metrics::RequestMetrics;
 
 /// A route's template and a method.
 pub(super) type Endpoint = (&'static str, &'static str);
@@ -68,7 +68,7 @@ impl Sampler {
     }
 
     /// Ends the interval and begins the next.
-    pub(super) fn finish(&mut self, time_s: u64, requests: &Requests) -> Point {
+    pub(super) fn finish(&mut self, time_s: u64, requests: &RequestMetrics) -> Point {
         let mut point = Point { time_s, ..Point::default() };
         for meters in requests.used() {
             let endpoint = (meters.route, meters.method);
@@ -127,10 +127,10 @@ mod tests {
 
     #[test]
     fn a_point_covers_only_the_requests_of_its_interval() {
-        let (requests, mut sampler) = (Requests::new(), Sampler::default());
+        let (requests, mut sampler) = (RequestMetrics::new(), Sampler::default());
         let mut point_of = |durations_ms: &[u64]| {
             for ms in durations_ms {
-                requests.answered(None, None, StatusCode::OK, Duration::from_millis(*ms));
+                requests.record_request(None, None, StatusCode::OK, Duration::from_millis(*ms));
             }
             sampler.finish(0, &requests).routes.into_values().next()
         };

@@ -43,14 +43,14 @@ pub(super) struct Capacity {
 /// The process may open too few files for a region to start.
 #[derive(Debug, Error)]
 #[error(
-    "this process may open {files_max} files, and a region needs at least {FILES_MIN}; {RAISE_IT}"
+    "this process may open {files_max} files, and a region needs at least {FILES_MIN}; {REMEDY}"
 )]
 struct TooFewFiles {
     files_max: u64,
 }
 
 /// The remedy for an operator.
-const RAISE_IT: &str =
+const REMEDY: &str =
     "raise the limit with LimitNOFILE= in a systemd unit, or with ulimit -Hn in a shell";
 
 impl Capacity {
@@ -71,13 +71,13 @@ impl Capacity {
         if api < connections_max {
             tracing::warn!(
                 "http.connections_max is {connections_max}, but only {api} connections are accepted at a \
-                 time: this process may open {files_max} files; {RAISE_IT}"
+                 time: this process may open {files_max} files; {REMEDY}"
             );
         }
         if workers < asked {
             tracing::warn!(
                 "http.workers is {asked}, but only {workers} of them are started: this process may open \
-                 {files_max} files; {RAISE_IT}"
+                 {files_max} files; {REMEDY}"
             );
         }
         Ok(capacity)
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_get_what_the_region_does_not_need() {
+    fn clients_get_the_unreserved_files() {
         assert_eq!(within(u64::MAX, 512), (512, 10_240, 256));
         assert_eq!(within(20_000, 4), (4, 10_000, 256));
         assert_eq!(within(4_096, 4), (4, 3_584, 256));
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_that_have_not_said_who_they_are_get_an_eighth_at_most() {
+    fn unauthenticated_connections_get_an_eighth_at_most() {
         let mut settings = Settings::for_region(RegionId::new("us-east").unwrap(), "/data");
         settings.replication.unauthenticated_connections_max = 10_000;
         assert_eq!(Capacity::within(1_024, 2, &settings).api, 534);

@@ -29,7 +29,7 @@ pub(super) struct Timeouts {
 
 /// The connection of an HTTP client.
 #[derive(Debug)]
-pub(super) struct Client {
+pub(super) struct ClientStream {
     stream: TcpStream,
     framing: Framing,
     timeouts: Timeouts,
@@ -38,7 +38,7 @@ pub(super) struct Client {
     _open: OpenConnection,
 }
 
-impl Client {
+impl ClientStream {
     pub(super) fn new(stream: TcpStream, timeouts: Timeouts, open: OpenConnection) -> Self {
         Self { stream, framing: Framing::default(), timeouts, deadline: None, _open: open }
     }
@@ -52,7 +52,7 @@ impl Client {
     }
 }
 
-impl AsyncRead for Client {
+impl AsyncRead for ClientStream {
     /// Reports the end of the stream once a head is late. Pending responses are still sent.
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -80,7 +80,7 @@ impl AsyncRead for Client {
     }
 }
 
-impl AsyncWrite for Client {
+impl AsyncWrite for ClientStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -112,11 +112,11 @@ mod tests {
     const REQUEST: &[u8] = b"PUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n1";
 
     /// Returns both ends of a connection, the client's first.
-    async fn connect() -> (TcpStream, Client) {
+    async fn connect() -> (TcpStream, ClientStream) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
-        (client, Client::new(stream, TIMEOUTS, Connections::new(1).open()))
+        (client, ClientStream::new(stream, TIMEOUTS, Connections::new(1).open()))
     }
 
     #[tokio::test]
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn trailers_say_nothing_of_the_next_request() {
+    async fn trailers_do_not_affect_the_next_request() {
         let (mut client, mut server) = connect().await;
         let sent = b"PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n\
             0\r\nX: y\r\nContent-Length: 999999999999\r\n\r\nG";

@@ -110,8 +110,8 @@ impl Framing {
         if is_end && self.line.is_empty() {
             return self.end_line(part.trim_ascii_end(), false);
         }
-        let room = KEPT_LINE_BYTES - self.line.len();
-        self.line.extend_from_slice(&part[..part.len().min(room)]);
+        let space = KEPT_LINE_BYTES - self.line.len();
+        self.line.extend_from_slice(&part[..part.len().min(space)]);
         if !is_end {
             return false;
         }
@@ -120,12 +120,12 @@ impl Framing {
     }
 
     /// Consumes a finished line, which may be truncated. Returns true if it ended a head.
-    fn end_line(&mut self, line: &[u8], is_cut: bool) -> bool {
+    fn end_line(&mut self, line: &[u8], is_truncated: bool) -> bool {
         match &mut self.next {
             Next::Head(body) if !line.is_empty() => {
                 if let Some(length) = value(line, b"content-length") {
                     *body = Body::Bytes(number(length, 10));
-                    if is_cut {
+                    if is_truncated {
                         self.next = Next::Lost;
                     }
                 } else if value(line, b"transfer-encoding").is_some() {
@@ -145,7 +145,7 @@ impl Framing {
             Next::ChunkSize => {
                 let mut parts = line.split(|byte| *byte == b';');
                 let size = number(parts.next().unwrap_or_default(), 16);
-                if is_cut && parts.next().is_none() {
+                if is_truncated && parts.next().is_none() {
                     self.next = Next::Lost;
                 } else if size == 0 {
                     self.next = Next::Trailers { matched: TRAILERS_END.len() / 2 };

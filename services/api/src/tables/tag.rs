@@ -15,7 +15,7 @@ pub(super) struct RegionsTag(String);
 
 impl RegionsTag {
     /// Hashes `regions`, in any order.
-    pub(super) fn of(regions: &[&str]) -> Self {
+    pub(super) fn new(regions: &[&str]) -> Self {
         let mut regions = regions.to_vec();
         regions.sort_unstable();
         // No name has a comma in it.
@@ -45,11 +45,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tag_is_that_of_one_version_and_one_set_of_regions() {
+    fn a_tag_covers_the_version_and_the_regions() {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
         let version: VersionVector = [(replica, 7)].into_iter().collect();
         let [two, reordered, other, three] =
-            [&["a", "b"][..], &["b", "a"], &["a", "c"], &["a", "b", "c"]].map(RegionsTag::of);
+            [&["a", "b"][..], &["b", "a"], &["a", "c"], &["a", "b", "c"]].map(RegionsTag::new);
         let tag = two.tag(&version).unwrap();
         assert_eq!(two.version(&tag), Some(version.clone()));
         assert_eq!(reordered.tag(&version).unwrap(), tag);

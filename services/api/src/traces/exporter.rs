@@ -18,7 +18,7 @@ use ureq::Agent;
 use ureq::http::{HeaderMap, StatusCode};
 
 use super::config::Config;
-use super::tally::{Tally, counts_as_trace};
+use super::tally::{TraceTally, counts_as_trace};
 
 const PROTOBUF: &str = "application/x-protobuf";
 /// The longest answer of a collector that is read.
@@ -31,7 +31,7 @@ pub(super) struct Exporter {
     url: String,
     headers: HeaderMap,
     resource: ResourceAttributesWithSchema,
-    tally: Arc<Tally>,
+    tally: Arc<TraceTally>,
     is_failing: AtomicBool,
 }
 
@@ -48,7 +48,7 @@ enum ExportError {
 }
 
 impl Exporter {
-    pub(super) fn new(config: &Config, resource: &Resource, tally: Arc<Tally>) -> Self {
+    pub(super) fn new(config: &Config, resource: &Resource, tally: Arc<TraceTally>) -> Self {
         let agent = Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)

@@ -14,18 +14,18 @@ use tokio::sync::oneshot;
 
 use super::config::Config;
 use super::exporter::Exporter;
-use super::tally::{Tally, counts_as_trace};
+use super::tally::{TraceTally, counts_as_trace};
 
 /// The spans that wait for export. Clones share one thread, which ends with the last of them.
 #[derive(Clone, Debug)]
-pub(super) struct Queue {
+pub(super) struct SpanQueue {
     batches: Arc<BatchSpanProcessor>,
     spans_max: usize,
-    tally: Arc<Tally>,
+    tally: Arc<TraceTally>,
 }
 
-impl Queue {
-    pub(super) fn start(config: &Config, exporter: Exporter, tally: Arc<Tally>) -> Self {
+impl SpanQueue {
+    pub(super) fn start(config: &Config, exporter: Exporter, tally: Arc<TraceTally>) -> Self {
         let batching = BatchConfigBuilder::default()
             .with_max_queue_size(config.queue_spans_max)
             .with_max_export_batch_size(config.batch_spans_max)
@@ -42,12 +42,12 @@ impl Queue {
     }
 }
 
-impl SpanProcessor for Queue {
+impl SpanProcessor for SpanQueue {
     fn on_start(&self, _: &mut Span, _: &Context) {}
 
     fn on_end(&self, span: SpanData) {
         let admit = |queued| (queued < self.spans_max).then_some(queued + 1);
-        let Tally { traces, spans, queued_spans } = &*self.tally;
+        let TraceTally { traces, spans, queued_spans } = &*self.tally;
         if queued_spans.fetch_update(Ordering::AcqRel, Ordering::Acquire, admit).is_ok() {
             self.batches.on_end(span);
         } else {

@@ -13,7 +13,7 @@ use tombolo_actors::{Applied, Authored, Observer};
 use tombolo_causality::{RegionId, VersionVector};
 
 use super::propagation::{child_of, sampled};
-use super::tally::Tally;
+use super::tally::TraceTally;
 use super::wall_clock::WallClock;
 
 /// Traced changes that wait for one peer's acknowledgement. Later ones get no `ship` span.
@@ -27,11 +27,11 @@ type Unacknowledged = BTreeMap<RegionId, VecDeque<Authored>>;
 pub(super) struct ReplicationSpans {
     tracer: SdkTracer,
     unacknowledged: Mutex<Unacknowledged>,
-    tally: Arc<Tally>,
+    tally: Arc<TraceTally>,
 }
 
 impl ReplicationSpans {
-    pub(super) fn new(tracer: SdkTracer, tally: Arc<Tally>) -> Self {
+    pub(super) fn new(tracer: SdkTracer, tally: Arc<TraceTally>) -> Self {
         Self { tracer, unacknowledged: Mutex::default(), tally }
     }
 

@@ -7,7 +7,7 @@ use actix_web::http::header::HeaderMap;
 use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind, Status, TraceContextExt as _};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::SdkTracer;
-use tombolo_actors::meters::WriteTimes;
+use tombolo_actors::metrics::WriteTimes;
 use tombolo_replication::SpanContext;
 
 use super::propagation;
@@ -59,9 +59,9 @@ impl<'a> RequestSpan<'a> {
     pub(crate) fn end(self, status: StatusCode, times: Option<WriteTimes>, ended: Instant) {
         if let Some(times) = times {
             let steps: [_; SPANS_PER_WRITE - 1] = [
-                ("parse", self.began, times.offered),
-                ("mailbox", times.offered, times.taken),
-                ("decide", times.taken, times.staged),
+                ("parse", self.began, times.enqueued),
+                ("mailbox", times.enqueued, times.dequeued),
+                ("decide", times.dequeued, times.staged),
                 ("journal", times.staged, times.durable),
                 ("reply", times.durable, ended),
             ];

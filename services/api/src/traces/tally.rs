@@ -5,11 +5,11 @@ use std::sync::atomic::AtomicUsize;
 use opentelemetry::trace::SpanKind;
 use opentelemetry_sdk::trace::SpanData;
 use prometheus::IntCounter;
-use tombolo_actors::meters::counter;
+use tombolo_actors::metrics::counter;
 
 /// The counters that the queue and the exporter share.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct TraceTally {
     pub(crate) traces: Outcomes,
     pub(crate) spans: Outcomes,
     /// Spans that the queue has admitted and the exporter has not taken yet.

@@ -28,7 +28,7 @@ async fn metric(running: &Running, name: &str) -> Option<f64> {
 }
 
 #[actix_rt::test]
-async fn a_backup_is_of_what_the_region_shows_and_is_told_of() {
+async fn a_backup_matches_the_digest_and_updates_metrics() {
     let root = tempfile::tempdir().unwrap();
     let running = with_backups(root.path()).await;
     for key in ["a", "b", "c"] {
@@ -58,7 +58,7 @@ async fn a_backup_is_of_what_the_region_shows_and_is_told_of() {
 }
 
 #[actix_rt::test]
-async fn a_backup_is_written_nowhere_else_than_below_its_directory() {
+async fn a_backup_outside_its_directory_is_refused() {
     let (root, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     symlink(other.path(), root.path().join("link")).unwrap();
     let running = with_backups(root.path()).await;

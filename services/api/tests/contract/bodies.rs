@@ -28,7 +28,7 @@ async fn a_value_comes_back_as_it_was_sent() {
 }
 
 #[actix_rt::test]
-async fn what_is_not_json_is_refused_with_its_place() {
+async fn malformed_json_is_refused_with_its_offset() {
     let running = Running::with_tables().await;
     for (body, offset) in [
         ("", 0),
@@ -54,7 +54,7 @@ async fn what_is_not_json_is_refused_with_its_place() {
 }
 
 #[actix_rt::test]
-async fn a_byte_order_mark_is_passed_over_and_utf_16_is_named() {
+async fn a_byte_order_mark_is_skipped_and_utf_16_is_named() {
     let running = Running::with_tables().await;
     for (method, path, body, status) in [
         ("PUT", PATH, "{\"a\":1}", 201),

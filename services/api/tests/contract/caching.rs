@@ -39,7 +39,7 @@ async fn no_cache_gives_an_answer_to_another_session() {
 
 #[actix_rt::test]
 async fn the_tag_of_a_table_changes_with_the_regions_that_it_shows() {
-    let running = Running::start_apart(|_| {}).await;
+    let running = Running::start_partitioned(|_| {}).await;
     let json =
         |header: &str, tag: &str| format!("Content-Type: application/json\r\n{header}: {tag}\r\n");
     let ask = async |method: &str, headers: &str, body: &str| {

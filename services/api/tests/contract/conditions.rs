@@ -50,7 +50,7 @@ async fn a_write_with_the_present_version_is_done_and_one_with_another_is_not() 
 }
 
 #[actix_rt::test]
-async fn a_reader_is_not_sent_again_what_it_has() {
+async fn an_unchanged_item_is_not_sent_again() {
     let running = Running::with_tables().await;
     let first = tag(&running.put(ITEM, "1").await);
     let read =
@@ -83,7 +83,7 @@ async fn a_list_of_tags_has_empty_elements_and_several_lines() {
 }
 
 #[actix_rt::test]
-async fn what_must_be_there_and_what_must_not() {
+async fn wildcard_conditions_require_presence_or_absence() {
     let running = Running::with_tables().await;
     let missing = put_if(&running, ITEM, "If-Match: *", "1").await;
     assert_eq!(missing.refusal(), refused(412, "version_mismatch"));
@@ -99,7 +99,7 @@ async fn what_must_be_there_and_what_must_not() {
 }
 
 #[actix_rt::test]
-async fn beside_siblings_a_version_names_what_is_replaced() {
+async fn a_version_selects_the_siblings_to_replace() {
     let running = Running::start().await;
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let path = "/v1/tables/sib/items/k";
@@ -156,7 +156,7 @@ async fn siblings_are_bounded_by_their_length_as_well() {
 
 /// Deletions that replace nothing must not accumulate.
 #[actix_rt::test]
-async fn of_deletions_that_replace_nothing_the_last_stays_beside_what_is_there() {
+async fn deletions_that_replace_nothing_do_not_accumulate() {
     let running = Running::start_with(|settings| settings.items.siblings_max = 3).await;
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let path = "/v1/tables/sib/items/k";
@@ -172,7 +172,7 @@ async fn of_deletions_that_replace_nothing_the_last_stays_beside_what_is_there()
 }
 
 #[actix_rt::test]
-async fn a_version_of_what_is_not_here_yet_waits_and_is_then_another_except_among_siblings() {
+async fn a_version_that_never_arrives_is_a_mismatch_except_for_siblings() {
     let running = Running::with_tables().await;
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let elsewhere = ReplicaId::new(RegionId::new("eu-west").unwrap(), Incarnation(7));
@@ -213,7 +213,7 @@ async fn a_table_is_read_on_conditions_as_an_item_is() {
 
 /// The response's version covers the siblings, so the next write with it replaces them.
 #[actix_rt::test]
-async fn who_writes_beside_siblings_is_shown_all_of_them() {
+async fn a_write_beside_siblings_returns_all_of_them() {
     let running = Running::start().await;
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let path = "/v1/tables/sib/items/k";
@@ -230,7 +230,7 @@ async fn who_writes_beside_siblings_is_shown_all_of_them() {
 
 /// A retry gets the first response, not the item's current state.
 #[actix_rt::test]
-async fn a_named_write_among_siblings_is_answered_as_the_first_time() {
+async fn an_idempotent_write_among_siblings_repeats_its_response() {
     let running = Running::start_with(|settings| settings.http.value_bytes_max = 1_000).await;
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let path = "/v1/tables/sib/items/k";
@@ -258,8 +258,8 @@ async fn a_named_write_among_siblings_is_answered_as_the_first_time() {
 }
 
 #[actix_rt::test]
-async fn a_named_write_that_too_few_regions_hold_may_be_repeated() {
-    let running = Running::start_apart(|settings| {
+async fn an_idempotent_write_is_retryable_after_an_unmet_concern() {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     });
     let running = running.await;
@@ -284,7 +284,7 @@ async fn a_named_write_that_too_few_regions_hold_may_be_repeated() {
 }
 
 #[actix_rt::test]
-async fn a_named_request_is_done_once_and_answered_as_the_first_time() {
+async fn an_idempotent_request_runs_once_and_repeats_its_response() {
     let running = Running::with_tables().await;
     let counter = "/v1/tables/cnt/items/k";
     let named = "Content-Type: application/json\r\nIdempotency-Key: one\r\n";
@@ -310,7 +310,7 @@ async fn a_named_request_is_done_once_and_answered_as_the_first_time() {
 }
 
 #[actix_rt::test]
-async fn only_what_was_done_is_remembered() {
+async fn only_applied_requests_are_remembered() {
     let running = Running::with_tables().await;
     let named = "Content-Type: application/json\r\nIdempotency-Key: one\r\nIf-Match: *\r\n";
     let refusal = running.call("PUT", ITEM, named, "1").await;
@@ -325,7 +325,7 @@ async fn only_what_was_done_is_remembered() {
 }
 
 #[actix_rt::test]
-async fn past_what_is_remembered_new_names_are_refused_and_old_ones_answered() {
+async fn at_capacity_new_idempotency_keys_are_refused_and_old_ones_answered() {
     let running = Running::start_with(|settings| {
         settings.requests.idempotency_bytes_max = 1_200;
     });
@@ -354,7 +354,7 @@ async fn past_what_is_remembered_new_names_are_refused_and_old_ones_answered() {
 }
 
 #[actix_rt::test]
-async fn a_key_that_cannot_be_one_is_refused() {
+async fn a_malformed_idempotency_key_is_refused() {
     let running = Running::with_tables().await;
     let long = "k".repeat(256);
     for key in ["", "a b", long.as_str(), "1\r\nIdempotency-Key: 2"] {

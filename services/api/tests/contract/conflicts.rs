@@ -25,7 +25,7 @@ async fn list(running: &Running, query: &str) -> (Vec<Value>, Value) {
 }
 
 #[actix_rt::test]
-async fn a_record_says_what_was_lost_to_what_and_why() {
+async fn a_record_has_the_winner_the_loser_and_the_reason() {
     let running = with_lost(1).await;
     let (records, next) = list(&running, "").await;
     let [record] = &*records else { panic!("{records:?}") };
@@ -79,7 +79,7 @@ async fn pages_follow_each_other_to_the_end() {
 
 /// Every version comes with the number of losing values that it covers.
 #[actix_rt::test]
-async fn an_item_tells_how_many_values_have_lost_to_it_until_who_knows_of_them_writes() {
+async fn an_item_counts_its_conflicts_until_a_conditional_write() {
     let running = with_lost(2).await;
     let told = async || running.get(ITEM).await.json()["conflicts"].clone();
     assert_eq!(told().await, 2);
@@ -188,7 +188,7 @@ async fn a_settlement_is_done_on_the_version_that_its_author_saw() {
 }
 
 #[actix_rt::test]
-async fn a_named_settlement_is_done_once_and_answered_as_the_first_time() {
+async fn an_idempotent_settlement_runs_once_and_repeats_its_response() {
     let running = Running::start_with(|settings| settings.items.conflicts_max = 1).await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
     running.put(ITEM, "100").await;
@@ -219,7 +219,7 @@ async fn a_named_settlement_is_done_once_and_answered_as_the_first_time() {
 }
 
 #[actix_rt::test]
-async fn what_would_lose_again_is_not_restored_and_an_unknown_id_is_not_found() {
+async fn futile_restores_and_unknown_ids_are_refused() {
     let running = with_lost(1).await;
     let id = list(&running, "").await.0[0]["id"].as_str().unwrap().to_owned();
     for (path, status, code) in [
@@ -235,7 +235,7 @@ async fn what_would_lose_again_is_not_restored_and_an_unknown_id_is_not_found() 
 }
 
 #[actix_rt::test]
-async fn what_is_too_much_is_let_go_by_the_next_write() {
+async fn the_next_write_drops_excess_conflicts() {
     let running = Running::start_with(|settings| settings.items.conflicts_max = 2).await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
     for value in ["9", "1", "2", "3", "4"] {
@@ -248,7 +248,7 @@ async fn what_is_too_much_is_let_go_by_the_next_write() {
 }
 
 #[actix_rt::test]
-async fn a_history_tells_the_writes_behind_a_value_and_its_conflicts() {
+async fn a_history_lists_writes_and_conflicts() {
     let running = with_lost(1).await;
     for path in [format!("{ITEM}/history"), "/v1/tables/best/item/history?key=k".to_owned()] {
         let history = running.get(&path).await.json();

@@ -29,7 +29,7 @@ async fn answered(stream: &mut TcpStream) {
 }
 
 #[actix_rt::test]
-async fn as_many_connections_are_served_as_may_be_and_the_next_waits_for_one_to_end() {
+async fn a_connection_beyond_the_limit_waits() {
     let running = Running::start_with(|settings| settings.http.connections_max = 1).await;
     let mut first = TcpStream::connect(running.api).await.unwrap();
     ask(&mut first).await;
@@ -91,7 +91,7 @@ async fn hundreds_of_clients_can_wait_to_be_accepted() {
 
 /// Some client libraries offer an upgrade on every new connection.
 #[actix_rt::test]
-async fn who_offers_another_protocol_is_told_that_the_connection_ends() {
+async fn an_upgrade_request_gets_connection_close() {
     let running = Running::start().await;
     let request = b"GET /livez HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, HTTP2-Settings\r\n\
         Upgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQCAAAAAAIAAAAA\r\n\r\n";
@@ -101,40 +101,41 @@ async fn who_offers_another_protocol_is_told_that_the_connection_ends() {
 }
 
 #[actix_rt::test]
-async fn before_there_is_a_region_everybody_is_told_that_it_starts() {
+async fn the_startup_gate_answers_until_the_region_runs() {
     let directory = tempfile::tempdir().unwrap();
     let mut settings = Settings::for_region(RegionId::new("us-east").unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     settings.http.workers = 1;
     let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
     let listeners = Listeners { api: bind(), admin: bind() };
-    let doors = [&listeners.api, &listeners.admin].map(|door| door.local_addr().unwrap());
+    let addresses =
+        [&listeners.api, &listeners.admin].map(|listener| listener.local_addr().unwrap());
     let waiting = open(&settings, listeners).unwrap();
-    for door in doors {
-        assert_eq!(call(door, "GET", "/livez", "", "").await.json()["status"], "live");
-        let ready = call(door, "GET", "/readyz", "", "").await;
+    for listener in addresses {
+        assert_eq!(call(listener, "GET", "/livez", "", "").await.json()["status"], "live");
+        let ready = call(listener, "GET", "/readyz", "", "").await;
         assert_eq!(ready.refusal(), refused(503, "not_ready"));
-        let write = call(door, "PUT", "/v1/tables/t/items/k", "", "1").await;
+        let write = call(listener, "PUT", "/v1/tables/t/items/k", "", "1").await;
         assert_eq!(write.refusal(), refused(503, "starting"));
         assert!(write.header("retry-after").is_some());
         // The client keeps its session token.
         for (path, header) in [("/readyz?session=abc", ""), ("/readyz", "Tombolo-Session: abc\r\n")]
         {
-            let put_off = call(door, "GET", path, header, "").await;
-            assert_eq!(put_off.header("tombolo-session"), Some("abc"));
+            let starting = call(listener, "GET", path, header, "").await;
+            assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
     let region = Region::start(settings).await.unwrap();
     let serving = waiting.serve(region.clone()).unwrap();
-    for door in doors {
-        assert_eq!(call(door, "GET", "/readyz", "", "").await.json()["status"], "ready");
+    for listener in addresses {
+        assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");
     }
     serving.stop().await.unwrap();
     region.stop().await;
 }
 
 #[actix_rt::test]
-async fn who_takes_nothing_of_an_answer_loses_the_connection() {
+async fn a_client_that_stops_reading_is_disconnected() {
     let running = Running::start_with(|settings| {
         settings.http.connections_max = 1;
         settings.http.stall_timeout = Duration::from_millis(200);
@@ -171,7 +172,7 @@ async fn empty_lines_between_requests_neither_end_a_connection_nor_hold_it() {
 }
 
 #[actix_rt::test]
-async fn a_connection_on_which_nothing_is_asked_is_closed() {
+async fn an_idle_connection_is_closed() {
     let running = Running::start_with(|settings| {
         settings.http.keep_alive = Duration::from_secs(1);
     })

@@ -16,7 +16,7 @@ fn is_paused(running: &Running) -> bool {
 
 #[actix_rt::test]
 async fn a_form_acts_only_from_the_own_site_and_counts_as_one_request() {
-    let running = Running::start_apart(|_| {}).await;
+    let running = Running::start_partitioned(|_| {}).await;
     let admin = running.admin;
     let from = async |origin: &str| {
         call(admin, "POST", PAUSE, &format!("{FORM}Origin: {origin}\r\n"), PEER).await
@@ -41,7 +41,8 @@ async fn a_form_acts_only_from_the_own_site_and_counts_as_one_request() {
 
 #[actix_rt::test]
 async fn a_read_only_console_changes_nothing_and_leaves_the_contract_open() {
-    let running = Running::start_apart(|settings| settings.admin.console_read_only = true).await;
+    let running =
+        Running::start_partitioned(|settings| settings.admin.console_read_only = true).await;
     assert_eq!(call(running.admin, "POST", PAUSE, FORM, PEER).await.status, 403);
     assert!(!is_paused(&running));
     assert_eq!(call(running.admin, "POST", "/v1/links/eu-west/pause", "", "").await.status, 200);

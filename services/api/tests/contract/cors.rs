@@ -11,7 +11,7 @@ async fn start(origins: &[&str]) -> Running {
     running
 }
 
-fn opened(reply: &Reply) -> Option<&str> {
+fn allowed_origin(reply: &Reply) -> Option<&str> {
     reply.header("access-control-allow-origin")
 }
 
@@ -25,7 +25,7 @@ async fn a_page_that_is_allowed_may_ask_send_and_read() {
     );
     let preflight = running.call("OPTIONS", path, &asked, "").await;
     assert_eq!((preflight.status, preflight.body.len()), (204, 0));
-    assert_eq!(opened(&preflight), Some("https://shop.example"));
+    assert_eq!(allowed_origin(&preflight), Some("https://shop.example"));
     let methods = preflight.header("access-control-allow-methods").unwrap();
     assert_eq!(methods, "GET, HEAD, PUT, PATCH, DELETE");
     let headers = preflight.header("access-control-allow-headers").unwrap();
@@ -45,7 +45,7 @@ async fn a_page_that_is_allowed_may_ask_send_and_read() {
     for (method, body, status) in [("PUT", "1", 201), ("GET", "", 200), ("PUT", "{", 400)] {
         let reply = running.call(method, path, &json, body).await;
         assert_eq!(reply.status, status, "{reply:?}");
-        assert_eq!(opened(&reply), Some("https://shop.example"), "errors too: {reply:?}");
+        assert_eq!(allowed_origin(&reply), Some("https://shop.example"), "errors too: {reply:?}");
         let exposed = reply.header("access-control-expose-headers").unwrap();
         for name in ["etag", "retry-after", "location", "tombolo-region", "tombolo-session"] {
             assert!(exposed.split(", ").any(|header| header == name), "{name}: {exposed}");
@@ -67,13 +67,13 @@ async fn a_page_is_allowed_with_and_without_its_scheme_s_own_port() {
         ("null", false),
     ] {
         let reply = running.call("GET", "/v1/tables", &format!("Origin: {origin}\r\n"), "").await;
-        assert_eq!(opened(&reply), Some(origin).filter(|_| is_allowed), "{origin}");
+        assert_eq!(allowed_origin(&reply), Some(origin).filter(|_| is_allowed), "{origin}");
     }
     running.stop().await;
 }
 
 #[actix_rt::test]
-async fn other_pages_are_answered_and_not_opened_to() {
+async fn other_origins_get_no_cors_headers() {
     let running = start(&["https://shop.example"]).await;
     let path = "/v1/tables/reg/items/k";
     for origin in
@@ -82,9 +82,9 @@ async fn other_pages_are_answered_and_not_opened_to() {
         let asked = format!("Origin: {origin}\r\nAccess-Control-Request-Method: PUT\r\n");
         let preflight = running.call("OPTIONS", path, &asked, "").await;
         assert_eq!(preflight.refusal(), refused(405, "method_not_allowed"), "{origin}");
-        assert_eq!(opened(&preflight), None, "{origin}");
+        assert_eq!(allowed_origin(&preflight), None, "{origin}");
         let reply = running.call("GET", path, &format!("Origin: {origin}\r\n"), "").await;
-        assert_eq!((reply.status, opened(&reply)), (404, None), "{origin}");
+        assert_eq!((reply.status, allowed_origin(&reply)), (404, None), "{origin}");
     }
     let nowhere = format!("{PAGE}Access-Control-Request-Method: PUT\r\n");
     let nowhere = running.call("OPTIONS", "/v1/nowhere", &nowhere, "").await;
@@ -97,18 +97,21 @@ async fn every_page_may_be_allowed() {
     // The wildcard overrides the other origins.
     let running = start(&["https://shop.example", "*"]).await;
     let reply = running.call("GET", "/v1/tables", PAGE, "").await;
-    assert_eq!((opened(&reply), reply.header("vary")), (Some("*"), Some("tombolo-session")));
+    assert_eq!(
+        (allowed_origin(&reply), reply.header("vary")),
+        (Some("*"), Some("tombolo-session"))
+    );
     running.stop().await;
 }
 
 #[actix_rt::test]
-async fn operators_calls_and_a_region_that_names_no_page_are_closed() {
+async fn cors_is_off_by_default_and_on_the_admin_listener() {
     let running = start(&["https://shop.example"]).await;
     let asked = format!("{PAGE}Access-Control-Request-Method: POST\r\n");
     for (method, headers) in [("GET", PAGE), ("OPTIONS", &asked)] {
         let reply = call(running.admin, method, "/v1/links", headers, "").await;
         assert_eq!(
-            (opened(&reply), reply.header("vary")),
+            (allowed_origin(&reply), reply.header("vary")),
             (None, Some("tombolo-session")),
             "{method}"
         );
@@ -119,7 +122,7 @@ async fn operators_calls_and_a_region_that_names_no_page_are_closed() {
     let preflight = running.call("OPTIONS", "/v1/tables", &asked, "").await;
     assert_eq!(preflight.refusal(), refused(405, "method_not_allowed"));
     let reply = running.call("GET", "/v1/tables", PAGE, "").await;
-    assert_eq!((opened(&reply), reply.header("vary")), (None, Some("tombolo-session")));
+    assert_eq!((allowed_origin(&reply), reply.header("vary")), (None, Some("tombolo-session")));
     running.stop().await;
 }
 

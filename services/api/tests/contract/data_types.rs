@@ -42,7 +42,7 @@ async fn a_set_is_added_to_removed_from_replaced_and_deleted() {
 }
 
 #[actix_rt::test]
-async fn what_is_no_set_is_refused_by_kind() {
+async fn invalid_set_writes_get_their_codes() {
     let running = with_table(r#"{"type":"set","resolver":"remove_wins"}"#).await;
     for (body, status, code) in [
         (r#"{"a":1}"#, 422, "wrong_value"),
@@ -81,7 +81,7 @@ async fn a_set_is_no_longer_than_a_value() {
 
 /// A removal lists each element and the writes that it replaces, so it is larger than the set.
 #[actix_rt::test]
-async fn a_set_as_long_as_may_be_is_replaced_and_deleted() {
+async fn the_largest_set_is_replaced_and_deleted() {
     let running = Running::start_with(|settings| settings.http.value_bytes_max = 2_048).await;
     running.define("t", r#"{"type":"set"}"#).await;
     let numbers = |from: u32| {
@@ -117,7 +117,7 @@ async fn a_flag_is_switched_and_deleted() {
 }
 
 #[actix_rt::test]
-async fn what_is_written_first_stands_for_ever() {
+async fn the_first_write_wins_permanently() {
     let running = with_table(r#"{"type":"register","resolver":"first_write_wins"}"#).await;
     assert_eq!(running.put(ITEM, "1").await.status, 201);
     assert_eq!(running.put(ITEM, "2").await.refusal(), refused(409, "already_written"));
@@ -127,7 +127,7 @@ async fn what_is_written_first_stands_for_ever() {
 }
 
 #[actix_rt::test]
-async fn of_a_max_table_the_largest_value_stands_and_the_reply_says_which() {
+async fn a_max_table_keeps_and_returns_the_largest_value() {
     let running = with_table(r#"{"type":"register","resolver":"max"}"#).await;
     assert_eq!(running.put(ITEM, "10").await.status, 201);
     let lower = running.put(ITEM, "9.5").await;
@@ -154,7 +154,7 @@ async fn of_a_max_table_the_largest_value_stands_and_the_reply_says_which() {
 }
 
 #[actix_rt::test]
-async fn of_a_min_table_the_smallest_value_stands() {
+async fn a_min_table_keeps_the_smallest_value() {
     let running = with_table(r#"{"type":"register","resolver":"min"}"#).await;
     running.put(ITEM, r#""b""#).await;
     assert_eq!(running.put(ITEM, "[]").await.json()["value"], "b");

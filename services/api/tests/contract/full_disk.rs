@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_simulation::disk::{Fault, SimulatedDisk};
+use tombolo_simulation::disk::{DiskFault, SimulatedDisk};
 use tombolo_storage::disk::Disk;
 
 use crate::support::{Reply, Running, call, refused};
@@ -10,7 +10,7 @@ use crate::support::{Reply, Running, call, refused};
 /// More writes than fit into the free space.
 const PUTS_MAX: usize = 400;
 /// The free space: a little more than four short segments.
-const ROOM_BYTES: u64 = (512 << 10) + (16 << 10);
+const FREE_BYTES: u64 = (512 << 10) + (16 << 10);
 /// Nothing is moved into the state file.
 const NEVER_SEALS: usize = 64 << 20;
 const SEALS_OFTEN: usize = 64 << 10;
@@ -61,7 +61,7 @@ async fn fill(running: &Running) -> (usize, Reply) {
 }
 
 /// Writes item `nth` as soon as that is possible.
-async fn put_once_there_is_room(running: &Running, nth: usize) {
+async fn put_when_space_is_free(running: &Running, nth: usize) {
     loop {
         let reply = running.put(&path(nth), "1").await;
         if reply.status == 201 {
@@ -74,7 +74,7 @@ async fn put_once_there_is_room(running: &Running, nth: usize) {
     }
 }
 
-async fn assert_only_what_was_acknowledged(running: &Running, refused: usize) {
+async fn assert_only_acknowledged_items(running: &Running, refused: usize) {
     for nth in 0..refused {
         assert_eq!(running.get(&path(nth)).await.status, 200, "{nth}");
     }
@@ -88,14 +88,14 @@ async fn assert_full(running: &Running, nth: usize, refusal: &Reply) {
     assert_eq!((&problem["retryable"], &problem["outcome"]), (&true.into(), &"not_applied".into()));
     let table = running.put("/v1/tables/other", r#"{"type":"counter"}"#).await;
     assert_eq!(table.refusal(), refused(507, "storage_full"));
-    assert_only_what_was_acknowledged(running, nth).await;
+    assert_only_acknowledged_items(running, nth).await;
 }
 
 /// Frees space, and checks that writes resume and survive a restart.
-async fn assert_goes_on(disk: &SimulatedDisk, running: Running, nth: usize) {
-    disk.inject(Fault::SpaceBytesMax(u64::MAX));
-    put_once_there_is_room(&running, nth).await;
-    put_once_there_is_room(&running, nth + 1).await;
+async fn assert_resumes(disk: &SimulatedDisk, running: Running, nth: usize) {
+    disk.inject(DiskFault::SpaceBytesMax(u64::MAX));
+    put_when_space_is_free(&running, nth).await;
+    put_when_space_is_free(&running, nth + 1).await;
     running.stop().await;
     assert_kept(disk, nth + 2).await;
 }
@@ -103,12 +103,12 @@ async fn assert_goes_on(disk: &SimulatedDisk, running: Running, nth: usize) {
 async fn assert_kept(disk: &SimulatedDisk, refused: usize) {
     disk.process_end();
     let running = start_on(disk, SHORT_SEGMENT, NEVER_SEALS).await;
-    assert_only_what_was_acknowledged(&running, refused).await;
+    assert_only_acknowledged_items(&running, refused).await;
     running.stop().await;
 }
 
 #[actix_rt::test]
-async fn what_was_done_to_a_table_before_is_answered_again_on_a_full_disk() {
+async fn an_idempotent_table_call_is_repeated_on_a_full_disk() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, SHORT_SEGMENT, NEVER_SEALS).await;
     let define = async || {
@@ -117,43 +117,43 @@ async fn what_was_done_to_a_table_before_is_answered_again_on_a_full_disk() {
     };
     let first = define().await;
     assert_eq!(first.status, 201);
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + ROOM_BYTES));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + FREE_BYTES));
     let (nth, refusal) = fill(&running).await;
     assert_full(&running, nth, &refusal).await;
     let again = define().await;
     assert_eq!((again.status, &again.body), (first.status, &first.body));
-    assert_goes_on(&disk, running, nth).await;
+    assert_resumes(&disk, running, nth).await;
 }
 
 #[actix_rt::test]
-async fn a_journal_without_room_refuses_writes_and_goes_on_once_there_is() {
+async fn a_full_journal_refuses_writes_until_space_is_free() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, SHORT_SEGMENT, NEVER_SEALS).await;
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + ROOM_BYTES));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + FREE_BYTES));
     let (nth, refusal) = fill(&running).await;
     assert_full(&running, nth, &refusal).await;
-    assert_goes_on(&disk, running, nth).await;
+    assert_resumes(&disk, running, nth).await;
 }
 
 #[actix_rt::test]
-async fn a_state_file_without_room_refuses_writes_and_goes_on_once_there_is() {
+async fn a_full_state_file_refuses_writes_until_space_is_free() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, LONG_SEGMENT, SEALS_OFTEN).await;
     // The journal needs no more than the segment that it writes and the next.
     while disk.used_bytes() < 2 * LONG_SEGMENT || disk.list("journal").unwrap().len() < 2 {
         assert_eq!(running.get("/livez").await.status, 200);
     }
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes()));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     let (nth, refusal) = fill(&running).await;
     assert_full(&running, nth, &refusal).await;
-    assert_goes_on(&disk, running, nth).await;
+    assert_resumes(&disk, running, nth).await;
 }
 
 #[actix_rt::test]
-async fn what_is_decided_when_room_runs_out_is_held_and_then_done() {
+async fn staged_writes_wait_for_space_and_then_complete() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, SHORT_SEGMENT, NEVER_SEALS).await;
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + ROOM_BYTES));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + FREE_BYTES));
     let (answered, mut answers) = tokio::sync::mpsc::channel(PUTS_MAX);
     let put = |nth, value: String| {
         let (api, answered) = (running.api, answered.clone());
@@ -175,7 +175,7 @@ async fn what_is_decided_when_room_runs_out_is_held_and_then_done() {
         replies.extend(answers.try_recv());
     }
 
-    disk.inject(Fault::SpaceBytesMax(u64::MAX));
+    disk.inject(DiskFault::SpaceBytesMax(u64::MAX));
     drop(answered);
     while let Some(answer) = answers.recv().await {
         replies.push(answer);
@@ -199,7 +199,7 @@ async fn a_region_starts_on_a_full_disk_and_shows_what_it_acknowledged() {
     for (has_lost_power, copies) in [(false, false), (true, false), (true, true)] {
         let disk = SimulatedDisk::new(1);
         let running = start_with_table(&disk, SHORT_SEGMENT, NEVER_SEALS).await;
-        disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + ROOM_BYTES));
+        disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + FREE_BYTES));
         let (nth, _) = fill(&running).await;
         running.stop().await;
 
@@ -208,37 +208,37 @@ async fn a_region_starts_on_a_full_disk_and_shows_what_it_acknowledged() {
         } else {
             disk.process_end();
         }
-        disk.inject(Fault::SpaceBytesMax(disk.used_bytes()));
+        disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
         if copies {
-            disk.inject(Fault::CopyOnWrite);
+            disk.inject(DiskFault::CopyOnWrite);
         }
         let running = start_on(&disk, SHORT_SEGMENT, NEVER_SEALS).await;
         let refusal = running.put(&path(nth), "1").await;
         assert_full(&running, nth, &refusal).await;
-        assert_goes_on(&disk, running, nth).await;
+        assert_resumes(&disk, running, nth).await;
     }
 }
 
 /// Overwriting needs space on btrfs, ZFS and overlay file systems.
 #[actix_rt::test]
-async fn where_overwriting_takes_room_a_full_disk_refuses_writes_and_ends_nothing() {
+async fn a_full_copy_on_write_disk_refuses_writes_and_recovers() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, LONG_SEGMENT, NEVER_SEALS).await;
     while disk.list("journal").unwrap().len() < 2 {
         assert_eq!(running.get("/livez").await.status, 200);
     }
-    disk.inject(Fault::CopyOnWrite);
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes()));
+    disk.inject(DiskFault::CopyOnWrite);
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
     let (nth, refusal) = fill(&running).await;
     assert_full(&running, nth, &refusal).await;
-    assert_goes_on(&disk, running, nth).await;
+    assert_resumes(&disk, running, nth).await;
 }
 
 #[actix_rt::test]
 async fn a_region_without_file_descriptors_refuses_writes_until_it_has_some() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, SHORT_SEGMENT, NEVER_SEALS).await;
-    disk.inject(Fault::OutOfDescriptors);
+    disk.inject(DiskFault::OutOfDescriptors);
     let value = format!("{:?}", "v".repeat(8 << 10));
     let mut refused_at = None;
     for nth in 0..PUTS_MAX {
@@ -250,18 +250,18 @@ async fn a_region_without_file_descriptors_refuses_writes_until_it_has_some() {
         }
     }
     let nth = refused_at.unwrap();
-    assert_only_what_was_acknowledged(&running, nth).await;
+    assert_only_acknowledged_items(&running, nth).await;
     disk.heal();
-    put_once_there_is_room(&running, nth).await;
+    put_when_space_is_free(&running, nth).await;
     running.stop().await;
     assert_kept(&disk, nth + 1).await;
 }
 
 #[actix_rt::test]
-async fn a_region_stops_while_its_state_file_waits_for_room() {
+async fn a_region_stops_while_its_state_file_waits_for_space() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, SHORT_SEGMENT, SEALS_OFTEN).await;
-    disk.inject(Fault::SpaceBytesMax(disk.used_bytes() + ROOM_BYTES));
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + FREE_BYTES));
     let (nth, _) = fill(&running).await;
     running.stop().await;
     assert_kept(&disk, nth).await;

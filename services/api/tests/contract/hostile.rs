@@ -3,7 +3,7 @@
 use crate::support::{Running, exchange, exchange_all, refused};
 
 #[actix_rt::test]
-async fn bytes_that_are_no_http_are_answered_with_a_status_and_no_page() {
+async fn invalid_http_gets_a_status_and_no_body() {
     let running = Running::with_tables().await;
     // This head fills the server's buffer without ending.
     let endless = |begin: &str| format!("{begin}{}", "x".repeat((128 << 10) - begin.len()));

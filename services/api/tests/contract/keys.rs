@@ -41,7 +41,7 @@ async fn a_plus_is_itself_in_a_path_and_a_space_in_a_query() {
 }
 
 #[actix_rt::test]
-async fn what_is_no_key_is_refused_by_either_address() {
+async fn an_invalid_key_is_refused_in_path_and_query() {
     let running = Running::with_tables().await;
     let long = "k".repeat(513);
     let wide = "%C3%A9".repeat(257);
@@ -71,7 +71,7 @@ async fn a_key_may_have_512_bytes() {
 }
 
 #[actix_rt::test]
-async fn whoever_did_not_escape_a_slash_is_told_how_to_write_it() {
+async fn an_unescaped_slash_gets_a_hint() {
     let running = Running::with_tables().await;
     assert_eq!(running.put("/v1/tables/reg/items/a", "1").await.status, 201);
     for (method, path, (status, code), written) in [

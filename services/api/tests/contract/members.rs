@@ -21,7 +21,7 @@ fn listed(members: &Value) -> Vec<(&str, &str)> {
 
 #[actix_rt::test]
 async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says() {
-    let running = Running::start_apart(|settings| {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;

@@ -45,8 +45,8 @@ async fn page(running: &Running) -> (BTreeMap<String, String>, Samples) {
 }
 
 #[actix_rt::test]
-async fn a_write_moves_what_it_should_and_nothing_else() {
-    let running = Running::start_apart(|settings| {
+async fn a_write_changes_only_its_own_metrics() {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
@@ -102,8 +102,8 @@ fn moved(before: &Samples, after: &Samples, series: &str) -> f64 {
 }
 
 #[actix_rt::test]
-async fn what_was_asked_for_and_not_kept_is_counted_and_a_repetition_is_no_write() {
-    let running = Running::start_apart(|settings| {
+async fn unmet_guarantees_are_counted_and_a_retry_is_no_write() {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;

@@ -149,7 +149,7 @@ async fn answers_have_the_shape_that_the_document_gives_them() {
 }
 
 #[actix_rt::test]
-async fn conditions_and_named_requests_are_answered_as_the_document_says() {
+async fn conditional_and_idempotent_requests_match_the_document() {
     let running = Running::with_tables().await;
     let document = running.get("/openapi.json").await.json();
     let path = "/v1/tables/reg/items/k";
@@ -184,8 +184,8 @@ async fn conditions_and_named_requests_are_answered_as_the_document_says() {
 }
 
 #[actix_rt::test]
-async fn operators_are_told_of_what_is_theirs() {
-    let running = Running::start_apart(|_| {}).await;
+async fn admin_responses_match_the_admin_document() {
+    let running = Running::start_partitioned(|_| {}).await;
     let ask = async |method: &str, path: &str, host: &str| {
         call(running.admin, method, path, host, "").await
     };

@@ -18,7 +18,7 @@ async fn the_admin_listener_serves_what_the_api_does() {
 }
 
 #[actix_rt::test]
-async fn a_digest_stands_for_what_is_shown() {
+async fn a_digest_covers_the_visible_items() {
     let running = Running::with_tables().await;
     let digest = async |query: &str| {
         call(running.admin, "GET", &format!("/v1/digests{query}"), "", "").await
@@ -48,7 +48,7 @@ async fn a_digest_stands_for_what_is_shown() {
 
 #[actix_rt::test]
 async fn a_link_is_shown_paused_and_resumed() {
-    let running = Running::start_apart(|_| {}).await;
+    let running = Running::start_partitioned(|_| {}).await;
     let post = async |path: &str| call(running.admin, "POST", path, "", "").await;
     let links = call(running.admin, "GET", "/v1/links", "", "").await.json();
     let members: Vec<_> = links["links"][0].as_object().unwrap().keys().cloned().collect();
@@ -92,8 +92,8 @@ async fn a_link_is_shown_paused_and_resumed() {
 }
 
 #[actix_rt::test]
-async fn what_changes_anything_is_refused_to_other_sites() {
-    let running = Running::start_apart(|_| {}).await;
+async fn cross_site_admin_writes_are_refused() {
+    let running = Running::start_partitioned(|_| {}).await;
     let (admin, port) = (running.admin, running.admin.port());
     let pause = |host: &str, origin: &str| {
         format!(

@@ -8,7 +8,7 @@ use crate::support::{Running, absent, refused};
 
 #[actix_rt::test]
 async fn a_definition_names_the_regions_that_have_not_confirmed_it() {
-    let running = Running::start_apart(|settings| {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
@@ -29,8 +29,8 @@ async fn a_definition_names_the_regions_that_have_not_confirmed_it() {
 }
 
 #[actix_rt::test]
-async fn so_does_an_alteration_however_often_it_is_asked_for() {
-    let running = Running::start_apart(|settings| {
+async fn a_repeated_alteration_names_the_unconfirmed_regions() {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tombolo_datatypes::{JsonText, Operation};
-use tombolo_replication::leader::Command;
+use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::{ItemKey, Key};
 
 use crate::openapi::check;
@@ -66,7 +66,7 @@ async fn counts_span_slices_and_follow_deletions_and_settlements() {
             let put = |nth| {
                 let item = ItemKey { table, key: Key::new(&format!("k{nth}")).unwrap() };
                 let operation = Operation::Put(JsonText::parse(value).unwrap());
-                running.region().submit(Command::new(item, operation))
+                running.region().submit(ItemCommand::new(item, operation))
             };
             let writes: JoinSet<_> = (first..first + 100).map(put).collect();
             assert!(writes.join_all().await.iter().all(Result::is_ok));
@@ -88,7 +88,7 @@ async fn counts_span_slices_and_follow_deletions_and_settlements() {
 
 #[actix_rt::test]
 async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
-    let running = Running::start_apart(|_| {}).await;
+    let running = Running::start_partitioned(|_| {}).await;
     let since = async || report(&running, "/v1/links", |_| true).await["links"][0]["since"].take();
     let down_since = since().await;
     running.get("/livez").await;
@@ -109,7 +109,7 @@ async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
 
 #[actix_rt::test]
 async fn the_latest_verifications_are_kept_and_resyncs_are_among_them() {
-    let running = Running::start_apart(|_| {}).await;
+    let running = Running::start_partitioned(|_| {}).await;
     let post = async |path| call(running.admin, "POST", path, "", "").await.json();
     let history = async || {
         let history = report(&running, "/v1/verifications", |all| all["running"] == false).await;

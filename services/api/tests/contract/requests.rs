@@ -15,7 +15,7 @@ async fn unknown_routes_are_problems_too() {
 }
 
 #[actix_rt::test]
-async fn other_methods_are_refused_with_those_that_are_taken() {
+async fn other_methods_are_refused_with_allow() {
     let running = Running::start().await;
     for (method, path, allow) in [
         ("POST", "/v1/tables", "GET, HEAD"),
@@ -38,7 +38,7 @@ async fn other_methods_are_refused_with_those_that_are_taken() {
 }
 
 #[actix_rt::test]
-async fn promises_that_cannot_be_kept_are_refused() {
+async fn impossible_guarantees_are_refused() {
     let running = Running::with_tables().await;
     let path = "/v1/tables/reg/items/k";
     for (query, status, code) in [
@@ -72,7 +72,7 @@ async fn promises_that_cannot_be_kept_are_refused() {
 }
 
 #[actix_rt::test]
-async fn a_parameter_that_no_call_has_is_refused_with_those_that_this_call_reads() {
+async fn an_unknown_parameter_is_refused_with_the_known_ones() {
     let running = Running::with_tables().await;
     let item = "/v1/tables/reg/items/k";
     for (method, path, read) in [
@@ -113,7 +113,7 @@ async fn a_parameter_that_no_call_has_is_refused_with_those_that_this_call_reads
 }
 
 #[actix_rt::test]
-async fn a_parameter_of_another_call_is_passed_over_and_probes_may_have_their_own() {
+async fn parameters_of_other_calls_and_of_probes_are_ignored() {
     let running = Running::with_tables().await;
     let item = "/v1/tables/reg/items/k?since=1&limit=none&from=x&r=&table=9&cursor=";
     assert_eq!(running.put(item, "1").await.status, 201);
@@ -138,7 +138,7 @@ async fn a_table_is_not_changed_by_a_call_that_names_an_item() {
 }
 
 #[actix_rt::test]
-async fn a_region_tells_who_it_is_and_how_far_it_has_come() {
+async fn a_region_reports_its_identity_and_progress() {
     let running = Running::with_tables().await;
     running.put("/v1/tables/reg/items/k", "1").await;
     let region = running.get("/v1/region").await.json();

@@ -1,18 +1,18 @@
 //! These tests repeat an idempotent request with other parameters or another spelling of its path.
 
 use tombolo_datatypes::Operation;
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
-use tombolo_replication::leader::Command;
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
+use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::{ItemKey, Key};
 
 use crate::support::{Reply, Running, refused};
 
 const ITEM: &str = "/v1/tables/cnt/items/page";
 const ADD_1: &str = r#"{"increment":1}"#;
-const NAMED: &str = "Content-Type: application/json\r\nIdempotency-Key: order-17\r\n";
+const IDEMPOTENT: &str = "Content-Type: application/json\r\nIdempotency-Key: order-17\r\n";
 
 async fn add(running: &Running, target: &str) -> Reply {
-    running.call("PATCH", target, NAMED, ADD_1).await
+    running.call("PATCH", target, IDEMPOTENT, ADD_1).await
 }
 
 async fn value(running: &Running) -> i64 {
@@ -21,7 +21,7 @@ async fn value(running: &Running) -> i64 {
 
 /// Starts `us-east` without its peer, with the counter table `cnt`.
 async fn apart() -> Running {
-    let running = Running::start_apart(|settings| {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = core::time::Duration::from_millis(750);
     })
     .await;
@@ -45,11 +45,12 @@ async fn neither_parameters_nor_spelling_make_a_request_another_one() {
         let again = add(&running, target).await;
         assert_eq!((again.status, &again.body), (200, &first.body), "{target}");
     }
-    let with_token = format!("{NAMED}Tombolo-Session: {token}\r\n");
+    let with_token = format!("{IDEMPOTENT}Tombolo-Session: {token}\r\n");
     assert_eq!(running.call("PATCH", ITEM, &with_token, ADD_1).await.body, first.body);
     assert_eq!(value(&running).await, 1);
 
-    let other = running.call("PATCH", &format!("{ITEM}?w=1"), NAMED, r#"{"increment":2}"#).await;
+    let other =
+        running.call("PATCH", &format!("{ITEM}?w=1"), IDEMPOTENT, r#"{"increment":2}"#).await;
     assert_eq!(other.refusal(), refused(422, "idempotency_key_reused"));
     assert_eq!(add(&running, "/v1/tables/cnt/items/page%2F2?w=1").await.json()["value"], 1);
     assert_eq!(add(&running, "/v1/tables/cnt/item?key=page/2").await.json()["value"], 1);
@@ -60,8 +61,9 @@ async fn neither_parameters_nor_spelling_make_a_request_another_one() {
 async fn deletions_tables_and_conflicts_are_recognized_as_well() {
     let running = Running::with_tables().await;
     let twice = async |method: &str, path: &str, body: &str| {
-        let first = running.call(method, path, NAMED, body).await;
-        let again = running.call(method, &format!("{path}?w=1&timeout_ms=9"), NAMED, body).await;
+        let first = running.call(method, path, IDEMPOTENT, body).await;
+        let again =
+            running.call(method, &format!("{path}?w=1&timeout_ms=9"), IDEMPOTENT, body).await;
         assert_eq!((again.status, &again.body), (first.status, &first.body), "{method} {path}");
         first.status
     };
@@ -107,17 +109,21 @@ async fn a_duplicate_in_flight_is_done_once_whatever_its_timeout() {
 async fn a_request_that_an_earlier_release_recorded_with_its_query_is_found() {
     let running = Running::with_tables().await;
     let target = format!("{ITEM}?w=1&timeout_ms=200");
-    let request = NamedRequest {
-        name: RequestName(hash(&["PATCH", &target, "order-17"])),
+    let request = IdempotentRequest {
+        key: IdempotencyKeyHash(hash(&["PATCH", &target, "order-17"])),
         hash: RequestHash(hash(&["\0", "", "", ADD_1])),
     };
     let table = running.region().view().catalog().by_name("cnt").unwrap().id;
     let item = ItemKey { table, key: Key::new("page").unwrap() };
-    let command = Command::new(item, Operation::Increment(1));
-    running.region().submit(Command { request: Some(request.into()), ..command }).await.unwrap();
+    let command = ItemCommand::new(item, Operation::Increment(1));
+    running
+        .region()
+        .submit(ItemCommand { request: Some(request.into()), ..command })
+        .await
+        .unwrap();
 
     assert_eq!(add(&running, &target).await.json()["value"], 1);
-    let other = running.call("PATCH", &target, NAMED, r#"{"increment":2}"#).await;
+    let other = running.call("PATCH", &target, IDEMPOTENT, r#"{"increment":2}"#).await;
     assert_eq!(other.refusal(), refused(422, "idempotency_key_reused"));
     assert_eq!(value(&running).await, 1);
     running.stop().await;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tombolo_datatypes::{JsonText, Operation};
-use tombolo_replication::leader::Command;
+use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::{ItemKey, Key};
 
 use crate::support::{Running, refused};
@@ -108,7 +108,7 @@ async fn prefix_from_and_to_bound_every_page() {
 }
 
 #[actix_rt::test]
-async fn what_is_deleted_is_on_no_page_and_what_is_written_meanwhile_is_on_the_next() {
+async fn pages_skip_deleted_items_and_see_new_writes() {
     let running = filled(&["a", "b", "c", "d"]).await;
     running.delete(&format!("{ITEMS}/b")).await;
     let (keys, next) = page(&running, "limit=2").await;
@@ -140,7 +140,7 @@ async fn a_cursor_that_was_not_given_out_is_refused() {
 }
 
 #[actix_rt::test]
-async fn what_cannot_be_scanned_is_refused() {
+async fn an_invalid_scan_is_refused() {
     let running = Running::with_tables().await;
     for (query, status, code) in [
         ("limit=0", 400, "bad_parameter"),
@@ -210,7 +210,7 @@ async fn many_deleted_items_take_several_calls_and_end() {
                     let item = ItemKey { table, key: Key::new(&format!("k{nth:05}")).unwrap() };
                     let (region, operation) = (region.clone(), operation.clone());
                     writes.spawn(async move {
-                        region.submit(Command::new(item, operation)).await.unwrap();
+                        region.submit(ItemCommand::new(item, operation)).await.unwrap();
                     });
                 }
                 writes.join_all().await;

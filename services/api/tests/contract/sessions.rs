@@ -23,41 +23,44 @@ fn unseen(region: &str) -> Dot {
     Dot::new(ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(7)), 1)
 }
 
-fn token_of_who_wrote(dot: Dot) -> String {
+fn token_with_write(dot: Dot) -> String {
     let mut session = Session::new();
-    session.wrote(dot);
+    session.record_write(dot);
     encode_session(&key(), &session, VersionVector::new).unwrap().text
 }
 
 /// Returns a token with another region's write that has not arrived here.
 pub(crate) fn ahead() -> String {
-    token_of_who_wrote(unseen("eu-west"))
+    token_with_write(unseen("eu-west"))
 }
 
 #[actix_rt::test]
-async fn a_token_tells_what_was_written_and_read() {
+async fn a_token_records_writes_and_reads() {
     let running = Running::with_tables().await;
     let put = running.put(ITEM, "1").await;
     let own = |seq| {
         let region = session(&put).written().iter().next().unwrap().0;
         [(region, seq)].into_iter().collect::<VersionVector>()
     };
-    assert_eq!(session(&put), Session::of(own(1), own(1)));
-    assert_eq!(session(&running.get(ITEM).await), Session::of(VersionVector::new(), own(1)));
+    assert_eq!(session(&put), Session::from_parts(own(1), own(1)));
+    assert_eq!(
+        session(&running.get(ITEM).await),
+        Session::from_parts(VersionVector::new(), own(1))
+    );
     running.put("/v1/tables/reg/items/other", "2").await;
-    assert_eq!(session(&running.delete(ITEM).await), Session::of(own(3), own(3)));
+    assert_eq!(session(&running.delete(ITEM).await), Session::from_parts(own(3), own(3)));
 
     // A 404 records the deletion in the session too.
     for gone in [running.get(ITEM).await, running.delete(ITEM).await] {
         assert_eq!(gone.refusal(), refused(404, "no_such_item"));
-        assert_eq!(session(&gone), Session::of(VersionVector::new(), own(3)));
+        assert_eq!(session(&gone), Session::from_parts(VersionVector::new(), own(3)));
     }
     let digests = call(running.admin, "GET", "/v1/digests", "", "").await;
     // A digest also covers the two definitions.
     let mut all = own(3);
     let replica = all.iter().next().unwrap().0;
     all.raise(ReplicaId { partition: Partition::AGREED, ..replica }, 2);
-    assert_eq!(session(&digests), Session::of(VersionVector::new(), all));
+    assert_eq!(session(&digests), Session::from_parts(VersionVector::new(), all));
     running.stop().await;
 }
 
@@ -103,7 +106,7 @@ async fn a_token_that_was_not_issued_here_is_refused() {
 }
 
 #[actix_rt::test]
-async fn with_a_secret_the_cluster_s_name_is_not_enough_to_make_one() {
+async fn a_token_cannot_be_forged_without_the_secret() {
     let running = Running::start_with(|settings| {
         settings.cluster.session_secret = "sand".parse().unwrap();
     })
@@ -122,7 +125,7 @@ async fn with_a_secret_the_cluster_s_name_is_not_enough_to_make_one() {
 }
 
 #[actix_rt::test]
-async fn what_falls_behind_the_session_is_neither_answered_nor_decided() {
+async fn a_region_behind_the_session_refuses_reads_and_writes() {
     let running = Running::with_tables().await;
     running.put(ITEM, "1").await;
     let header = format!("Tombolo-Session: {}\r\n", ahead());
@@ -157,7 +160,7 @@ async fn what_falls_behind_the_session_is_neither_answered_nor_decided() {
 }
 
 #[actix_rt::test]
-async fn tables_and_what_was_done_to_them_are_part_of_a_session() {
+async fn a_session_covers_table_changes() {
     let running = Running::with_tables().await;
     for path in ["/v1/tables", "/v1/tables/reg"] {
         let ahead = format!("{path}?wait_ms=20&session={}", ahead());
@@ -172,11 +175,11 @@ async fn tables_and_what_was_done_to_them_are_part_of_a_session() {
 }
 
 #[actix_rt::test]
-async fn what_was_lost_with_an_earlier_life_is_told_once_and_waited_for_no_longer() {
+async fn writes_lost_with_an_incarnation_are_reported_once() {
     let running = Running::with_tables().await;
     running.put(ITEM, "1").await;
     let lost = unseen("us-east");
-    let header = format!("Tombolo-Session: {}\r\n", token_of_who_wrote(lost));
+    let header = format!("Tombolo-Session: {}\r\n", token_with_write(lost));
     for method in ["GET", "PUT"] {
         let reply = running.call(method, &format!("{ITEM}?wait_ms=20"), &header, "1").await;
         assert_eq!((reply.status, reply.header("tombolo-session-lost")), (200, Some("1")));
@@ -194,7 +197,7 @@ async fn what_was_lost_with_an_earlier_life_is_told_once_and_waited_for_no_longe
 }
 
 #[actix_rt::test]
-async fn as_many_requests_wait_as_may_and_no_more() {
+async fn waiting_requests_are_bounded() {
     let running = Running::start_with(|settings| {
         settings.http.waiting_requests_max = 1;
         settings.http.wait_max = Duration::from_millis(1_500);
@@ -219,7 +222,7 @@ async fn as_many_requests_wait_as_may_and_no_more() {
 
 #[actix_rt::test]
 async fn a_write_that_too_few_regions_hold_stays_and_says_so() {
-    let running = Running::start_apart(|settings| {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;

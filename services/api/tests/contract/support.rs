@@ -13,16 +13,16 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tombolo_actors::Region;
-use tombolo_api::{Listeners, Serving, serve};
+use tombolo_api::{Listeners, RunningServers, serve};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
 use tombolo_storage::disk::Disk;
 use tombolo_topology::Settings;
-use tombolo_topology::settings::Member;
+use tombolo_topology::settings::MemberSettings;
 
 /// A test that hangs fails after this long.
-const GUARD: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The file that keeps a directory to one process.
 const LOCK: &str = ".lock";
@@ -32,7 +32,7 @@ pub(crate) struct Running {
     pub(crate) api: SocketAddr,
     pub(crate) admin: SocketAddr,
     region: Region,
-    serving: Serving,
+    serving: RunningServers,
     directory: TempDir,
 }
 
@@ -59,13 +59,13 @@ impl Running {
     ///
     /// It reuses a directory and is confirmed once, because a new region orders no tables until its peers
     /// answer.
-    pub(crate) async fn start_apart(set: impl FnOnce(&mut Settings)) -> Self {
+    pub(crate) async fn start_partitioned(set: impl FnOnce(&mut Settings)) -> Self {
         let before = Self::start().await;
         before.define("before", r#"{"type":"register"}"#).await;
         let directory = tempfile::tempdir().unwrap();
         move_files(before.stop().await.path(), directory.path());
         let set = |settings: &mut Settings| {
-            settings.cluster.regions.push(gone_once_it_has_confirmed("eu-west"));
+            settings.cluster.regions.push(peer_that_confirms_once("eu-west"));
             set(settings);
         };
         Self::start_in(directory, "us-east", None, set).await
@@ -188,13 +188,13 @@ pub(crate) fn reserved_address() -> SocketAddr {
 }
 
 /// Returns a member that refuses connections.
-pub(crate) fn absent(name: &str) -> Member {
+pub(crate) fn absent(name: &str) -> MemberSettings {
     let name = RegionId::new(name).unwrap();
-    Member { name, replication: reserved_address().into() }
+    MemberSettings { name, replication: reserved_address().into() }
 }
 
 /// Returns a member that answers one hello with an empty vector, and then refuses connections.
-fn gone_once_it_has_confirmed(name: &str) -> Member {
+fn peer_that_confirms_once(name: &str) -> MemberSettings {
     let name = RegionId::new(name).unwrap();
     let listener = TcpListener::bind(reserved_address()).unwrap();
     let replication = listener.local_addr().unwrap().into();
@@ -202,9 +202,9 @@ fn gone_once_it_has_confirmed(name: &str) -> Member {
         replica: ReplicaId::new(name, Incarnation(1)),
         protocol: 1,
         vector: VersionVector::new(),
-        cut: VersionVector::new(),
-        yours: StreamPosition::default(),
-        knows_others: false,
+        horizon: VersionVector::new(),
+        dialer_position: StreamPosition::default(),
+        knows_more_members: false,
     }));
     thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
@@ -213,7 +213,7 @@ fn gone_once_it_has_confirmed(name: &str) -> Member {
         // Closing with unread bytes would reset the connection.
         io::copy(&mut stream, &mut io::sink()).ok();
     });
-    Member { name, replication }
+    MemberSettings { name, replication }
 }
 
 /// Sends a request with these header lines to `address`.
@@ -247,7 +247,7 @@ pub(crate) async fn exchange_all(address: SocketAddr, request: &[u8]) -> Reply {
 }
 
 async fn read_until(address: SocketAddr, request: &[u8], enough: fn(&[u8]) -> bool) -> Vec<u8> {
-    let exchanged = tokio::time::timeout(GUARD, async {
+    let exchanged = tokio::time::timeout(TIMEOUT, async {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let (mut reader, mut writer) = stream.split();
         let mut answer = Vec::new();

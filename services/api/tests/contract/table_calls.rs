@@ -15,7 +15,7 @@ async fn call(running: &Running, method: &str, header: &str, body: &str) -> Repl
     running.call(method, USERS, &headers, body).await
 }
 
-async fn named(running: &Running, method: &str, key: &str, body: &str) -> Reply {
+async fn idempotent(running: &Running, method: &str, key: &str, body: &str) -> Reply {
     call(running, method, &format!("Idempotency-Key: {key}"), body).await
 }
 
@@ -29,13 +29,13 @@ async fn vector(running: &Running) -> Value {
 }
 
 #[actix_rt::test]
-async fn a_named_call_is_done_once_and_answered_as_the_first_time_whatever_came_between() {
+async fn an_idempotent_call_runs_once_despite_later_changes() {
     let running = Running::start().await;
-    let defined = named(&running, "PUT", "one", REGISTER).await;
+    let defined = idempotent(&running, "PUT", "one", REGISTER).await;
     assert_eq!(defined.status, 201);
-    let altered = named(&running, "PATCH", "one", SESSION).await;
+    let altered = idempotent(&running, "PATCH", "one", SESSION).await;
     assert_eq!((altered.status, &altered.json()["consistency"]), (200, &"session".into()));
-    let dropped = named(&running, "DELETE", "one", "").await;
+    let dropped = idempotent(&running, "DELETE", "one", "").await;
     assert_eq!(dropped.status, 204);
     // No retry may redefine, alter or drop this new table.
     let other = running.put(USERS, r#"{"type":"counter"}"#).await;
@@ -43,7 +43,7 @@ async fn a_named_call_is_done_once_and_answered_as_the_first_time_whatever_came_
     for (method, body, first) in
         [("PUT", REGISTER, &defined), ("PATCH", SESSION, &altered), ("DELETE", "", &dropped)]
     {
-        let again = named(&running, method, "one", body).await;
+        let again = idempotent(&running, method, "one", body).await;
         assert_eq!(answer(&again), answer(first), "{method}");
     }
     assert_eq!(vector(&running).await, before);
@@ -54,8 +54,8 @@ async fn a_named_call_is_done_once_and_answered_as_the_first_time_whatever_came_
 #[actix_rt::test]
 async fn a_key_that_was_given_to_another_call_is_refused_and_does_nothing() {
     let running = Running::start().await;
-    named(&running, "PUT", "one", REGISTER).await;
-    named(&running, "PATCH", "one", SESSION).await;
+    idempotent(&running, "PUT", "one", REGISTER).await;
+    idempotent(&running, "PATCH", "one", SESSION).await;
     let before = vector(&running).await;
     for (method, body) in [
         ("PUT", r#"{"type":"counter"}"#),
@@ -63,39 +63,39 @@ async fn a_key_that_was_given_to_another_call_is_refused_and_does_nothing() {
         ("PATCH", r#"{"consistency":"eventual"}"#),
         ("PATCH", r#"{"strategy":{"mode":"multi_leader"}}"#),
     ] {
-        let reused = named(&running, method, "one", body).await;
+        let reused = idempotent(&running, method, "one", body).await;
         assert_eq!(reused.refusal(), refused(422, "idempotency_key_reused"), "{method} {body}");
     }
     assert_eq!(vector(&running).await, before);
-    let bad = named(&running, "DELETE", "a b", "").await;
+    let bad = idempotent(&running, "DELETE", "a b", "").await;
     assert_eq!(bad.refusal(), refused(400, "bad_header"));
     running.stop().await;
 }
 
 #[actix_rt::test]
-async fn a_named_call_that_changed_nothing_is_decided_anew() {
+async fn an_idempotent_call_without_effect_is_decided_again() {
     let running = Running::start().await;
-    let missing = named(&running, "DELETE", "one", "").await;
+    let missing = idempotent(&running, "DELETE", "one", "").await;
     assert_eq!(missing.refusal(), refused(404, "no_such_table"));
-    let missing = named(&running, "PATCH", "one", SESSION).await;
+    let missing = idempotent(&running, "PATCH", "one", SESSION).await;
     assert_eq!(missing.refusal(), refused(404, "no_such_table"));
     running.define("users", REGISTER).await;
-    assert_eq!(named(&running, "PUT", "one", REGISTER).await.status, 200);
-    assert_eq!(named(&running, "PATCH", "one", SESSION).await.status, 200);
-    assert_eq!(named(&running, "DELETE", "one", "").await.status, 204);
-    assert_eq!(named(&running, "PUT", "one", REGISTER).await.status, 201);
+    assert_eq!(idempotent(&running, "PUT", "one", REGISTER).await.status, 200);
+    assert_eq!(idempotent(&running, "PATCH", "one", SESSION).await.status, 200);
+    assert_eq!(idempotent(&running, "DELETE", "one", "").await.status, 204);
+    assert_eq!(idempotent(&running, "PUT", "one", REGISTER).await.status, 201);
     running.stop().await;
 }
 
 #[actix_rt::test]
-async fn a_named_call_that_is_not_confirmed_waits_again_and_is_not_done_again() {
-    let running = Running::start_apart(|settings| {
+async fn an_unconfirmed_idempotent_call_only_waits_again() {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;
     let mut vectors = Vec::new();
     for _ in 0..2 {
-        let pending = named(&running, "PUT", "one", REGISTER).await;
+        let pending = idempotent(&running, "PUT", "one", REGISTER).await;
         assert_eq!(pending.refusal(), refused(503, "definition_pending"));
         assert_eq!(pending.problem()["outcome"], "applied_locally");
         vectors.push(vector(&running).await);
@@ -105,7 +105,7 @@ async fn a_named_call_that_is_not_confirmed_waits_again_and_is_not_done_again() 
 }
 
 #[actix_rt::test]
-async fn a_condition_is_held_against_the_table_s_version_in_the_whole_cluster() {
+async fn a_table_condition_is_checked_globally() {
     let running = Running::start().await;
     let matching = |tag: &str| format!("If-Match: {tag}");
     let unmet = |reply: Reply| {
@@ -140,8 +140,8 @@ async fn a_condition_is_held_against_the_table_s_version_in_the_whole_cluster() 
 }
 
 #[actix_rt::test]
-async fn an_end_waits_for_as_many_regions_as_are_asked_for() {
-    let running = Running::start_apart(|settings| {
+async fn a_drop_waits_for_its_write_concern() {
+    let running = Running::start_partitioned(|settings| {
         settings.replication.definition_timeout = Duration::from_millis(750);
     })
     .await;

@@ -127,7 +127,7 @@ async fn a_table_s_default_consistency_can_be_changed_and_its_items_stay() {
 }
 
 #[actix_rt::test]
-async fn what_never_changes_or_cannot_be_read_is_refused_and_changes_nothing() {
+async fn an_invalid_alteration_changes_nothing() {
     let running = Running::with_tables().await;
     let vector = async || running.get("/v1/region").await.json()["version_vector"].clone();
     let before = vector().await;

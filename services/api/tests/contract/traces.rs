@@ -10,7 +10,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 };
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
-use tombolo_topology::settings::{Member, OtlpEndpoint};
+use tombolo_topology::settings::{MemberSettings, OtlpEndpoint};
 
 use crate::support::{Running, absent, call};
 
@@ -82,12 +82,12 @@ fn answer(mut stream: &TcpStream, status: u16, message: &[u8]) -> Vec<Span> {
 }
 
 /// A thread that records all spans of a region.
-struct Taking {
+struct SpanRecorder {
     address: SocketAddr,
     taken: JoinHandle<Vec<Span>>,
 }
 
-impl Taking {
+impl SpanRecorder {
     fn from(collector: &Collector) -> Self {
         let listener = collector.0.try_clone().unwrap();
         let address = listener.local_addr().unwrap();
@@ -124,7 +124,7 @@ fn hex(bytes: &[u8]) -> String {
 #[actix_rt::test]
 async fn a_write_is_one_span_with_one_below_it_for_each_step() {
     let collector = Collector::listen();
-    let taking = Taking::from(&collector);
+    let recorder = SpanRecorder::from(&collector);
     let running = collector.region(100).await;
     running.define("reg", r#"{"type":"register"}"#).await;
     let parent = format!("{JSON}traceparent: 00-{TRACE}-b7ad6b7169203331-01\r\n");
@@ -134,7 +134,7 @@ async fn a_write_is_one_span_with_one_below_it_for_each_step() {
     assert_eq!(running.call("PUT", path, &unsampled, "2").await.status, 200);
     assert_eq!(running.call("PUT", path, JSON, "{").await.status, 400);
     assert_eq!(running.get(path).await.status, 200);
-    let spans = taking.until_stopped(running).await;
+    let spans = recorder.until_stopped(running).await;
 
     let roots: Vec<_> = spans.iter().filter(|span| span.name.contains(' ')).collect();
     let names: Vec<_> = roots.iter().map(|span| span.name.as_str()).collect();
@@ -169,7 +169,7 @@ async fn a_write_is_one_span_with_one_below_it_for_each_step() {
 #[actix_rt::test]
 async fn a_region_that_applies_a_traced_write_links_to_its_span() {
     let (here, there) = (Collector::listen(), Collector::listen());
-    let (from_here, from_there) = (Taking::from(&here), Taking::from(&there));
+    let (from_here, from_there) = (SpanRecorder::from(&here), SpanRecorder::from(&there));
     let eu_west = Running::start_as("eu-west", |settings| {
         settings.telemetry.otlp_endpoint = there.endpoint();
         settings.cluster.regions.insert(0, absent("us-east"));
@@ -178,7 +178,7 @@ async fn a_region_that_applies_a_traced_write_links_to_its_span() {
     let us_east = Running::start_with(|settings| {
         settings.telemetry.otlp_endpoint = here.endpoint();
         let replication = eu_west.region().replication_address().into();
-        settings.cluster.regions.push(Member { replication, ..absent("eu-west") });
+        settings.cluster.regions.push(MemberSettings { replication, ..absent("eu-west") });
     })
     .await;
     us_east.define("reg", r#"{"type":"register"}"#).await;
@@ -209,7 +209,7 @@ async fn a_region_that_applies_a_traced_write_links_to_its_span() {
 }
 
 #[actix_rt::test]
-async fn what_finds_the_queue_full_is_dropped_and_counted() {
+async fn a_full_queue_drops_and_counts_traces() {
     let collector = Collector::listen();
     let running = collector.region(1).await;
     running.define("reg", r#"{"type":"register"}"#).await;

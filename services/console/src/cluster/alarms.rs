@@ -6,9 +6,9 @@ mod link;
 
 use std::collections::BTreeMap;
 
-use super::impact::Effect;
+use super::impact::TableImpact;
 use super::model::{Agreement, Region, Table};
-use super::status::Status;
+use super::status::ClusterStatus;
 use crate::command::Command;
 use crate::context::Context;
 use crate::format;
@@ -24,7 +24,7 @@ pub(super) struct Alarm {
     pub(super) why: String,
     pub(super) waiting: String,
     /// The effects on single tables.
-    pub(super) effects: Vec<Effect>,
+    pub(super) effects: Vec<TableImpact>,
     /// The effect on all tables.
     pub(super) effect: String,
     pub(super) advice: String,
@@ -51,7 +51,7 @@ pub(super) enum Control {
 /// All alarms, critical ones first.
 pub(super) fn all(
     cx: &Context,
-    status: &Status,
+    status: &ClusterStatus,
     agreement: &Agreement,
     tables: &[Table],
 ) -> Vec<Alarm> {
@@ -163,7 +163,7 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
 }
 
 /// One alarm for each wrong clock, however many links show it.
-fn of_clocks(status: &Status) -> impl Iterator<Item = Alarm> {
+fn of_clocks(status: &ClusterStatus) -> impl Iterator<Item = Alarm> {
     let links = status.own_links().iter().filter(|link| !link.wrong_clock.is_empty());
     let by_clock: BTreeMap<_, _> = links.map(|link| (&link.wrong_clock, link)).collect();
     by_clock.into_iter().map(|(regions, link)| Alarm {

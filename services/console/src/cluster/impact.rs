@@ -6,14 +6,14 @@
 use std::collections::BTreeMap;
 
 use super::model::{Link, Strategy, Table};
-use super::status::Status;
+use super::status::ClusterStatus;
 
 /// An effect names this many tables, and counts the rest.
 const TABLES_NAMED: usize = 5;
 
 /// The severity of an effect, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Level {
+pub(super) enum ImpactLevel {
     Failing,
     Degraded,
     Working,
@@ -21,14 +21,14 @@ pub(super) enum Level {
 
 /// One effect, and the tables that it concerns.
 #[derive(Debug)]
-pub(super) struct Effect {
-    pub(super) level: Level,
+pub(super) struct TableImpact {
+    pub(super) level: ImpactLevel,
     pub(super) tables: String,
     pub(super) text: String,
 }
 
 /// The regions that this one can still work with.
-struct Reach<'a> {
+struct Reachability<'a> {
     peer: &'a str,
     members: usize,
     /// The regions with a direct link, and this one.
@@ -37,7 +37,7 @@ struct Reach<'a> {
     relayed: Vec<&'a str>,
 }
 
-impl Level {
+impl ImpactLevel {
     pub(super) fn tone(self) -> &'static str {
         match self {
             Self::Failing => "bad",
@@ -56,11 +56,11 @@ impl Level {
 }
 
 /// The effects of `link`, which is not up, worst first. Tables with equal effects share one.
-pub(super) fn effects(status: &Status, link: &Link, tables: &[Table]) -> Vec<Effect> {
+pub(super) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> Vec<TableImpact> {
     let names = status.reports.iter().map(|report| report.name.as_str());
     let (direct, mut relayed): (Vec<_>, Vec<_>) = names.partition(|name| status.reaches(name));
     relayed.retain(|name| status.is_relayed(name));
-    let reach = Reach { peer: &link.peer, members: status.reports.len(), direct, relayed };
+    let reach = Reachability { peer: &link.peer, members: status.reports.len(), direct, relayed };
     let mut groups = BTreeMap::<_, Vec<&str>>::new();
     for table in tables {
         groups.entry(reach.effect(&table.strategy, &table.deposed)).or_default().push(&table.name);
@@ -71,18 +71,18 @@ pub(super) fn effects(status: &Status, link: &Link, tables: &[Table]) -> Vec<Eff
     };
     groups
         .into_iter()
-        .map(|((level, text), names)| Effect { level, tables: abridge(names), text })
+        .map(|((level, text), names)| TableImpact { level, tables: abridge(names), text })
         .collect()
 }
 
-impl Reach<'_> {
-    fn effect(&self, strategy: &Strategy, deposed: &[String]) -> (Level, String) {
+impl Reachability<'_> {
+    fn effect(&self, strategy: &Strategy, deposed: &[String]) -> (ImpactLevel, String) {
         match strategy {
-            Strategy::MultiLeader => (Level::Degraded, self.multi_leader()),
+            Strategy::MultiLeader => (ImpactLevel::Degraded, self.multi_leader()),
             Strategy::LeaderFollower { home, failover_after_ms, .. }
                 if !self.direct.contains(&home.as_str()) =>
             {
-                (Level::Failing, self.lost_home(home, *failover_after_ms))
+                (ImpactLevel::Failing, self.lost_home(home, *failover_after_ms))
             }
             Strategy::LeaderFollower { home, acks, followers, .. } => {
                 let all = self.members.saturating_sub(1 + deposed.len());
@@ -126,19 +126,22 @@ impl Reach<'_> {
         format!("Writes and strong reads fail here with 503: the home is {home}. {outlook}")
     }
 
-    fn reachable_home(&self, home: &str, acks: &str, followers: usize) -> (Level, String) {
+    fn reachable_home(&self, home: &str, acks: &str, followers: usize) -> (ImpactLevel, String) {
         if followers >= self.holders() {
             let text = format!("Writes get 504, because {acks} waits for a follower that is away.");
-            (Level::Failing, text)
+            (ImpactLevel::Failing, text)
         } else if home == self.peer {
-            (Level::Degraded, format!("Reads here are behind the home {home}, except strong ones."))
+            (
+                ImpactLevel::Degraded,
+                format!("Reads here are behind the home {home}, except strong ones."),
+            )
         } else {
-            (Level::Working, format!("Writes go on through the home {home}."))
+            (ImpactLevel::Working, format!("Writes go on through the home {home}."))
         }
     }
 
     /// `read_first` is the number of regions that a write reads before it writes.
-    fn quorum(&self, w: usize, r: usize, read_first: usize) -> (Level, String) {
+    fn quorum(&self, w: usize, r: usize, read_first: usize) -> (ImpactLevel, String) {
         let (direct, members) = (self.direct.len(), self.members);
         let failing = match (r > direct, w > self.holders() || read_first > direct) {
             (true, true) => "Quorum reads and writes fail",
@@ -146,19 +149,19 @@ impl Reach<'_> {
             (false, true) => "Writes fail",
             (false, false) => {
                 return (
-                    Level::Working,
+                    ImpactLevel::Working,
                     "Quorums are still met, though perhaps more slowly.".into(),
                 );
             }
         };
         let text = format!("{failing} here with {direct} of {members} regions (W = {w}, R = {r}).");
-        (Level::Failing, text)
+        (ImpactLevel::Failing, text)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Level::{Degraded, Failing, Working};
+    use super::ImpactLevel::{Degraded, Failing, Working};
     use super::*;
 
     fn home(home: &str, acks: &str, followers: Option<usize>) -> Strategy {
@@ -168,7 +171,7 @@ mod tests {
 
     #[test]
     fn the_effect_follows_the_strategy_and_the_regions_left() {
-        let reach = |direct, relayed| Reach { peer: "c", members: 3, direct, relayed };
+        let reach = |direct, relayed| Reachability { peer: "c", members: 3, direct, relayed };
         let lagging = reach(vec!["a", "b", "c"], vec![]);
         let cut = reach(vec!["a", "b"], vec!["c"]);
         let dead = reach(vec!["a", "b"], vec![]);

@@ -9,7 +9,7 @@ use serde_json::{Map, json};
 use super::model::{Link, Links};
 use crate::context::Context;
 use crate::format;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// One value per interval; `None` if nothing was measured.
 type Samples = Vec<Option<f64>>;
@@ -53,7 +53,7 @@ struct Latency<'a> {
     chosen: String,
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
+pub(super) async fn show(cx: &Context) -> PageResult {
     let series: Series = cx.get("/v1/series").await?;
     let Links { links } = cx.get("/v1/links").await?;
     let asked = series.routes.iter().find(|route| cx.param("route") == Some(&route.name()));
@@ -61,11 +61,11 @@ pub(super) async fn show(cx: &Context) -> Outcome {
     let chosen = asked.or_else(|| series.routes.iter().max_by_key(rank));
     let chosen = chosen.map(RouteSeries::name).unwrap_or_default();
     let page = Latency { cx, series: &series, links, chosen };
-    Ok(View::page(Section::Latency, "Latency", &page)?.live_every(Duration::from_secs(2)))
+    Ok(Rendered::page(NavSection::Latency, "Latency", &page)?.live_every(Duration::from_secs(2)))
 }
 
 /// The lines of the charts that the parameter `chart` names.
-pub(super) async fn charts(cx: &Context) -> Outcome {
+pub(super) async fn charts(cx: &Context) -> PageResult {
     let series: Series = cx.get("/v1/series").await?;
     let asked = cx.params("chart");
     let mut charts = Map::new();
@@ -84,7 +84,7 @@ pub(super) async fn charts(cx: &Context) -> Outcome {
         add(format!("rtt {}", it.peer), "ms", json!({"p50": it.rtt_p50_ms, "p99": it.rtt_p99_ms}));
         add(format!("pending {}", it.peer), "", json!({"changes": it.pending_changes}));
     }
-    Ok(View::Json(json!({"times": series.times, "charts": charts})))
+    Ok(Rendered::Json(json!({"times": series.times, "charts": charts})))
 }
 
 impl RouteSeries {

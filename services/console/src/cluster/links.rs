@@ -5,11 +5,11 @@ use std::cmp::Reverse;
 use askama::Template;
 
 use super::model::{Link, Links, Transition};
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
 use crate::url;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// An action on a link.
 #[derive(Clone, Copy, Debug)]
@@ -26,15 +26,15 @@ struct LinksPage<'a> {
     links: Vec<Link>,
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
+pub(super) async fn show(cx: &Context) -> PageResult {
     let Links { links } = cx.get("/v1/links").await?;
-    View::page(Section::Links, "Links", &LinksPage { cx, links }).map(View::live)
+    Rendered::page(NavSection::Links, "Links", &LinksPage { cx, links }).map(Rendered::live)
 }
 
-pub(super) async fn act(cx: &Context, action: Action) -> Outcome {
+pub(super) async fn act(cx: &Context, action: Action) -> PageResult {
     let peer = cx.required("peer")?;
     let target = format!("/v1/links/{}/{}", url::encode(peer), action.word());
-    cx.send(Call::new("POST", target)).await?;
+    cx.send(AdminCall::new("POST", target)).await?;
     let notice = match action {
         Action::Pause => format!("You paused the link to {peer}."),
         Action::Resume => format!("You resumed the link to {peer}. Reconnecting takes a moment."),
@@ -42,7 +42,7 @@ pub(super) async fn act(cx: &Context, action: Action) -> Outcome {
             format!("The resync with {peer} has begun. Convergence shows the result.")
         }
     };
-    View::done(if cx.param("from") == Some("overview") { "overview" } else { "links" }, notice)
+    Rendered::done(if cx.param("from") == Some("overview") { "overview" } else { "links" }, notice)
 }
 
 impl Action {

@@ -5,10 +5,10 @@
 use askama::Template;
 
 use super::model::State;
-use super::status::{Report, Status};
+use super::status::{ClusterStatus, Report};
 use crate::assets;
 use crate::context::Context;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// Width over height, as in the style sheet.
 const ASPECT: f64 = 2.4;
@@ -44,15 +44,15 @@ struct Edge {
 #[derive(Template)]
 #[template(path = "cluster/map.html")]
 struct MapPage<'a> {
-    status: &'a Status,
+    status: &'a ClusterStatus,
     viewport: Viewport,
     markers: Vec<Marker<'a>>,
     edges: Vec<Edge>,
     version: &'a str,
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
-    let status = &Status::read(cx).await?;
+pub(super) async fn show(cx: &Context) -> PageResult {
+    let status = &ClusterStatus::read(cx).await?;
     let viewport = Viewport::around(&status.reports.iter().filter_map(project).collect::<Vec<_>>());
     let markers = markers(status, &viewport);
     let mut edges = Vec::new();
@@ -60,7 +60,7 @@ pub(super) async fn show(cx: &Context) -> Outcome {
         edges.extend(markers.iter().skip(index + 1).map(|b| edge(status, &viewport, a, b)));
     }
     let page = MapPage { status, viewport, markers, edges, version: assets::version() };
-    View::page(Section::Map, "Map", &page).map(View::live)
+    Rendered::page(NavSection::Map, "Map", &page).map(Rendered::live)
 }
 
 fn project(report: &Report) -> Option<Point> {
@@ -93,7 +93,7 @@ impl Viewport {
 }
 
 /// Places the regions. Those without coordinates stand in a row along the bottom.
-fn markers<'a>(status: &'a Status, viewport: &Viewport) -> Vec<Marker<'a>> {
+fn markers<'a>(status: &'a ClusterStatus, viewport: &Viewport) -> Vec<Marker<'a>> {
     let unplaced: f64 = status.reports.iter().filter(|it| project(it).is_none()).map(|_| 1.0).sum();
     let mut x = viewport.left;
     let mut markers = Vec::<Marker<'_>>::new();
@@ -117,7 +117,7 @@ fn markers<'a>(status: &'a Status, viewport: &Viewport) -> Vec<Marker<'a>> {
 }
 
 /// The curve between two regions, in the colour of the worse direction.
-fn edge(status: &Status, viewport: &Viewport, a: &Marker<'_>, b: &Marker<'_>) -> Edge {
+fn edge(status: &ClusterStatus, viewport: &Viewport, a: &Marker<'_>, b: &Marker<'_>) -> Edge {
     let (from, to) = (&a.report.name, &b.report.name);
     let directions = [status.link(from, to), status.link(to, from)].into_iter().flatten();
     let (tone, label) = match directions.max_by_key(|link| (link.state, link.inbound_lag_ms)) {

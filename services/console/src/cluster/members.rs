@@ -5,11 +5,11 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::model::{Agreement, Membership};
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
 use crate::error::Error;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 use crate::{format, url};
 
 #[derive(Template)]
@@ -49,16 +49,16 @@ struct Promoted {
     without: Vec<String>,
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
+pub(super) async fn show(cx: &Context) -> PageResult {
     let page = Members { cx, membership: cx.get("/v1/members").await?, command: add_command(cx) };
-    View::page(Section::Members, "Members", &page).map(View::live)
+    Rendered::page(NavSection::Members, "Members", &page).map(Rendered::live)
 }
 
 /// The command of a form, as it is filled in.
-pub(super) fn command(cx: &Context) -> Outcome {
+pub(super) fn command(cx: &Context) -> PageResult {
     let is_removal = cx.param("form") == Some("remove");
     let command = if is_removal { remove_command(cx)? } else { add_command(cx) };
-    View::fragment(&CommandFragment { command })
+    Rendered::fragment(&CommandFragment { command })
 }
 
 fn add_command(cx: &Context) -> Command {
@@ -76,17 +76,17 @@ fn is_lost(cx: &Context) -> bool {
     cx.param("lost") == Some("true")
 }
 
-pub(super) async fn add(cx: &Context) -> Outcome {
+pub(super) async fn add(cx: &Context) -> PageResult {
     let attempt = async {
         let region = cx.required("region")?.trim();
         let body = json!({"region": region, "replication": cx.required("replication")?.trim()});
-        cx.send(Call::new("POST", "/v1/members").json(&body)).await?;
-        View::done("members", format!("{region} is a member."))
+        cx.send(AdminCall::new("POST", "/v1/members").json(&body)).await?;
+        Rendered::done("members", format!("{region} is a member."))
     };
     or_form(attempt.await, show(cx)).await
 }
 
-pub(super) async fn confirm_removal(cx: &Context) -> Outcome {
+pub(super) async fn confirm_removal(cx: &Context) -> PageResult {
     let region = cx.required("region")?;
     let Membership { members, removed, agreement, .. } = cx.get("/v1/members").await?;
     let mut known = members.iter().map(|it| &it.region).chain(removed.iter().map(|it| &it.region));
@@ -95,44 +95,47 @@ pub(super) async fn confirm_removal(cx: &Context) -> Outcome {
     }
     let is_silent = agreement.is_silent(region);
     let page = Removal { cx, region, is_silent, command: remove_command(cx)? };
-    View::page(Section::Members, format!("Remove {region}"), &page)
+    Rendered::page(NavSection::Members, format!("Remove {region}"), &page)
 }
 
-pub(super) async fn remove(cx: &Context) -> Outcome {
+pub(super) async fn remove(cx: &Context) -> PageResult {
     let attempt = async {
         let region = cx.required("region")?;
         cx.confirmed(region)?;
         let query = if is_lost(cx) { "?lost=true" } else { "" };
-        cx.send(Call::new("DELETE", format!("/v1/members/{}{query}", url::encode(region)))).await?;
-        View::done("members", format!("{region} is removed."))
+        cx.send(AdminCall::new("DELETE", format!("/v1/members/{}{query}", url::encode(region))))
+            .await?;
+        Rendered::done("members", format!("{region} is removed."))
     };
     or_form(attempt.await, confirm_removal(cx)).await
 }
 
-pub(super) async fn confirm_promotion(cx: &Context) -> Outcome {
+pub(super) async fn confirm_promotion(cx: &Context) -> PageResult {
     let Membership { agreement, .. } = cx.get("/v1/members").await?;
     let page = Promotion { cx, agreement, command: cx.command(&["members", "promote"]) };
-    View::page(Section::Members, format!("Promote {}", cx.region()), &page).map(View::live)
+    Rendered::page(NavSection::Members, format!("Promote {}", cx.region()), &page)
+        .map(Rendered::live)
 }
 
-pub(super) async fn promote(cx: &Context) -> Outcome {
+pub(super) async fn promote(cx: &Context) -> PageResult {
     let attempt = async {
         cx.confirmed(cx.region())?;
-        let Promoted { without } = cx.send(Call::new("POST", "/v1/promotion")).await?.json()?;
+        let Promoted { without } =
+            cx.send(AdminCall::new("POST", "/v1/promotion")).await?.json()?;
         let notice = if without.is_empty() {
             "A majority answers, so nothing was changed.".to_owned()
         } else {
             format!("The agreement goes on without {}.", format::list(&without))
         };
-        View::done("members", notice)
+        Rendered::done("members", notice)
     };
     or_form(attempt.await, confirm_promotion(cx)).await
 }
 
 /// Shows the form of a failed action again, below the action's error.
-async fn or_form(outcome: Outcome, form: impl Future<Output = Outcome>) -> Outcome {
+async fn or_form(outcome: PageResult, form: impl Future<Output = PageResult>) -> PageResult {
     let Err(error) = outcome else { return outcome };
-    View::refused(form.await, error)
+    Rendered::refused(form.await, error)
 }
 
 impl Agreement {

@@ -5,10 +5,10 @@ use serde::Deserialize;
 
 use super::alarms::{self, Alarm, Control};
 use super::model::{Agreement, Link, Membership, Tables};
-use super::status::Status;
+use super::status::ClusterStatus;
 use crate::context::Context;
 use crate::format;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// `GET /v1/counts`.
 #[derive(Deserialize)]
@@ -25,20 +25,20 @@ struct Count {
 #[template(path = "cluster/overview.html")]
 struct Overview<'a> {
     cx: &'a Context,
-    status: Status,
+    status: ClusterStatus,
     agreement: Agreement,
     alarms: Vec<Alarm>,
     counts: Counts,
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
-    let status = Status::read(cx).await?;
+pub(super) async fn show(cx: &Context) -> PageResult {
+    let status = ClusterStatus::read(cx).await?;
     let Membership { agreement, .. } = cx.get("/v1/members").await?;
     let Tables { tables } = cx.get("/v1/tables").await?;
     let counts = cx.get("/v1/counts").await?;
     let alarms = alarms::all(cx, &status, &agreement, &tables);
     let page = Overview { cx, status, agreement, alarms, counts };
-    View::page(Section::Overview, "Overview", &page).map(View::live)
+    Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)
 }
 
 impl Overview<'_> {

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use crate::context::Context;
 use crate::format;
 use crate::peer_cache::Cached;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// `GET /v1/settings`.
 #[derive(Deserialize)]
@@ -43,7 +43,7 @@ struct SettingsPage<'a> {
     expected: Vec<Difference<'a>>,
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
+pub(super) async fn show(cx: &Context) -> PageResult {
     let Settings { settings } = cx.get("/v1/settings").await?;
     let (mut peers, mut gaps) = (Vec::new(), Vec::new());
     for peer in cx.members().await?.into_iter().filter(|name| name != cx.region()) {
@@ -62,7 +62,7 @@ pub(super) async fn show(cx: &Context) -> Outcome {
     let shown = settings.iter().filter(|it| it.matches(&filter)).collect();
     let peers = peers.iter().map(|(name, _)| name.as_str()).collect();
     let page = SettingsPage { cx, shown, peers, gaps, unexpected, expected };
-    View::page(Section::Settings, "Settings", &page).map(View::live)
+    Rendered::page(NavSection::Settings, "Settings", &page).map(Rendered::live)
 }
 
 fn gap(peer: &str, cached: &Cached<Settings>) -> Option<String> {

@@ -15,7 +15,7 @@ const STALE_AFTER: Duration = Duration::from_secs(5);
 /// An allowance for the time that a heartbeat and a report on it spend on the way.
 const TRANSIT: Duration = Duration::from_millis(500);
 
-pub(super) struct Status {
+pub(super) struct ClusterStatus {
     pub(super) own: String,
     /// This region first, then its peers in the order of the membership.
     pub(super) reports: Vec<Report>,
@@ -33,7 +33,7 @@ pub(super) struct Report {
     age: Duration,
 }
 
-impl Status {
+impl ClusterStatus {
     /// Reads this region's state and the cached state of its peers. It waits for no peer.
     pub(super) async fn read(cx: &Context) -> Result<Self, Error> {
         let own = cx.region().to_owned();

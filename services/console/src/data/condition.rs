@@ -1,10 +1,10 @@
 //! Conditional writes: a form carries the version that it showed, so nothing unseen is overwritten.
 
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::error::{Error, Problem};
 
 /// Makes `call` conditional on a version, which may have its quotes already.
-pub(super) fn if_match(call: Call, version: &str) -> Result<Call, Error> {
+pub(super) fn if_match(call: AdminCall, version: &str) -> Result<AdminCall, Error> {
     let version = version.trim_matches('"');
     if version.is_empty() || !version.bytes().all(|it| it.is_ascii_graphic() && it != b'"') {
         return Err(Error::Input("The form has no valid version. Reload the page.".to_owned()));

@@ -16,7 +16,7 @@ use super::paging::{self, Paged, Pager, with_filled};
 use crate::context::Context;
 use crate::format;
 use crate::url::with_query;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 const TABS: [(&str, &str); 4] =
     [("open", "Open"), ("restored", "Restored"), ("dismissed", "Dismissed"), ("all", "All")];
@@ -69,7 +69,7 @@ impl<'a> Filter<'a> {
     }
 }
 
-pub(super) async fn list(cx: &Context) -> Outcome {
+pub(super) async fn list(cx: &Context) -> PageResult {
     let filter = Filter::of(cx);
     let state = if filter.state == "all" { "" } else { filter.state };
     let target =
@@ -81,8 +81,8 @@ pub(super) async fn list(cx: &Context) -> Outcome {
     let counts = counts.filter(|count| filter.table.is_empty() || count.table == filter.table);
     let open = counts.map(|count| count.open_conflicts).sum::<Option<u64>>();
     let open = open.filter(|_| filter.key.is_empty()).map(format::count);
-    let view = View::page(
-        Section::Conflicts,
+    let view = Rendered::page(
+        NavSection::Conflicts,
         "Conflicts",
         &Inbox { cx, filter, tables, open, conflicts, pager },
     )?;

@@ -10,11 +10,11 @@ use serde::Deserialize;
 use super::choice::{Choice, choices};
 use super::model::Table;
 use super::paging::{self, Paged};
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
 use crate::format;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 const VERIFICATIONS: &str = "/v1/verifications";
 /// A longer verification goes on, and its result appears in the list.
@@ -96,7 +96,7 @@ impl Comparison {
     }
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
+pub(super) async fn show(cx: &Context) -> PageResult {
     let own: Log = cx.get(VERIFICATIONS).await?;
     let is_running = own.running;
     let (mut all, mut faults) = (own.of(cx.region()).collect::<Vec<_>>(), Vec::new());
@@ -111,13 +111,13 @@ pub(super) async fn show(cx: &Context) -> Outcome {
     let tables = choices(names, cx.param("table").unwrap_or_default());
     let (compares_at_once, command) = (digests::are_cheap(cx).await?, cx.command(&["verify"]));
     let overview = Overview { cx, tables, compares_at_once, is_running, page, faults, command };
-    View::page(Section::Convergence, "Convergence", &overview).map(View::live)
+    Rendered::page(NavSection::Convergence, "Convergence", &overview).map(Rendered::live)
 }
 
 /// Verifies with every peer, and answers when that is done.
-pub(super) async fn verify(cx: &Context) -> Outcome {
-    let reply = cx.send(Call::new("POST", "/v1/verify").timeout(VERIFY_TIMEOUT)).await?;
-    View::fragment(&reply.json::<Verified>()?)
+pub(super) async fn verify(cx: &Context) -> PageResult {
+    let reply = cx.send(AdminCall::new("POST", "/v1/verify").timeout(VERIFY_TIMEOUT)).await?;
+    Rendered::fragment(&reply.json::<Verified>()?)
 }
 
 #[cfg(test)]

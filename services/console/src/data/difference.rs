@@ -15,14 +15,14 @@ const CONTEXT_CHARS: usize = 40;
 #[derive(Debug, Default)]
 pub(super) struct Difference {
     /// The first fields that differ.
-    pub(super) fields: Vec<Field>,
+    pub(super) fields: Vec<FieldDifference>,
     /// The number of further fields that differ.
     pub(super) more: u64,
 }
 
 /// Excerpts of both sides of a field. A side that lacks the field has none.
 #[derive(Debug)]
-pub(super) struct Field {
+pub(super) struct FieldDifference {
     /// A JSON pointer (RFC 6901); empty for the whole value.
     pub(super) path: String,
     pub(super) left: Option<String>,
@@ -60,7 +60,7 @@ impl Difference {
             let cut = |text: &str| format!("{ellipsis}{}", excerpt(&text[start..]));
             let path: String = path.iter().flat_map(|name| ["/", name]).collect();
             let path = key::shown(&excerpt(&path));
-            self.fields.push(Field { path, left: left.map(cut), right: right.map(cut) });
+            self.fields.push(FieldDifference { path, left: left.map(cut), right: right.map(cut) });
         } else {
             self.more += 1;
         }
@@ -104,7 +104,7 @@ mod tests {
     fn rows(left: &str, right: &str) -> (Vec<String>, u64) {
         let [left, right] = [left, right].map(|text| Json::parse(text).ok());
         let Difference { fields, more } = Difference::between(left.as_ref(), right.as_ref(), 3);
-        let row = |it: Field| {
+        let row = |it: FieldDifference| {
             [it.path, it.left.unwrap_or_default(), it.right.unwrap_or_default()].join("|")
         };
         (fields.into_iter().map(row).collect(), more)

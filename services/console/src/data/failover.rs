@@ -11,13 +11,13 @@ use super::json::{Json, present};
 use super::key;
 use super::model::Table;
 use super::paging::{self, Paged, with_filled};
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
 use crate::error::Error;
 use crate::format;
 use crate::url::with_query;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 const MOVE_TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -134,13 +134,14 @@ impl Links {
     }
 }
 
-pub(super) async fn show(cx: &Context) -> Outcome {
+pub(super) async fn show(cx: &Context) -> PageResult {
     let links = cx.get("/v1/links").await?;
     if cx.filled("table").is_none() {
         let mut tables = Table::all(cx).await?;
         tables.retain(|table| table.home().is_some());
         let page = paging::slice(tables, cx.filled("cursor"), "failover")?;
-        return View::page(Section::Failover, "Failover", &Homes { page, links }).map(View::live);
+        return Rendered::page(NavSection::Failover, "Failover", &Homes { page, links })
+            .map(Rendered::live);
     }
     let (table, plan) = (&Table::requested(cx).await?, Move::requested(cx)?);
     let no_home =
@@ -155,36 +156,36 @@ pub(super) async fn show(cx: &Context) -> Outcome {
     let report = with_filled(&link("failover/stranded", &table.name, plan), &[("cursor", cursor)]);
     let title = format!("Failover of {}", table.name);
     let planner = Planner { table, links, regions, kind, is_preview: plan.is_some(), report };
-    View::page(Section::Failover, title, &planner).map(View::live)
+    Rendered::page(NavSection::Failover, title, &planner).map(Rendered::live)
 }
 
 /// The writes that past moves stranded, or the dry run of a move. Both read the journal.
-pub(super) async fn stranded(cx: &Context) -> Outcome {
+pub(super) async fn stranded(cx: &Context) -> PageResult {
     let (table, plan) = (cx.required("table")?, Move::requested(cx)?);
     let call = match plan {
         Some(plan) => {
             let mut body = plan.body();
             body["dry_run"] = true.into();
-            Call::new("POST", target(table)).json(&body)
+            AdminCall::new("POST", target(table)).json(&body)
         }
-        None => Call::get(target(table)),
+        None => AdminCall::get(target(table)),
     };
     let mut report: Report = cx.send(call).await?.json()?;
     let writes = std::mem::take(&mut report.stranded);
     let total = format::counted(writes.len() as u64, "write");
     let page = paging::slice(writes, cx.filled("cursor"), &link("failover", table, plan))?;
     let links = cx.get("/v1/links").await?;
-    View::fragment(&Stranded { cx, table, plan, report, links, total, page })
+    Rendered::fragment(&Stranded { cx, table, plan, report, links, total, page })
 }
 
-pub(super) async fn run(cx: &Context) -> Outcome {
+pub(super) async fn run(cx: &Context) -> PageResult {
     match move_home(cx).await {
-        Err(error) => View::refused(show(cx).await, error),
+        Err(error) => Rendered::refused(show(cx).await, error),
         done => done,
     }
 }
 
-async fn move_home(cx: &Context) -> Outcome {
+async fn move_home(cx: &Context) -> PageResult {
     let Table { name, epoch, .. } = Table::requested(cx).await?;
     let plan =
         Move::requested(cx)?.ok_or_else(|| Error::Input("Choose the new home.".to_owned()))?;
@@ -194,9 +195,9 @@ async fn move_home(cx: &Context) -> Outcome {
             "The home has moved since the preview. Nothing was changed.".to_owned(),
         ));
     }
-    let call = Call::new("POST", target(&name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
+    let call = AdminCall::new("POST", target(&name)).json(&plan.body()).timeout(MOVE_TIMEOUT);
     let Report { home, epoch, .. } = cx.send(call).await?.json()?;
-    View::done(
+    Rendered::done(
         link("failover", &name, None),
         format!("The home of {name} is now {home}, in epoch {epoch}."),
     )

@@ -11,7 +11,7 @@ use super::model::{Item, Table};
 use super::paging::{self, Pager, with_filled};
 use crate::command::Command;
 use crate::context::Context;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/items.html")]
@@ -27,7 +27,7 @@ struct List<'a> {
     command: Command,
 }
 
-pub(super) async fn list(cx: &Context) -> Outcome {
+pub(super) async fn list(cx: &Context) -> PageResult {
     let names: Vec<_> = Table::all(cx).await?.into_iter().map(|table| table.name).collect();
     let table = cx.filled("table").or(names.first().map(String::as_str)).unwrap_or_default();
     let text = cx.param("prefix").unwrap_or_default();
@@ -45,8 +45,8 @@ pub(super) async fn list(cx: &Context) -> Outcome {
         command = command.option("--prefix", &prefix);
     }
     let tables = choices(&names, table);
-    View::page(
-        Section::Items,
+    Rendered::page(
+        NavSection::Items,
         "Items",
         &List { cx, tables, table, text, prefix, items, pager, command },
     )

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::context::Context;
 use crate::error::Error;
 use crate::url::with_query;
@@ -34,7 +34,7 @@ pub(super) struct Paged<T> {
 
 /// A REST page of items or conflicts.
 #[derive(Deserialize)]
-pub(super) struct Listing<T> {
+pub(super) struct PagedList<T> {
     #[serde(rename = "items", alias = "conflicts")]
     pub(super) rows: Vec<T>,
     pub(super) next: Option<String>,
@@ -59,8 +59,8 @@ pub(super) async fn fetch<T: DeserializeOwned>(
     let (mut cursor, mut calls) = (start.unwrap_or_default().to_owned(), 0);
     loop {
         let target = with_filled(target, &[("limit", &limit), ("cursor", &cursor)]);
-        let reply = cx.send(Call::get(target)).await?;
-        let Listing { rows, next } = reply.json()?;
+        let reply = cx.send(AdminCall::get(target)).await?;
+        let PagedList { rows, next } = reply.json()?;
         calls += 1;
         match next {
             Some(next) if rows.is_empty() && calls < CALLS => cursor = next,

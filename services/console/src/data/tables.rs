@@ -8,10 +8,10 @@ use self::form::Form;
 use super::condition::{explained, if_match};
 use super::model::{Count, Counts, Table};
 use super::paging::{self, Paged, Pager};
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/tables.html")]
@@ -41,13 +41,13 @@ struct Removal<'a> {
     command: Command,
 }
 
-pub(super) async fn list(cx: &Context) -> Outcome {
+pub(super) async fn list(cx: &Context) -> PageResult {
     let Paged { rows, pager, refresh } =
         paging::slice(Table::all(cx).await?, cx.filled("cursor"), "tables")?;
     let counts = Counts::read(cx).await?;
     let rows = rows.into_iter().map(|table| (counts.of(&table.name), table)).collect();
-    let view = View::page(
-        Section::Tables,
+    let view = Rendered::page(
+        NavSection::Tables,
         "Tables",
         &List { cx, rows, counted_at: counts.counted_at, pager },
     )?;
@@ -58,58 +58,60 @@ pub(super) fn command(cx: &Context) -> Command {
     Form::submitted(cx).command(cx)
 }
 
-pub(super) async fn create_form(cx: &Context) -> Outcome {
+pub(super) async fn create_form(cx: &Context) -> PageResult {
     let editor =
         Editor { cx, table: None, form: Form::submitted(cx), members: cx.members().await? };
-    View::page(Section::Tables, "New table", &editor)
+    Rendered::page(NavSection::Tables, "New table", &editor)
 }
 
-pub(super) async fn create(cx: &Context) -> Outcome {
+pub(super) async fn create(cx: &Context) -> PageResult {
     let name = cx.required("name")?;
-    let call = Call::new("PUT", Table::target(name));
+    let call = AdminCall::new("PUT", Table::target(name));
     match async { cx.send(call.json(&Form::submitted(cx).body()?)).await }.await {
         Ok(reply) if reply.status == 201 => {
-            View::done("tables", format!("Table {name} was created."))
+            Rendered::done("tables", format!("Table {name} was created."))
         }
-        Ok(_) => View::done("tables", format!("Table {name} already has this definition.")),
-        Err(error) => View::refused(create_form(cx).await, error),
+        Ok(_) => Rendered::done("tables", format!("Table {name} already has this definition.")),
+        Err(error) => Rendered::refused(create_form(cx).await, error),
     }
 }
 
-pub(super) async fn alter_form(cx: &Context) -> Outcome {
+pub(super) async fn alter_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     // A refused form keeps its input, unless the table has changed: then it shows the change.
     let is_current = cx.filled("version") == Some(&table.etag);
     let form = if is_current { Form::submitted(cx) } else { Form::of(&table) };
     let (title, members) = (format!("Table {}", table.name), table.regions.clone());
-    View::page(Section::Tables, title, &Editor { cx, table: Some(table), form, members })
+    Rendered::page(NavSection::Tables, title, &Editor { cx, table: Some(table), form, members })
 }
 
-pub(super) async fn alter(cx: &Context) -> Outcome {
+pub(super) async fn alter(cx: &Context) -> PageResult {
     let name = cx.required("table")?;
-    let call = if_match(Call::new("PATCH", Table::target(name)), cx.required("version")?)?;
+    let call = if_match(AdminCall::new("PATCH", Table::target(name)), cx.required("version")?)?;
     match async { cx.send(call.json(&Form::submitted(cx).body()?)).await }.await {
-        Ok(_) => View::done("tables", format!("Table {name} was changed.")),
-        Err(error) => View::refused(alter_form(cx).await, explained(error)),
+        Ok(_) => Rendered::done("tables", format!("Table {name} was changed.")),
+        Err(error) => Rendered::refused(alter_form(cx).await, explained(error)),
     }
 }
 
-pub(super) async fn drop_form(cx: &Context) -> Outcome {
+pub(super) async fn drop_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     let count = Counts::read(cx).await?.of(&table.name);
     let command = cx.command(&["tables", "drop"]).arg(&table.name);
     let title = format!("Drop {}", table.name);
-    View::page(Section::Tables, title, &Removal { cx, table, count, command }).map(View::live)
+    Rendered::page(NavSection::Tables, title, &Removal { cx, table, count, command })
+        .map(Rendered::live)
 }
 
-pub(super) async fn drop_table(cx: &Context) -> Outcome {
+pub(super) async fn drop_table(cx: &Context) -> PageResult {
     let name = cx.required("table")?;
     let dropped = async {
         cx.confirmed(name)?;
-        cx.send(if_match(Call::new("DELETE", Table::target(name)), cx.required("version")?)?).await
+        cx.send(if_match(AdminCall::new("DELETE", Table::target(name)), cx.required("version")?)?)
+            .await
     };
     match dropped.await {
-        Ok(_) => View::done("tables", format!("Table {name} was dropped.")),
-        Err(error) => View::refused(drop_form(cx).await, explained(error)),
+        Ok(_) => Rendered::done("tables", format!("Table {name} was dropped.")),
+        Err(error) => Rendered::refused(drop_form(cx).await, explained(error)),
     }
 }

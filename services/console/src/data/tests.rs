@@ -7,14 +7,14 @@ use futures_util::future::{LocalBoxFuture, ready};
 use serde_json::{Value, json};
 
 use crate::url::with_query;
-use crate::{Access, Backend, Body, Call, Console, Reply, Request};
+use crate::{Access, AdminCall, AdminReply, Backend, Console, Request, ResponseBody};
 
 const KEY: &str = "a/b\r\n<i>&+%";
 const ENCODED_KEY: &str = "a%2Fb%0D%0A%3Ci%3E%26%2B%25";
 
 #[derive(Default)]
 struct Region {
-    writes: Mutex<Vec<Call>>,
+    writes: Mutex<Vec<AdminCall>>,
 }
 
 pub(super) fn conflict(id: &str, key: &str) -> Value {
@@ -27,7 +27,7 @@ pub(super) fn conflict(id: &str, key: &str) -> Value {
 }
 
 impl Backend for Region {
-    fn call(&self, call: Call) -> LocalBoxFuture<'static, Result<Reply, String>> {
+    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
         assert_eq!(call.peer, None, "a page waits for a peer");
         let table = json!({
             "name": "t", "type": "register", "resolver": "last_write_wins", "epoch": 2,
@@ -56,12 +56,12 @@ impl Backend for Region {
             self.writes.lock().unwrap().push(call);
         }
         let etag = Some("\"v2\"".to_owned());
-        ready(Ok(Reply { status, etag, body: body.to_string().into_bytes() })).boxed_local()
+        ready(Ok(AdminReply { status, etag, body: body.to_string().into_bytes() })).boxed_local()
     }
 }
 
 /// The status, the page, and the calls other than reads. A request with fields is a POST.
-fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<Call>) {
+fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall>) {
     let (path, query) = target.split_once('?').unwrap();
     let form = with_query("", fields).strip_prefix('?').map(|form| form.as_bytes().to_vec());
     let request =
@@ -69,12 +69,12 @@ fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<Call>) {
     let (region, console) =
         (Arc::new(Region::default()), Console::new("a".into(), Access::ReadWrite));
     let response = console.respond(region.clone(), request).now_or_never().unwrap();
-    let Body::Full(page) = response.body else { panic!("a page is no stream") };
+    let ResponseBody::Full(page) = response.body else { panic!("a page is no stream") };
     let writes = region.writes.lock().unwrap().clone();
     (response.status, String::from_utf8(page).unwrap(), writes)
 }
 
-fn select(target: &str, ids: &[&str], version: &str) -> (u16, String, Vec<Call>) {
+fn select(target: &str, ids: &[&str], version: &str) -> (u16, String, Vec<AdminCall>) {
     let token = |id| format!("id={id}&table=t&key={ENCODED_KEY}&version={version}");
     let tokens: Vec<_> = ids.iter().map(token).collect();
     request(target, &tokens.iter().map(|token| ("conflict", token.as_str())).collect::<Vec<_>>())
@@ -86,7 +86,7 @@ fn an_edit_carries_its_key_its_digits_and_the_shown_version() {
     for (version, name, condition) in [("v1", "if-match", "\"v1\""), ("", "if-none-match", "*")] {
         let (status, _, writes) =
             request(&target, &[("value", "[\r\n 1.10]"), ("version", version)]);
-        let call = Call::new("PUT", format!("/v1/tables/t/item?key={ENCODED_KEY}"));
+        let call = AdminCall::new("PUT", format!("/v1/tables/t/item?key={ENCODED_KEY}"));
         assert_eq!(
             (status, writes),
             (303, vec![call.body("application/json", "[1.10]").header(name, condition)])
@@ -147,5 +147,5 @@ fn a_failover_and_a_drop_need_the_typed_name() {
 fn the_preview_of_a_failover_is_a_dry_run() {
     let (_, _, writes) = request("failover/stranded?table=t&to=a&kind=forced", &[]);
     let body = json!({"region": "a", "kind": "unplanned", "force": true, "dry_run": true});
-    assert_eq!(writes, [Call::new("POST", "/v1/tables/t/home").json(&body)]);
+    assert_eq!(writes, [AdminCall::new("POST", "/v1/tables/t/home").json(&body)]);
 }

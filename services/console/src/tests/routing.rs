@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{Mock, OWN, assert_has, run, text};
 use crate::events::EVENT_STREAMS_MAX;
-use crate::{Access, Body, Response};
+use crate::{Access, Response, ResponseBody};
 
 fn header<'a>(response: &'a Response, name: &str) -> &'a str {
     &response.headers.iter().find(|(other, _)| *other == name).unwrap().1
@@ -16,8 +16,8 @@ fn header<'a>(response: &'a Response, name: &str) -> &'a str {
 
 async fn events(mock: &Arc<Mock>) -> LocalBoxStream<'static, String> {
     match mock.request("/console/events?live=links", None).await.body {
-        Body::Events(events) => events,
-        Body::Full(_) => panic!("the body is no stream"),
+        ResponseBody::Events(events) => events,
+        ResponseBody::Full(_) => panic!("the body is no stream"),
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 
-use super::asking::{Reading, Writing};
+use super::client_args::{ReadArgs, WriteArgs};
 use crate::files::{Cells, ReadOptions};
 
 /// The item to read.
@@ -16,7 +16,7 @@ pub(crate) struct Get {
     /// The item's key.
     pub(crate) key: String,
     #[command(flatten)]
-    pub(crate) reading: Reading,
+    pub(crate) reading: ReadArgs,
 }
 
 /// The item or the file of items to write.
@@ -38,35 +38,35 @@ pub(crate) struct Put {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["idempotency_key", "if_match"])]
     pub(crate) from: Option<PathBuf>,
     #[command(flatten)]
-    pub(crate) loading: Loading,
+    pub(crate) loading: LoadArgs,
     #[command(flatten)]
-    pub(crate) writing: Writing,
+    pub(crate) writing: WriteArgs,
 }
 
 /// The options for loading a file.
 #[derive(Debug, Args)]
-pub(crate) struct Loading {
+pub(crate) struct LoadArgs {
     /// Show what would be written, and write nothing.
-    #[arg(long, requires = "from", help_heading = LOADING)]
+    #[arg(long, requires = "from", help_heading = HEADING)]
     pub(crate) dry_run: bool,
     /// The column, or the member of JSON objects, that holds the key. The rest is the value.
-    #[arg(long = "key", value_name = "COLUMN", requires = "from", help_heading = LOADING)]
+    #[arg(long = "key", value_name = "COLUMN", requires = "from", help_heading = HEADING)]
     key_column: Option<String>,
     /// Read every cell of a table as text, even numbers.
-    #[arg(long, requires = "from", help_heading = LOADING)]
+    #[arg(long, requires = "from", help_heading = HEADING)]
     all_strings: bool,
     /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
-    #[arg(long, value_name = "NAME", requires = "from", value_parser = encoding, help_heading = LOADING)]
+    #[arg(long, value_name = "NAME", requires = "from", value_parser = encoding, help_heading = HEADING)]
     encoding: Option<&'static Encoding>,
 }
 
 /// The heading of these options in the help.
-const LOADING: &str = "Loading a file";
+const HEADING: &str = "Loading a file";
 
-impl Loading {
+impl LoadArgs {
     /// Returns the options for the file reader.
     pub(crate) fn options(&self) -> ReadOptions {
-        let cells = if self.all_strings { Cells::Texts } else { Cells::ByLook };
+        let cells = if self.all_strings { Cells::Texts } else { Cells::Inferred };
         ReadOptions { key: self.key_column.clone(), encoding: self.encoding, cells }
     }
 }
@@ -91,7 +91,7 @@ pub(crate) struct Patch {
     #[arg(long)]
     pub(crate) merge: bool,
     #[command(flatten)]
-    pub(crate) writing: Writing,
+    pub(crate) writing: WriteArgs,
 }
 
 /// The item to delete.
@@ -102,7 +102,7 @@ pub(crate) struct Delete {
     /// The item's key.
     pub(crate) key: String,
     #[command(flatten)]
-    pub(crate) writing: Writing,
+    pub(crate) writing: WriteArgs,
 }
 
 /// The items to list.
@@ -123,7 +123,7 @@ pub(crate) struct Scan {
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
     #[command(flatten)]
-    pub(crate) reading: Reading,
+    pub(crate) reading: ReadArgs,
 }
 
 /// The items to export, and the format.

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::Strategy;
+use super::StrategyArgs;
 use crate::client::Address;
 
 /// The action on tables. The default lists them.
 #[derive(Debug, Args)]
-pub(crate) struct Tables {
+pub(crate) struct TablesArgs {
     #[command(subcommand)]
-    pub(crate) action: Option<TableAction>,
+    pub(crate) action: Option<TablesSubcommand>,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum TableAction {
+pub(crate) enum TablesSubcommand {
     /// List all tables.
     List,
     /// Show a table's definition.
@@ -55,7 +55,7 @@ pub(crate) struct Define {
     #[arg(long, value_name = "JSON")]
     pub(crate) fields: Option<String>,
     #[command(flatten)]
-    pub(crate) strategy: Strategy,
+    pub(crate) strategy: StrategyArgs,
 }
 
 /// The changes to a table. Everything else stays as it is.
@@ -67,18 +67,18 @@ pub(crate) struct Alter {
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
     #[command(flatten)]
-    pub(crate) strategy: Strategy,
+    pub(crate) strategy: StrategyArgs,
 }
 
 /// The action on links. The default lists them.
 #[derive(Debug, Args)]
-pub(crate) struct Links {
+pub(crate) struct LinksArgs {
     #[command(subcommand)]
-    pub(crate) action: Option<LinkAction>,
+    pub(crate) action: Option<LinksSubcommand>,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum LinkAction {
+pub(crate) enum LinksSubcommand {
     /// List the links of the region.
     List,
     /// Show every circuit breaker: its state, since when, and why.
@@ -104,13 +104,13 @@ pub(crate) enum LinkAction {
 
 /// The action on members. The default lists them.
 #[derive(Debug, Args)]
-pub(crate) struct Members {
+pub(crate) struct MembersArgs {
     #[command(subcommand)]
-    pub(crate) action: Option<MemberAction>,
+    pub(crate) action: Option<MembersSubcommand>,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum MemberAction {
+pub(crate) enum MembersSubcommand {
     /// List the members of the cluster.
     List,
     /// Add a region; it starts with an empty directory.
@@ -137,7 +137,7 @@ pub(crate) enum MemberAction {
 
 /// The regions to describe.
 #[derive(Debug, Args)]
-pub(crate) struct Regions {
+pub(crate) struct RegionsArgs {
     /// The regions. Defaults to --url.
     #[arg(value_name = "URL")]
     pub(crate) urls: Vec<Address>,
@@ -146,7 +146,7 @@ pub(crate) struct Regions {
 /// The action on conflicts. The default lists them.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(crate) struct Conflicts {
+pub(crate) struct ConflictsArgs {
     /// Only conflicts in this table.
     #[arg(long, value_name = "TABLE")]
     pub(crate) table: Option<String>,
@@ -160,11 +160,11 @@ pub(crate) struct Conflicts {
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
     #[command(subcommand)]
-    pub(crate) action: Option<ConflictAction>,
+    pub(crate) action: Option<ConflictsSubcommand>,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum ConflictAction {
+pub(crate) enum ConflictsSubcommand {
     /// Restore the value that lost.
     Restore {
         /// The conflict.

@@ -10,7 +10,7 @@ const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after
 
 /// A strategy. The options imply the mode, and the region checks their values.
 #[derive(Debug, Default, Args)]
-pub(crate) struct Strategy {
+pub(crate) struct StrategyArgs {
     /// `multi_leader`, `leader_follower`, `quorum`, or a JSON object. The options below imply it.
     #[arg(long = "strategy", value_name = "MODE|JSON", help_heading = HEADING)]
     pub(crate) mode: Option<String>,

@@ -26,7 +26,7 @@ pub(crate) enum AddressError {
     },
     /// Something follows the port, or a user precedes the host.
     #[error("only a host and a port are taken")]
-    Surplus,
+    ExtraParts,
 }
 
 const HTTP: &str = "http";
@@ -44,7 +44,7 @@ impl FromStr for Address {
         let authority = uri.authority().ok_or(AddressError::Malformed)?;
         let has_user = authority.as_str().contains('@');
         if has_user || uri.path() != "/" || uri.query().is_some() {
-            return Err(AddressError::Surplus);
+            return Err(AddressError::ExtraParts);
         }
         let port = match authority.port() {
             Some(port) => port.as_u16(),
@@ -89,11 +89,11 @@ mod tests {
     }
 
     #[test]
-    fn what_would_be_dropped_silently_is_refused() {
+    fn unsupported_url_parts_are_refused() {
         let scheme = AddressError::Scheme { scheme: "https".to_owned() };
         assert_eq!(read("https://localhost:1"), Err(scheme));
         for text in ["http://localhost:1/v1", "http://me@localhost:1", "localhost:1?x=1"] {
-            assert_eq!(read(text), Err(AddressError::Surplus), "{text}");
+            assert_eq!(read(text), Err(AddressError::ExtraParts), "{text}");
         }
         for text in ["", "http://", "localhost:", "localhost:99999", "a b"] {
             assert!(read(text).is_err(), "{text}");
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn operators_are_one_port_further() {
+    fn the_admin_listener_defaults_to_the_next_port() {
         let api: Address = "http://[::1]:7411".parse().unwrap();
         assert_eq!(api.next_port().to_string(), "http://[::1]:7412");
     }

@@ -20,17 +20,17 @@ impl Resource {
 
     /// Addresses an item. A key that a proxy might rewrite goes into the query.
     pub(crate) fn item(table: &str, key: &str) -> Self {
-        let table = Self::at("/v1/tables").below(table);
+        let table = Self::at("/v1/tables").segment(table);
         if is_rewritten(key) {
-            table.below("item").with("key", key)
+            table.segment("item").with("key", key)
         } else {
-            table.below("items").below(key)
+            table.segment("items").segment(key)
         }
     }
 
     /// Appends a path segment.
     #[must_use]
-    pub(crate) fn below(mut self, name: &str) -> Self {
+    pub(crate) fn segment(mut self, name: &str) -> Self {
         self.path.push('/');
         escape(&mut self.path, name);
         self
@@ -110,6 +110,6 @@ mod tests {
         let parameters = [("w", "2".to_owned()), ("x", "a&b".to_owned())];
         let resource = Resource::item("t", "a/b").with_all(&parameters);
         assert_eq!(resource.target(), "/v1/tables/t/item?key=a%2Fb&w=2&x=a%26b");
-        assert_eq!(Resource::at("/v1/tables").below("a/b").target(), "/v1/tables/a%2Fb");
+        assert_eq!(Resource::at("/v1/tables").segment("a/b").target(), "/v1/tables/a%2Fb");
     }
 }

@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 
 /// The source of the token, as given on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl FromStr for SessionSource {
 
 /// The current token and its file, if any.
 #[derive(Debug, Default)]
-pub(crate) struct Session {
+pub(crate) struct CliSession {
     file: Option<PathBuf>,
     token: Mutex<Option<String>>,
 }
@@ -42,9 +42,9 @@ pub(crate) struct Session {
 /// The largest valid token file.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
-impl Session {
+impl CliSession {
     /// Loads the token from `source`, or starts without one.
-    pub(crate) fn of(source: Option<&SessionSource>) -> Result<Self, Failure> {
+    pub(crate) fn load(source: Option<&SessionSource>) -> Result<Self, CliError> {
         let (file, token) = match source {
             None => (None, None),
             Some(SessionSource::Token(token)) => (None, Some(token.clone())),
@@ -64,17 +64,17 @@ impl Session {
     }
 
     /// Saves the token to its file atomically.
-    pub(crate) fn keep(&self) -> Result<(), Failure> {
+    pub(crate) fn save(&self) -> Result<(), CliError> {
         let (Some(file), Some(token)) = (&self.file, self.token()) else { return Ok(()) };
-        let mut beside = file.clone().into_os_string();
-        beside.push(".new");
-        let kept = fs::write(&beside, token + "\n").and_then(|()| fs::rename(&beside, file));
-        kept.map_err(|source| Failure::Session { file: file.clone(), source })
+        let mut temporary = file.clone().into_os_string();
+        temporary.push(".new");
+        let saved = fs::write(&temporary, token + "\n").and_then(|()| fs::rename(&temporary, file));
+        saved.map_err(|source| CliError::Session { file: file.clone(), source })
     }
 }
 
-fn read(file: &Path) -> Result<Option<String>, Failure> {
-    let failed = |source| Failure::Session { file: file.to_owned(), source };
+fn read(file: &Path) -> Result<Option<String>, CliError> {
+    let failed = |source| CliError::Session { file: file.to_owned(), source };
     match fs::metadata(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(failed(error)),
@@ -96,19 +96,19 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("token");
         let source = SessionSource::File(file.clone());
-        let session = Session::of(Some(&source)).unwrap();
+        let session = CliSession::load(Some(&source)).unwrap();
         assert_eq!(session.token(), None);
-        session.keep().unwrap();
+        session.save().unwrap();
         assert!(!file.exists());
         session.advance("AQ");
-        session.keep().unwrap();
+        session.save().unwrap();
         assert_eq!(fs::read_to_string(&file).unwrap(), "AQ\n");
-        assert_eq!(Session::of(Some(&source)).unwrap().token().as_deref(), Some("AQ"));
+        assert_eq!(CliSession::load(Some(&source)).unwrap().token().as_deref(), Some("AQ"));
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
     }
 
     #[test]
-    fn a_token_is_told_from_a_file_by_its_at() {
+    fn a_leading_at_sign_names_a_token_file() {
         assert_eq!("AQ".parse(), Ok(SessionSource::Token("AQ".to_owned())));
         assert_eq!("@a".parse(), Ok(SessionSource::File("a".into())));
     }

@@ -7,10 +7,10 @@ use serde_json::{Map, json};
 use tombolo_actors::restore as make_anew;
 use tombolo_topology::Settings;
 
-use super::Desk;
+use super::CommandContext;
 use crate::cli::{Backup, Format, Restore};
-use crate::client::{Call, Resource};
-use crate::failure::Failure;
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 /// The displayed fields of a backup.
@@ -23,32 +23,33 @@ struct Written {
     duration_ms: u64,
 }
 
-pub(super) fn back_up(desk: &mut Desk<'_>, arguments: &Backup) -> Result<(), Failure> {
-    let admin = desk.asking.admin();
+pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result<(), CliError> {
+    let admin = cx.options.admin();
     let body = json!({"path": arguments.path}).to_string();
-    let call = Call::new("POST", &admin, Resource::at("/v1/backups")).json(body).patiently();
-    let reply = desk.client.ask(call)?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    let call =
+        RestCall::new("POST", &admin, Resource::at("/v1/backups")).json(body).without_timeout();
+    let reply = cx.client.send(call)?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     let Written { path, items, bytes, taken_at, duration_ms } = reply.read()?;
     let mut grid = Grid::new(["TAKEN AT", "ITEMS", "BYTES", "MS", "PATH"]);
     let numbers = [items, bytes, duration_ms].map(|number| number.to_string());
     let [items, bytes, duration_ms] = numbers;
     grid.row([plain(&taken_at), items, bytes, duration_ms, plain(&path)]);
-    Ok(desk.printer.grid(&mut grid)?)
+    Ok(cx.printer.grid(&mut grid)?)
 }
 
-pub(super) fn restore(desk: &mut Desk<'_>, arguments: &Restore) -> Result<(), Failure> {
+pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Result<(), CliError> {
     let Restore { from, to, config, foreign } = arguments;
     let settings = config.as_ref().map(|file| Settings::load(file, std::env::vars_os()));
-    let settings = settings.transpose().map_err(Failure::Settings)?;
+    let settings = settings.transpose().map_err(CliError::Settings)?;
     let of_settings = || settings.as_ref().map(|settings| settings.region.data_dir.clone());
     let to: PathBuf = to.clone().or_else(of_settings).unwrap_or_default();
     let (manifest, identity) = make_anew(from, &to, settings.as_ref(), *foreign)?;
     let replica = identity.replica;
     let taken_at = tombolo_api::rfc3339(manifest.taken_at_ms);
-    if desk.printer.format == Format::Json {
+    if cx.printer.format == Format::Json {
         let seqs = manifest.vector.iter().map(|(replica, seq)| (replica.to_string(), json!(seq)));
         let line = json!({
             "data_dir": to.display().to_string(),
@@ -60,7 +61,7 @@ pub(super) fn restore(desk: &mut Desk<'_>, arguments: &Restore) -> Result<(), Fa
             "digest": manifest.digest.to_string(),
             "vector": seqs.collect::<Map<_, _>>(),
         });
-        return Ok(desk.printer.line(&line.to_string())?);
+        return Ok(cx.printer.line(&line.to_string())?);
     }
     let mut grid = Grid::new(["REGION", "INCARNATION", "AS OF", "ITEMS", "DATA DIRECTORY"]);
     grid.row([
@@ -70,5 +71,5 @@ pub(super) fn restore(desk: &mut Desk<'_>, arguments: &Restore) -> Result<(), Fa
         manifest.items.to_string(),
         plain(&to.display().to_string()),
     ]);
-    Ok(desk.printer.grid(&mut grid)?)
+    Ok(cx.printer.grid(&mut grid)?)
 }

@@ -3,11 +3,11 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::Desk;
-use super::pages::Pages;
-use crate::cli::{ConflictAction, Conflicts, Format};
-use crate::client::{Call, Resource};
-use crate::failure::Failure;
+use super::CommandContext;
+use super::pages::Paginator;
+use crate::cli::{ConflictsArgs, ConflictsSubcommand, Format};
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
 /// The number of conflicts per request.
@@ -48,9 +48,9 @@ fn grid() -> Grid<6> {
     Grid::new(["TABLE", "KEY", "KEPT", "LOST", "STATE", "ID"])
 }
 
-fn row(conflict: &RawValue) -> Result<[String; 6], Failure> {
+fn row(conflict: &RawValue) -> Result<[String; 6], CliError> {
     let read = serde_json::from_str::<Conflict<'_>>(conflict.get());
-    let read = read.map_err(|error| Failure::Answer {
+    let read = read.map_err(|error| CliError::BadResponse {
         url: "a conflict".to_owned(),
         detail: error.to_string(),
     })?;
@@ -58,43 +58,43 @@ fn row(conflict: &RawValue) -> Result<[String; 6], Failure> {
     Ok([plain(&table), plain(&key), kept.cell(), lost.cell(), plain(&state), plain(&id)])
 }
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Conflicts) -> Result<(), Failure> {
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Result<(), CliError> {
     let (id, verb) = match &arguments.action {
-        None => return list(desk, arguments),
-        Some(ConflictAction::Restore { id }) => (id, "restore"),
-        Some(ConflictAction::Undo { id }) => (id, "undo"),
-        Some(ConflictAction::Dismiss { id }) => (id, "dismiss"),
+        None => return list(cx, arguments),
+        Some(ConflictsSubcommand::Restore { id }) => (id, "restore"),
+        Some(ConflictsSubcommand::Undo { id }) => (id, "undo"),
+        Some(ConflictsSubcommand::Dismiss { id }) => (id, "dismiss"),
     };
-    let resource = Resource::at("/v1/conflicts").below(id).below(verb);
-    let reply = desk.client.ask(Call::new("POST", &desk.asking.url, resource).json(""))?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    let resource = Resource::at("/v1/conflicts").segment(id).segment(verb);
+    let reply = cx.client.send(RestCall::new("POST", &cx.options.url, resource).json(""))?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = grid();
     grid.row(row(reply.read::<&RawValue>()?)?);
-    Ok(desk.printer.grid(&mut grid)?)
+    Ok(cx.printer.grid(&mut grid)?)
 }
 
 /// Prints conflicts as they arrive; with `-o json`, one per line.
-fn list(desk: &mut Desk<'_>, arguments: &Conflicts) -> Result<(), Failure> {
+fn list(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Result<(), CliError> {
     let mut all = Resource::at("/v1/conflicts");
-    let Conflicts { table, key, state, .. } = arguments;
+    let ConflictsArgs { table, key, state, .. } = arguments;
     for (name, only) in [("table", table), ("key", key), ("state", state)] {
         all = only.iter().fold(all, |all, only| all.with(name, only));
     }
     let mut grid = grid();
-    let mut pages = Pages::new(all, PAGE_ITEMS, arguments.limit);
-    while let Some(page) = pages.next_page(&desk.client, &desk.asking.url)? {
+    let mut pages = Paginator::new(all, PAGE_ITEMS, arguments.limit);
+    while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         for conflict in page {
-            match desk.printer.format {
-                Format::Json => desk.printer.line(conflict.get())?,
+            match cx.printer.format {
+                Format::Json => cx.printer.line(conflict.get())?,
                 Format::Table => grid.row(row(&conflict)?),
             }
         }
-        if desk.printer.format == Format::Table {
-            desk.printer.grid(&mut grid)?;
+        if cx.printer.format == Format::Table {
+            cx.printer.grid(&mut grid)?;
         }
-        desk.printer.flush()?;
+        cx.printer.flush()?;
     }
     Ok(())
 }

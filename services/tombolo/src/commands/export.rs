@@ -9,17 +9,17 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use indicatif::ProgressBar;
 use serde_json::value::RawValue;
 
-use super::{Desk, scan};
+use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
-use crate::failure::Failure;
-use crate::files::{Columns, Item};
+use crate::failure::CliError;
+use crate::files::{Columns, FileItem};
 use crate::output::progress;
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Export) -> Result<(), Failure> {
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
     let separator = match arguments.format {
         FileFormat::Json => {
-            return each(desk, arguments, |desk, item| {
-                desk.printer.line(item.to_json().as_str()).map_err(Failure::Output)
+            return for_each_item(cx, arguments, |cx, item| {
+                cx.printer.line(item.to_json().as_str()).map_err(CliError::Output)
             });
         }
         FileFormat::Csv => b',',
@@ -27,28 +27,28 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Export) -> Result<(), Failure
     };
     let mut columns = Columns::default();
     let mut kept = BufWriter::new(tempfile::tempfile().map_err(temporary)?);
-    each(desk, arguments, |_, item| {
-        columns.see(item);
+    for_each_item(cx, arguments, |_, item| {
+        columns.observe(item);
         writeln!(kept, "{}", item.to_json().as_str()).map_err(temporary)
     })?;
     let kept = kept.into_inner().map_err(|error| temporary(error.into_error()))?;
-    write_table(desk, &columns, kept, separator)
+    write_table(cx, &columns, kept, separator)
 }
 
 /// Passes every exported item to `take`.
-fn each(
-    desk: &mut Desk<'_>,
+fn for_each_item(
+    cx: &mut CommandContext<'_>,
     arguments: &Export,
-    mut take: impl FnMut(&mut Desk<'_>, &Item) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    mut take: impl FnMut(&mut CommandContext<'_>, &FileItem) -> Result<(), CliError>,
+) -> Result<(), CliError> {
     // A progress count would garble items printed to the same terminal.
-    let bar = if desk.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
+    let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
     let mut seen = 0;
     let mut pages = scan::pages(&arguments.items);
-    while let Some(page) = pages.next_page(&desk.client, &desk.asking.url)? {
+    while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
         for item in page {
-            take(desk, &Item::of_answer(&item)?)?;
+            take(cx, &FileItem::from_response(&item)?)?;
         }
         bar.set_message(format!("{seen} items"));
         bar.tick();
@@ -58,32 +58,32 @@ fn each(
 }
 
 fn write_table(
-    desk: &mut Desk<'_>,
+    cx: &mut CommandContext<'_>,
     columns: &Columns,
     mut kept: File,
     separator: u8,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     kept.rewind().map_err(temporary)?;
-    let out = desk.printer.out();
+    let out = cx.printer.out();
     let mut table = csv::WriterBuilder::new().delimiter(separator).from_writer(out);
     table.write_record(columns.names()).map_err(output)?;
     for line in BufReader::new(kept).lines() {
         let line = line.map_err(temporary)?;
         let item: &RawValue =
             serde_json::from_str(&line).map_err(|error| temporary(error.into()))?;
-        table.write_record(columns.row(&Item::of_answer(item)?)).map_err(output)?;
+        table.write_record(columns.row(&FileItem::from_response(item)?)).map_err(output)?;
     }
-    table.flush().map_err(Failure::Output)
+    table.flush().map_err(CliError::Output)
 }
 
 /// Unwraps a CSV error, so that a closed pipe is recognized.
-fn output(error: csv::Error) -> Failure {
+fn output(error: csv::Error) -> CliError {
     match error.into_kind() {
-        csv::ErrorKind::Io(error) => Failure::Output(error),
-        other => Failure::Output(io::Error::other(format!("{other:?}"))),
+        csv::ErrorKind::Io(error) => CliError::Output(error),
+        other => CliError::Output(io::Error::other(format!("{other:?}"))),
     }
 }
 
-fn temporary(source: io::Error) -> Failure {
-    Failure::Input { what: "the temporary file of the export".to_owned(), source }
+fn temporary(source: io::Error) -> CliError {
+    CliError::Input { what: "the temporary file of the export".to_owned(), source }
 }

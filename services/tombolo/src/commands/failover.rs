@@ -4,10 +4,10 @@ use serde::{Deserialize, Deserializer};
 use serde_json::json;
 use serde_json::value::RawValue;
 
-use super::Desk;
+use super::CommandContext;
 use crate::cli::{Failover, Format};
-use crate::client::{Address, Call, Resource};
-use crate::failure::Failure;
+use crate::client::{Address, Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, brief, plain};
 
 #[derive(Debug, Deserialize)]
@@ -36,33 +36,33 @@ fn including_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Box<RawV
     Box::deserialize(value).map(Some)
 }
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Failover) -> Result<(), Failure> {
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
     let Failover { table, to, dry_run, unplanned, force } = arguments;
-    let admin = desk.asking.admin();
-    let resource = Resource::at("/v1/tables").below(table).below("home");
+    let admin = cx.options.admin();
+    let resource = Resource::at("/v1/tables").segment(table).segment("home");
     let call = match to {
-        None => Call::new("GET", &admin, resource),
+        None => RestCall::new("GET", &admin, resource),
         Some(region) => {
             let kind = if *unplanned || *force { "unplanned" } else { "planned" };
             let body = json!({"region": region, "kind": kind, "dry_run": dry_run, "force": force});
-            Call::new("POST", &admin, resource).json(body.to_string())
+            RestCall::new("POST", &admin, resource).json(body.to_string())
         }
     };
-    let reply = desk.client.ask(call).map_err(|failure| advise(failure, arguments, &admin))?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, &admin))?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
-    Ok(reply.read::<Reign>()?.write(desk.printer.out())?)
+    Ok(reply.read::<Reign>()?.write(cx.printer.out())?)
 }
 
 /// Adds the operator's next step to a failure, if there is one.
-fn advise(failure: Failure, arguments: &Failover, admin: &Address) -> Failure {
+fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError {
     let Failover { table, to, unplanned, force, .. } = arguments;
     let advice = match (&failure, to) {
-        (Failure::Unreachable { .. }, _) => {
+        (CliError::Unreachable { .. }, _) => {
             "If that region is down, ask another one with --url or --admin-url.".to_owned()
         }
-        (Failure::Refused(problem), Some(to)) if !force => {
+        (CliError::Refused(problem), Some(to)) if !force => {
             let command = format!("tombolo failover {table} --to {to} --admin-url {admin}");
             match problem.code() {
                 Some("home_unavailable") if !unplanned => format!(
@@ -78,7 +78,7 @@ fn advise(failure: Failure, arguments: &Failover, admin: &Address) -> Failure {
         }
         _ => return failure,
     };
-    Failure::Advised { failure: Box::new(failure), advice }
+    CliError::Advised { failure: Box::new(failure), advice }
 }
 
 impl Reign {

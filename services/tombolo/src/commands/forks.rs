@@ -4,47 +4,50 @@ use serde_json::{Value, json};
 use tombolo_actors::{LeftOver, recover_fork};
 use tombolo_topology::Settings;
 
-use super::Desk;
+use super::CommandContext;
 use crate::cli::{Format, RecoverFork};
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
-pub(super) fn recover(desk: &mut Desk<'_>, arguments: &RecoverFork) -> Result<(), Failure> {
+pub(super) fn recover(
+    cx: &mut CommandContext<'_>,
+    arguments: &RecoverFork,
+) -> Result<(), CliError> {
     let settings = Settings::load(&arguments.config, std::env::vars_os());
-    let settings = settings.map_err(Failure::Settings)?;
+    let settings = settings.map_err(CliError::Settings)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(Failure::Runtime)?;
+    let runtime = runtime.map_err(CliError::Runtime)?;
     let recovered = runtime.block_on(recover_fork(&settings, &arguments.without))?;
-    let set_aside = recovered.set_aside.display().to_string();
-    if desk.printer.format == Format::Json {
+    let old_directory = recovered.old_directory.display().to_string();
+    if cx.printer.format == Format::Json {
         let left_over: Vec<_> = recovered.left_over.iter().map(as_json).collect();
         let line = json!({
             "replica": recovered.from.to_string(),
             "common_sequence": recovered.common,
-            "heir": recovered.heir.to_string(),
+            "heir": recovered.successor.to_string(),
             "reauthored_changes": recovered.reauthored,
             "carried_changes": recovered.carried,
             "left_over": left_over,
-            "set_aside": set_aside,
+            "set_aside": old_directory,
         });
-        return Ok(desk.printer.line(&line.to_string())?);
+        return Ok(cx.printer.line(&line.to_string())?);
     }
     let mut grid = Grid::new(["WAS", "IN COMMON UP TO", "IS NOW", "CHANGES", "OLD DIRECTORY"]);
     grid.row([
         recovered.from.to_string(),
         recovered.common.to_string(),
-        recovered.heir.to_string(),
+        recovered.successor.to_string(),
         recovered.reauthored.to_string(),
-        plain(&set_aside),
+        plain(&old_directory),
     ]);
-    desk.printer.grid(&mut grid)?;
+    cx.printer.grid(&mut grid)?;
     for left_over in &recovered.left_over {
-        desk.printer.line(&format!("not written anew: {}", plain(&in_words(left_over))))?;
+        cx.printer.line(&format!("not written anew: {}", plain(&describe(left_over))))?;
     }
     Ok(())
 }
 
-fn in_words(left_over: &LeftOver) -> String {
+fn describe(left_over: &LeftOver) -> String {
     match left_over {
         LeftOver::Table { dot } => format!("what {dot} did to a table"),
         LeftOver::Members { dot } => format!("what {dot} did to the members"),

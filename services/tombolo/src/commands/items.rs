@@ -3,11 +3,11 @@
 use serde::Deserialize;
 use serde_json::json;
 
-use super::shown::{self, Extent, ShownItem};
-use super::{Desk, load, value};
+use super::item_row::{self, ListedItem, ValueLength};
+use super::{CommandContext, load, value};
 use crate::cli::{Delete, Format, Get, Patch, Put};
-use crate::client::{Call, Resource};
-use crate::failure::Failure;
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 /// The response to a write.
@@ -17,64 +17,64 @@ struct Written {
     version: String,
 }
 
-pub(super) fn get(desk: &mut Desk<'_>, arguments: &Get) -> Result<(), Failure> {
+pub(super) fn get(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliError> {
     let resource = Resource::item(&arguments.table, &arguments.key);
     let resource = resource.with_all(&arguments.reading.parameters());
-    let reply = desk.client.ask(Call::new("GET", &desk.asking.url, resource))?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    let reply = cx.client.send(RestCall::new("GET", &cx.options.url, resource))?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
-    let mut grid = shown::items();
-    grid.row(reply.read::<ShownItem<'_>>()?.row(Extent::Whole));
-    Ok(desk.printer.grid(&mut grid)?)
+    let mut grid = item_row::items();
+    grid.row(reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole));
+    Ok(cx.printer.grid(&mut grid)?)
 }
 
-pub(super) fn put(desk: &mut Desk<'_>, arguments: &Put) -> Result<(), Failure> {
+pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), CliError> {
     if let Some(file) = &arguments.from {
-        return load::run(desk, arguments, file);
+        return load::run(cx, arguments, file);
     }
     // The parser requires both unless there is a file.
     let (Some(key), Some(value)) = (&arguments.key, &arguments.value) else {
         let detail = "a key and a value, or --from FILE".to_owned();
-        return Err(Failure::Usage { detail });
+        return Err(CliError::Usage { detail });
     };
     let value = value::read(value, arguments.string)?;
-    let call = load::put(&desk.asking.url, arguments, key, value);
-    let reply = desk.client.ask(call)?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    let call = load::put(&cx.options.url, arguments, key, value);
+    let reply = cx.client.send(call)?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     let Written { key, version } = reply.read()?;
     let done = if reply.status == 201 { "created" } else { "replaced" };
-    Ok(desk.printer.line(&format!("{} {done}, version {}", plain(&key), plain(&version)))?)
+    Ok(cx.printer.line(&format!("{} {done}, version {}", plain(&key), plain(&version)))?)
 }
 
-pub(super) fn patch(desk: &mut Desk<'_>, arguments: &Patch) -> Result<(), Failure> {
+pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &Patch) -> Result<(), CliError> {
     let Patch { table, key, operations, merge, writing } = arguments;
     let resource = Resource::item(table, key).with_all(&writing.parameters());
     let media = if *merge { "application/merge-patch+json" } else { "application/json" };
-    let call = Call::new("PATCH", &desk.asking.url, resource)
+    let call = RestCall::new("PATCH", &cx.options.url, resource)
         .headers(writing.headers())
         .body(media, value::read(operations, false)?);
-    let reply = desk.client.ask(call)?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    let reply = cx.client.send(call)?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     // The response to a patch omits the time and the region.
-    let [key, _, _, value] = reply.read::<ShownItem<'_>>()?.row(Extent::Whole);
+    let [key, _, _, value] = reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole);
     let mut grid = Grid::new(["KEY", "VALUE"]);
     grid.row([key, value]);
-    Ok(desk.printer.grid(&mut grid)?)
+    Ok(cx.printer.grid(&mut grid)?)
 }
 
-pub(super) fn delete(desk: &mut Desk<'_>, arguments: &Delete) -> Result<(), Failure> {
+pub(super) fn delete(cx: &mut CommandContext<'_>, arguments: &Delete) -> Result<(), CliError> {
     let Delete { table, key, writing } = arguments;
     let resource = Resource::item(table, key).with_all(&writing.parameters());
-    let call = Call::new("DELETE", &desk.asking.url, resource).headers(writing.headers());
-    desk.client.ask(call)?;
-    let line = match desk.printer.format {
+    let call = RestCall::new("DELETE", &cx.options.url, resource).headers(writing.headers());
+    cx.client.send(call)?;
+    let line = match cx.printer.format {
         Format::Json => json!({"key": key, "deleted": true}).to_string(),
         Format::Table => format!("{} deleted", plain(key)),
     };
-    Ok(desk.printer.line(&line)?)
+    Ok(cx.printer.line(&line)?)
 }

@@ -2,20 +2,20 @@
 
 use serde::Deserialize;
 
-use super::Desk;
-use crate::cli::{Format, LinkAction, Links};
-use crate::client::{Address, Call, Client, Reply, Resource};
-use crate::failure::Failure;
+use super::CommandContext;
+use crate::cli::{Format, LinksArgs, LinksSubcommand};
+use crate::client::{Address, CliClient, Resource, RestCall, RestReply};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 #[derive(Debug, Deserialize)]
 struct List {
-    links: Vec<Link>,
+    links: Vec<ListedLink>,
 }
 
 /// The displayed fields of a link.
 #[derive(Debug, Deserialize)]
-pub(super) struct Link {
+pub(super) struct ListedLink {
     peer: String,
     state: String,
     reason: Option<String>,
@@ -53,7 +53,7 @@ struct Transition {
 pub(super) const COLUMNS: [&str; 7] =
     ["PEER", "STATE", "LAG MS", "RTT MS", "PENDING", "BREAKER", "REASON"];
 
-impl Link {
+impl ListedLink {
     pub(super) fn row(self) -> [String; 7] {
         let reasons = [self.reason.clone(), self.open_breakers(), self.clocks()];
         let reasons: Vec<_> = reasons.into_iter().flatten().collect();
@@ -96,46 +96,46 @@ impl Link {
 }
 
 /// Fetches the links from `admin`.
-pub(super) fn ask(client: &Client, admin: &Address) -> Result<Reply, Failure> {
-    client.ask(Call::new("GET", admin, Resource::at("/v1/links")))
+pub(super) fn fetch(client: &CliClient, admin: &Address) -> Result<RestReply, CliError> {
+    client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))
 }
 
 /// Parses the links in a response.
-pub(super) fn read(reply: &Reply) -> Result<Vec<Link>, Failure> {
+pub(super) fn read(reply: &RestReply) -> Result<Vec<ListedLink>, CliError> {
     Ok(reply.read::<List>()?.links)
 }
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Links) -> Result<(), Failure> {
-    let admin = desk.asking.admin();
-    let steer = |peer: &str, action| {
-        let resource = Resource::at("/v1/links").below(peer).below(action);
-        desk.client.ask(Call::new("POST", &admin, resource).json(""))
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &LinksArgs) -> Result<(), CliError> {
+    let admin = cx.options.admin();
+    let act = |peer: &str, action| {
+        let resource = Resource::at("/v1/links").segment(peer).segment(action);
+        cx.client.send(RestCall::new("POST", &admin, resource).json(""))
     };
-    let (reply, is_list) = match arguments.action.as_ref().unwrap_or(&LinkAction::List) {
-        LinkAction::List | LinkAction::Breakers | LinkAction::History => {
-            (ask(&desk.client, &admin)?, true)
+    let (reply, is_list) = match arguments.action.as_ref().unwrap_or(&LinksSubcommand::List) {
+        LinksSubcommand::List | LinksSubcommand::Breakers | LinksSubcommand::History => {
+            (fetch(&cx.client, &admin)?, true)
         }
-        LinkAction::Pause { peer } => (steer(peer, "pause")?, false),
-        LinkAction::Resume { peer } => (steer(peer, "resume")?, false),
-        LinkAction::Resync { peer } => (steer(peer, "resync")?, false),
+        LinksSubcommand::Pause { peer } => (act(peer, "pause")?, false),
+        LinksSubcommand::Resume { peer } => (act(peer, "resume")?, false),
+        LinksSubcommand::Resync { peer } => (act(peer, "resync")?, false),
     };
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     let links = if is_list { read(&reply)? } else { vec![reply.read()?] };
     match arguments.action {
-        Some(LinkAction::Breakers) => return Ok(desk.printer.grid(&mut breakers(&links))?),
-        Some(LinkAction::History) => return Ok(desk.printer.grid(&mut history(&links))?),
+        Some(LinksSubcommand::Breakers) => return Ok(cx.printer.grid(&mut breakers(&links))?),
+        Some(LinksSubcommand::History) => return Ok(cx.printer.grid(&mut history(&links))?),
         _ => {}
     }
     let mut grid = Grid::new(COLUMNS);
     for link in links {
         grid.row(link.row());
     }
-    Ok(desk.printer.grid(&mut grid)?)
+    Ok(cx.printer.grid(&mut grid)?)
 }
 
-fn breakers(links: &[Link]) -> Grid<6> {
+fn breakers(links: &[ListedLink]) -> Grid<6> {
     let mut grid = Grid::new(["PEER", "PATH", "STATE", "SINCE", "CAUSE", "REASON"]);
     for link in links {
         for Breaker { path, state, cause, reason, since, .. } in &link.breakers {
@@ -146,7 +146,7 @@ fn breakers(links: &[Link]) -> Grid<6> {
     grid
 }
 
-fn history(links: &[Link]) -> Grid<6> {
+fn history(links: &[ListedLink]) -> Grid<6> {
     let mut rows = Vec::new();
     for link in links {
         for breaker in &link.breakers {

@@ -6,8 +6,8 @@
 //! stays so, is full, or cannot be reached, the load stops; [`writer`] explains why it can be repeated. A
 //! session needs each response's token for the next write, so it makes all writes sequential.
 
-mod patience;
 mod preview;
+mod retry;
 mod tally;
 mod writer;
 
@@ -17,54 +17,58 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
-use self::patience::patiently;
-use self::tally::Tally;
+use self::retry::with_retries;
+use self::tally::LoadProgress;
 pub(super) use self::writer::put;
 use self::writer::{WriteMode, Writer};
-use super::Desk;
+use super::CommandContext;
 use crate::cli::Put;
-use crate::failure::Failure;
-use crate::files::{Item, SeenKeys, Source};
+use crate::failure::CliError;
+use crate::files::{FileItem, ItemFile, SeenKeys};
 
 /// The number of concurrent writes.
 pub(super) const JOBS: usize = 8;
 /// The queue capacity of each writer thread.
 const QUEUE: usize = 4;
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Put, file: &Path) -> Result<(), Failure> {
+pub(super) fn run(
+    cx: &mut CommandContext<'_>,
+    arguments: &Put,
+    file: &Path,
+) -> Result<(), CliError> {
     if arguments.loading.dry_run {
-        let mut source = Source::open(file, arguments.loading.options())?;
-        return preview::show(desk, &mut source);
+        let mut source = ItemFile::open(file, arguments.loading.options())?;
+        return preview::show(cx, &mut source);
     }
     // Fetch the table first: it must exist, and its definition decides the write mode.
-    let mode = WriteMode::of_table(&desk.client, &desk.asking.url, &arguments.table)?;
-    let mut source = Source::open(file, arguments.loading.options())?;
+    let mode = WriteMode::of_table(&cx.client, &cx.options.url, &arguments.table)?;
+    let mut source = ItemFile::open(file, arguments.loading.options())?;
     check(&source, mode)?;
-    let tally = Tally::new(source.bar());
-    let jobs = if desk.asking.session.is_some() { 1 } else { JOBS };
-    let writer = Writer { client: &desk.client, url: &desk.asking.url, arguments, mode };
+    let tally = LoadProgress::new(source.bar());
+    let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
+    let writer = Writer { client: &cx.client, url: &cx.options.url, arguments, mode };
     let read = thread::scope(|scope| {
-        let mut lanes = Vec::new();
+        let mut queues = Vec::new();
         for _ in 0..jobs {
-            let (lane, items) = sync_channel(QUEUE);
-            lanes.push(lane);
+            let (queue, items) = sync_channel(QUEUE);
+            queues.push(queue);
             let (writer, tally) = (&writer, &tally);
             scope.spawn(move || write_all(writer, &items, tally));
         }
-        let read = hand_out(&source, &lanes, &tally);
-        if read.is_ok() && !tally.is_over() {
-            follow(&mut source, mode, &lanes, &tally);
+        let read = distribute(&source, &queues, &tally);
+        if read.is_ok() && !tally.is_stopped() {
+            follow(&mut source, mode, &queues, &tally);
         }
         read
     });
     source.bar().finish_and_clear();
-    desk.printer.line(&tally.summary(desk.printer.format))?;
+    cx.printer.line(&tally.summary(cx.printer.format))?;
     read?;
     tally.outcome()
 }
 
 /// The first pass: reads all items and refuses the file at the first fault.
-fn check(source: &Source, mode: WriteMode) -> Result<(), Failure> {
+fn check(source: &ItemFile, mode: WriteMode) -> Result<(), CliError> {
     let mut items = source.items()?;
     source.bar().set_message("checking");
     // The last entry of a key wins, except in tables that keep the first write: there a second entry
@@ -81,25 +85,29 @@ fn check(source: &Source, mode: WriteMode) -> Result<(), Failure> {
     notes.extend(keys.and_then(|keys| keys.note()));
     notes.dedup();
     for note in notes {
-        tell(&note);
+        print_note(&note);
     }
     Ok(())
 }
 
 /// Prints a note to standard error.
-fn tell(note: &str) {
+fn print_note(note: &str) {
     // A failed write to standard error cannot be reported.
     writeln!(io::stderr(), "tombolo: {note}").ok();
 }
 
 /// The second pass: hands each item to the thread that writes its key, until the load is over.
-fn hand_out(source: &Source, lanes: &[SyncSender<Item>], tally: &Tally) -> Result<(), Failure> {
+fn distribute(
+    source: &ItemFile,
+    queues: &[SyncSender<FileItem>],
+    tally: &LoadProgress,
+) -> Result<(), CliError> {
     let mut items = source.items()?;
     source.bar().set_message("writing");
-    while !tally.is_over() {
+    while !tally.is_stopped() {
         let Some(item) = items.next_item()? else { break };
-        tally.saw_one();
-        if lane(lanes, &item).send(item).is_err() {
+        tally.count_read();
+        if queue_for(queues, &item).send(item).is_err() {
             break;
         }
     }
@@ -107,17 +115,22 @@ fn hand_out(source: &Source, lanes: &[SyncSender<Item>], tally: &Tally) -> Resul
 }
 
 /// After the second pass: writes each further line of a stream when it comes.
-fn follow(source: &mut Source, mode: WriteMode, lanes: &[SyncSender<Item>], tally: &Tally) {
+fn follow(
+    source: &mut ItemFile,
+    mode: WriteMode,
+    queues: &[SyncSender<FileItem>],
+    tally: &LoadProgress,
+) {
     if source.is_stream() {
-        tell("the input is still open: each further line is written when it comes");
+        print_note("the input is still open: each further line is written when it comes");
     }
-    while !tally.is_over() {
+    while !tally.is_stopped() {
         let Some(item) = source.next_of_stream() else { break };
-        tally.saw_one();
+        tally.count_read();
         match item.and_then(|item| mode.check(&item).map(|()| item)) {
             Err(error) => tally.refused(&source.error(error)),
             Ok(item) => {
-                if lane(lanes, &item).send(item).is_err() {
+                if queue_for(queues, &item).send(item).is_err() {
                     break;
                 }
             }
@@ -126,20 +139,20 @@ fn follow(source: &mut Source, mode: WriteMode, lanes: &[SyncSender<Item>], tall
 }
 
 /// The queue of the thread that writes this item's key.
-fn lane<'a>(lanes: &'a [SyncSender<Item>], item: &Item) -> &'a SyncSender<Item> {
+fn queue_for<'a>(queues: &'a [SyncSender<FileItem>], item: &FileItem) -> &'a SyncSender<FileItem> {
     let mut hasher = DefaultHasher::new();
     item.key.hash(&mut hasher);
     let [.., low, last] = hasher.finish().to_be_bytes();
-    &lanes[usize::from(u16::from_be_bytes([low, last])) % lanes.len()]
+    &queues[usize::from(u16::from_be_bytes([low, last])) % queues.len()]
 }
 
-fn write_all(writer: &Writer<'_>, items: &Receiver<Item>, tally: &Tally) {
+fn write_all(writer: &Writer<'_>, items: &Receiver<FileItem>, tally: &LoadProgress) {
     for item in items {
-        if tally.is_over() {
-            tally.gave_up_one(item.at);
+        if tally.is_stopped() {
+            tally.count_abandoned(item.at);
             continue;
         }
-        match patiently(|| writer.write(&item), |pause| tally.goes_on_after(pause)) {
+        match with_retries(|| writer.write(&item), |pause| tally.continues_after(pause)) {
             Ok(done) => tally.wrote(&item, done),
             Err(failure) => tally.failed(item.at, &failure),
         }

@@ -5,10 +5,10 @@ use std::io::{self, Write as _};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::Desk;
-use crate::cli::{Format, MemberAction, Members};
-use crate::client::{Address, Call, Resource};
-use crate::failure::Failure;
+use super::CommandContext;
+use crate::cli::{Format, MembersArgs, MembersSubcommand};
+use crate::client::{Address, Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 #[derive(Debug, Deserialize)]
@@ -55,8 +55,8 @@ impl Member {
     /// Returns true if this member and an earlier one have not yet confirmed each other.
     fn is_being_added(&self, earlier: &[Self]) -> bool {
         let is_earlier = |region: &String| earlier.iter().any(|member| member.region == *region);
-        let is_unheard = |member: &Self| member.unconfirmed_by.contains(&self.region);
-        self.unconfirmed_by.iter().any(is_earlier) || earlier.iter().any(is_unheard)
+        let is_unconfirmed = |member: &Self| member.unconfirmed_by.contains(&self.region);
+        self.unconfirmed_by.iter().any(is_earlier) || earlier.iter().any(is_unconfirmed)
     }
 
     fn row(&self, earlier: &[Self], orderer: &str) -> [String; 4] {
@@ -99,8 +99,8 @@ const SILENCE_MS: u64 = 5_000;
 
 /// Returns true unless the link to `region` is paused or has fallen silent. A region that never connected
 /// also passes: it has shipped nothing as a member.
-fn is_heard(desk: &mut Desk<'_>, admin: &Address, region: &str) -> Result<bool, Failure> {
-    let reply = desk.client.ask(Call::new("GET", admin, Resource::at("/v1/links")))?;
+fn is_heard(cx: &mut CommandContext<'_>, admin: &Address, region: &str) -> Result<bool, CliError> {
+    let reply = cx.client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))?;
     let Links { links } = reply.read()?;
     let is_cut = |link: &Link| {
         link.state == "paused" || link.last_heard_ms.is_some_and(|ago_ms| ago_ms > SILENCE_MS)
@@ -108,10 +108,10 @@ fn is_heard(desk: &mut Desk<'_>, admin: &Address, region: &str) -> Result<bool, 
     Ok(!links.iter().any(|link| link.peer == region && is_cut(link)))
 }
 
-fn promote(desk: &mut Desk<'_>, admin: &Address) -> Result<(), Failure> {
-    let reply = desk.client.ask(Call::new("POST", admin, Resource::at("/v1/promotion")))?;
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError> {
+    let reply = cx.client.send(RestCall::new("POST", admin, Resource::at("/v1/promotion")))?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     let Promotion { without, agreement } = reply.read()?;
     let result = if without.is_empty() {
@@ -119,17 +119,17 @@ fn promote(desk: &mut Desk<'_>, admin: &Address) -> Result<(), Failure> {
     } else {
         format!("promoted without {}", without.join(", "))
     };
-    Ok(desk.printer.line(&plain(&format!("{result}; voters: {}", agreement.voters.join(", "))))?)
+    Ok(cx.printer.line(&plain(&format!("{result}; voters: {}", agreement.voters.join(", "))))?)
 }
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Members) -> Result<(), Failure> {
-    let admin = desk.asking.admin();
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Result<(), CliError> {
+    let admin = cx.options.admin();
     let all = Resource::at("/v1/members");
-    match arguments.action.as_ref().unwrap_or(&MemberAction::List) {
-        MemberAction::List => {
-            let reply = desk.client.ask(Call::new("GET", &admin, all))?;
-            if desk.printer.format == Format::Json {
-                return Ok(desk.printer.line(&reply.body)?);
+    match arguments.action.as_ref().unwrap_or(&MembersSubcommand::List) {
+        MembersSubcommand::List => {
+            let reply = cx.client.send(RestCall::new("GET", &admin, all))?;
+            if cx.printer.format == Format::Json {
+                return Ok(cx.printer.line(&reply.body)?);
             }
             let List { orderer, members, removed, agreement } = reply.read()?;
             let (orderer, witnesses) = match agreement {
@@ -143,36 +143,34 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Members) -> Result<(), Failur
             for row in rows.chain(witnesses).chain(removed.iter().map(Removed::row)) {
                 grid.row(row);
             }
-            Ok(desk.printer.grid(&mut grid)?)
+            Ok(cx.printer.grid(&mut grid)?)
         }
-        MemberAction::Promote => promote(desk, &admin),
-        MemberAction::Add { region, replication } => {
+        MembersSubcommand::Promote => promote(cx, &admin),
+        MembersSubcommand::Add { region, replication } => {
             let body = json!({"region": region, "replication": replication}).to_string();
-            let reply = desk.client.ask(Call::new("POST", &admin, all).json(body))?;
-            match desk.printer.format {
-                Format::Json => Ok(desk.printer.line(&reply.body)?),
-                Format::Table => {
-                    Ok(desk.printer.line(&format!("{} is a member", plain(region)))?)
-                }
+            let reply = cx.client.send(RestCall::new("POST", &admin, all).json(body))?;
+            match cx.printer.format {
+                Format::Json => Ok(cx.printer.line(&reply.body)?),
+                Format::Table => Ok(cx.printer.line(&format!("{} is a member", plain(region)))?),
             }
         }
-        MemberAction::Remove { region, lost } => {
-            let mut member = all.below(region);
+        MembersSubcommand::Remove { region, lost } => {
+            let mut member = all.segment(region);
             if *lost {
                 member = member.with("lost", "true");
             }
-            let is_heard = *lost || is_heard(desk, &admin, region)?;
-            desk.client.ask(Call::new("DELETE", &admin, member))?;
+            let is_heard = *lost || is_heard(cx, &admin, region)?;
+            cx.client.send(RestCall::new("DELETE", &admin, member))?;
             if !is_heard {
-                let told = "was not heard: what it has not shipped stays in its directory";
-                writeln!(io::stderr(), "tombolo: {} {told}", plain(region)).ok();
+                let warning = "was not heard: what it has not shipped stays in its directory";
+                writeln!(io::stderr(), "tombolo: {} {warning}", plain(region)).ok();
             }
-            match desk.printer.format {
+            match cx.printer.format {
                 Format::Json => {
                     let removed = json!({"region": region, "removed": true}).to_string();
-                    Ok(desk.printer.line(&removed)?)
+                    Ok(cx.printer.line(&removed)?)
                 }
-                Format::Table => Ok(desk.printer.line(&format!("{} is removed", plain(region)))?),
+                Format::Table => Ok(cx.printer.line(&format!("{} is removed", plain(region)))?),
             }
         }
     }

@@ -3,12 +3,12 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::client::{Address, Call, Client, Resource};
-use crate::failure::Failure;
+use crate::client::{Address, CliClient, Resource, RestCall};
+use crate::failure::CliError;
 
 /// A cursor over the pages of a list.
 #[derive(Debug)]
-pub(super) struct Pages {
+pub(super) struct Paginator {
     resource: Resource,
     page_items: u64,
     left: u64,
@@ -19,7 +19,7 @@ pub(super) struct Pages {
 enum Next {
     First,
     At(String),
-    Nothing,
+    End,
 }
 
 #[derive(Deserialize)]
@@ -29,7 +29,7 @@ struct Page {
     next: Option<String>,
 }
 
-impl Pages {
+impl Paginator {
     /// Reads at most `limit` items of `resource`, `page_items` per request. The region refuses a limit of
     /// zero.
     pub(super) fn new(resource: Resource, page_items: u64, limit: Option<u64>) -> Self {
@@ -39,22 +39,22 @@ impl Pages {
     /// Fetches the next page, which may be empty. Returns `None` after the last.
     pub(super) fn next_page(
         &mut self,
-        client: &Client,
+        client: &CliClient,
         url: &Address,
-    ) -> Result<Option<Vec<Box<RawValue>>>, Failure> {
+    ) -> Result<Option<Vec<Box<RawValue>>>, CliError> {
         let limit = self.left.min(self.page_items).to_string();
         let resource = self.resource.clone().with("limit", &limit);
         let resource = match &self.next {
             Next::First => resource,
             Next::At(cursor) => resource.with("cursor", cursor),
-            Next::Nothing => return Ok(None),
+            Next::End => return Ok(None),
         };
-        let page: Page = client.ask(Call::new("GET", url, resource))?.read()?;
+        let page: Page = client.send(RestCall::new("GET", url, resource))?.read()?;
         let items = u64::try_from(page.items.len()).unwrap_or(u64::MAX);
         self.left = self.left.saturating_sub(items);
         self.next = match page.next {
             Some(cursor) if self.left > 0 => Next::At(cursor),
-            _ => Next::Nothing,
+            _ => Next::End,
         };
         Ok(Some(page.items))
     }

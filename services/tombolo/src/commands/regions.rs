@@ -7,15 +7,15 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::Desk;
-use crate::cli::{Format, Regions};
-use crate::client::{Address, Call, Client, Reply, Resource};
-use crate::failure::Failure;
+use super::CommandContext;
+use crate::cli::{Format, RegionsArgs};
+use crate::client::{Address, CliClient, Resource, RestCall, RestReply};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 /// The displayed fields of a region.
 #[derive(Debug, Deserialize)]
-pub(super) struct Region<'a> {
+pub(super) struct ListedRegion<'a> {
     #[serde(rename = "region")]
     name: String,
     members: Vec<String>,
@@ -32,7 +32,7 @@ pub(super) struct Region<'a> {
 pub(super) const COLUMNS: [&str; 8] =
     ["REGION", "MEMBERS", "CHANGES", "EXCEPTIONS", "CLOCK", "STARTED AT", "PID", "INCARNATION"];
 
-impl Region<'_> {
+impl ListedRegion<'_> {
     /// Returns the name, escaped for a terminal.
     pub(super) fn name(&self) -> String {
         plain(&self.name)
@@ -56,34 +56,34 @@ impl Region<'_> {
 }
 
 /// Fetches the region's description from either listener.
-pub(super) fn ask(client: &Client, address: &Address) -> Result<Reply, Failure> {
-    client.ask(Call::new("GET", address, Resource::at("/v1/region")))
+pub(super) fn fetch(client: &CliClient, address: &Address) -> Result<RestReply, CliError> {
+    client.send(RestCall::new("GET", address, Resource::at("/v1/region")))
 }
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Regions) -> Result<(), Failure> {
-    let one = std::slice::from_ref(&desk.asking.url);
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &RegionsArgs) -> Result<(), CliError> {
+    let one = std::slice::from_ref(&cx.options.url);
     let urls = if arguments.urls.is_empty() { one } else { &arguments.urls };
     let mut grid = Grid::new(COLUMNS);
     let mut list = Vec::new();
     let mut first = None;
     for url in urls {
-        let asked = ask(&desk.client, url).and_then(|reply| {
-            grid.row(reply.read::<Region<'_>>()?.row());
+        let result = fetch(&cx.client, url).and_then(|reply| {
+            grid.row(reply.read::<ListedRegion<'_>>()?.row());
             list.push(reply.read::<Value>()?);
             Ok(())
         });
-        match asked {
+        match result {
             Err(failure) if urls.len() > 1 => {
                 // A failed write to standard error cannot be reported.
                 writeln!(io::stderr(), "tombolo: {failure}").ok();
                 first.get_or_insert(failure.code());
             }
-            asked => asked?,
+            result => result?,
         }
     }
-    match desk.printer.format {
-        Format::Json => desk.printer.line(&json!({"regions": list}).to_string())?,
-        Format::Table => desk.printer.grid(&mut grid)?,
+    match cx.printer.format {
+        Format::Json => cx.printer.line(&json!({"regions": list}).to_string())?,
+        Format::Table => cx.printer.grid(&mut grid)?,
     }
-    first.map_or(Ok(()), |code| Err(Failure::Some { code }))
+    first.map_or(Ok(()), |code| Err(CliError::Reported { code }))
 }

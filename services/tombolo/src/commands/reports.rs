@@ -3,10 +3,10 @@
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::Desk;
+use super::CommandContext;
 use crate::cli::Format;
-use crate::client::{Call, Resource};
-use crate::failure::Failure;
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 #[derive(Debug, Deserialize)]
@@ -35,8 +35,8 @@ struct TableCount {
     open_conflicts: Option<u64>,
 }
 
-pub(super) fn settings(desk: &mut Desk<'_>) -> Result<(), Failure> {
-    print(desk, "/v1/settings", |Settings { settings }| {
+pub(super) fn settings(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
+    print(cx, "/v1/settings", |Settings { settings }| {
         let mut grid = Grid::new(["SETTING", "SOURCE", "VALUE"]);
         for Setting { key, value, source } in settings {
             grid.row([plain(&key), plain(&source), plain(&value)]);
@@ -45,8 +45,8 @@ pub(super) fn settings(desk: &mut Desk<'_>) -> Result<(), Failure> {
     })
 }
 
-pub(super) fn counts(desk: &mut Desk<'_>) -> Result<(), Failure> {
-    print(desk, "/v1/counts", |Counts { counted_at, counting, tables }| {
+pub(super) fn counts(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
+    print(cx, "/v1/counts", |Counts { counted_at, counting, tables }| {
         let number = |count: Option<u64>| count.map_or("-".to_owned(), |count| count.to_string());
         let remark = if counting { " (counting; ask again)" } else { "" };
         let at = plain(counted_at.as_deref().unwrap_or("-")) + remark;
@@ -60,15 +60,15 @@ pub(super) fn counts(desk: &mut Desk<'_>) -> Result<(), Failure> {
 
 /// Prints the report at `path`, as JSON or as the table that `tabulate` makes of it.
 pub(super) fn print<T: DeserializeOwned, const N: usize>(
-    desk: &mut Desk<'_>,
+    cx: &mut CommandContext<'_>,
     path: &str,
     tabulate: impl FnOnce(T) -> Grid<N>,
-) -> Result<(), Failure> {
-    let reply = desk.client.ask(Call::new("GET", &desk.asking.admin(), Resource::at(path)))?;
+) -> Result<(), CliError> {
+    let reply = cx.client.send(RestCall::new("GET", &cx.options.admin(), Resource::at(path)))?;
     let report = reply.read()?;
-    match desk.printer.format {
-        Format::Json => desk.printer.line(&reply.body)?,
-        Format::Table => desk.printer.grid(&mut tabulate(report))?,
+    match cx.printer.format {
+        Format::Json => cx.printer.line(&reply.body)?,
+        Format::Table => cx.printer.grid(&mut tabulate(report))?,
     }
     Ok(())
 }

@@ -5,10 +5,10 @@ mod strategy;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::Desk;
-use crate::cli::{Alter, Define, Format, TableAction, Tables};
-use crate::client::{Call, Reply, Resource};
-use crate::failure::Failure;
+use super::CommandContext;
+use crate::cli::{Alter, Define, Format, TablesArgs, TablesSubcommand};
+use crate::client::{Resource, RestCall, RestReply};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 #[derive(Deserialize)]
@@ -21,51 +21,56 @@ struct Definition {
     name: String,
     r#type: String,
     resolver: String,
-    strategy: strategy::Members,
+    strategy: strategy::StrategyFields,
     regions: Vec<String>,
     consistency: String,
 }
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Tables) -> Result<(), Failure> {
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result<(), CliError> {
     let all = || Resource::at("/v1/tables");
-    match arguments.action.as_ref().unwrap_or(&TableAction::List) {
-        TableAction::List => {
-            let reply = ask(desk, "GET", all())?;
-            show(desk, &reply, |reply| Ok(reply.read::<List>()?.tables))
+    match arguments.action.as_ref().unwrap_or(&TablesSubcommand::List) {
+        TablesSubcommand::List => {
+            let reply = send(cx, "GET", all())?;
+            show(cx, &reply, |reply| Ok(reply.read::<List>()?.tables))
         }
-        TableAction::Show { name } => {
-            let reply = ask(desk, "GET", all().below(name))?;
-            show(desk, &reply, |reply| Ok(vec![reply.read()?]))
+        TablesSubcommand::Show { name } => {
+            let reply = send(cx, "GET", all().segment(name))?;
+            show(cx, &reply, |reply| Ok(vec![reply.read()?]))
         }
-        TableAction::Define(define) => {
-            let call = Call::new("PUT", &desk.asking.url, all().below(&define.name));
+        TablesSubcommand::Define(define) => {
+            let call = RestCall::new("PUT", &cx.options.url, all().segment(&define.name));
             let call = call.json(definition(define)?.to_string());
-            let reply = desk.client.ask(call)?;
-            show(desk, &reply, |reply| Ok(vec![reply.read()?]))
+            let reply = cx.client.send(call)?;
+            show(cx, &reply, |reply| Ok(vec![reply.read()?]))
         }
-        TableAction::Alter(alter) => {
-            let table = all().below(&alter.name);
+        TablesSubcommand::Alter(alter) => {
+            let table = all().segment(&alter.name);
             let body = alteration(alter)?.to_string();
-            let reply = desk.client.ask(Call::new("PATCH", &desk.asking.url, table).json(body))?;
-            show(desk, &reply, |reply| Ok(vec![reply.read()?]))
+            let reply =
+                cx.client.send(RestCall::new("PATCH", &cx.options.url, table).json(body))?;
+            show(cx, &reply, |reply| Ok(vec![reply.read()?]))
         }
-        TableAction::Drop { name } => {
-            ask(desk, "DELETE", all().below(name))?;
-            let line = match desk.printer.format {
+        TablesSubcommand::Drop { name } => {
+            send(cx, "DELETE", all().segment(name))?;
+            let line = match cx.printer.format {
                 Format::Json => json!({"name": name, "dropped": true}).to_string(),
                 Format::Table => format!("{} dropped", plain(name)),
             };
-            Ok(desk.printer.line(&line)?)
+            Ok(cx.printer.line(&line)?)
         }
     }
 }
 
-fn ask(desk: &Desk<'_>, method: &'static str, resource: Resource) -> Result<Reply, Failure> {
-    desk.client.ask(Call::new(method, &desk.asking.url, resource))
+fn send(
+    cx: &CommandContext<'_>,
+    method: &'static str,
+    resource: Resource,
+) -> Result<RestReply, CliError> {
+    cx.client.send(RestCall::new(method, &cx.options.url, resource))
 }
 
 /// The body that defines a table.
-fn definition(define: &Define) -> Result<Value, Failure> {
+fn definition(define: &Define) -> Result<Value, CliError> {
     let mut body = Map::new();
     let mut add = |name: &str, value: Value| body.insert(name.to_owned(), value);
     add("type", define.r#type.clone().into());
@@ -88,7 +93,7 @@ fn definition(define: &Define) -> Result<Value, Failure> {
 }
 
 /// The body that alters a table. It has only the named options, so it cannot undo a failover.
-fn alteration(alter: &Alter) -> Result<Value, Failure> {
+fn alteration(alter: &Alter) -> Result<Value, CliError> {
     let mut body = Map::new();
     if let Some(changed) = strategy::from_options(&alter.strategy)? {
         body.insert("strategy".to_owned(), changed.into());
@@ -98,25 +103,25 @@ fn alteration(alter: &Alter) -> Result<Value, Failure> {
     }
     if body.is_empty() {
         let detail = "nothing to alter: name --consistency, --strategy or one of its options";
-        return Err(Failure::Usage { detail: detail.to_owned() });
+        return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
 }
 
 /// The JSON object in the option `name`.
-fn object(name: &str, text: &str) -> Result<Map<String, Value>, Failure> {
-    serde_json::from_str(text).map_err(|error| Failure::Usage {
+fn object(name: &str, text: &str) -> Result<Map<String, Value>, CliError> {
+    serde_json::from_str(text).map_err(|error| CliError::Usage {
         detail: format!("--{name} is not a JSON object: {error}"),
     })
 }
 
 fn show(
-    desk: &mut Desk<'_>,
-    reply: &Reply,
-    definitions: impl FnOnce(&Reply) -> Result<Vec<Definition>, Failure>,
-) -> Result<(), Failure> {
-    if desk.printer.format == Format::Json {
-        return Ok(desk.printer.line(&reply.body)?);
+    cx: &mut CommandContext<'_>,
+    reply: &RestReply,
+    definitions: impl FnOnce(&RestReply) -> Result<Vec<Definition>, CliError>,
+) -> Result<(), CliError> {
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
     }
     let mut grid = Grid::new(["TABLE", "TYPE", "RESOLVER", "STRATEGY", "CONSISTENCY", "REGIONS"]);
     for table in definitions(reply)? {
@@ -126,20 +131,20 @@ fn show(
         let regions = plain(&table.regions.join(","));
         grid.row([name, data_type, resolver, strategy, consistency, regions]);
     }
-    Ok(desk.printer.grid(&mut grid)?)
+    Ok(cx.printer.grid(&mut grid)?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::Strategy;
+    use crate::cli::StrategyArgs;
 
     fn define() -> Define {
         Define {
             name: "t".to_owned(),
             r#type: "register".to_owned(),
             resolver: None,
-            strategy: Strategy::default(),
+            strategy: StrategyArgs::default(),
             regions: None,
             consistency: None,
             fields: None,
@@ -151,14 +156,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_named_is_left_to_the_region() {
+    fn omitted_options_are_not_sent() {
         assert_eq!(body(&define()).as_deref(), Some(r#"{"type":"register"}"#));
     }
 
     #[test]
-    fn a_strategy_is_a_mode_or_all_of_its_particulars() {
+    fn a_strategy_is_a_mode_or_a_json_object() {
         let with = |strategy: &str| {
-            let strategy = Strategy { mode: Some(strategy.to_owned()), ..Strategy::default() };
+            let strategy =
+                StrategyArgs { mode: Some(strategy.to_owned()), ..StrategyArgs::default() };
             body(&Define { strategy, ..define() })
         };
         let mode = r#"{"strategy":{"mode":"multi_leader"},"type":"register"}"#;

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 
 use serde_json::value::RawValue;
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::files::{Detection, FileError, Text};
 
 /// The read limit. It exceeds every region's limit, so that the region reports its own.
@@ -13,14 +13,14 @@ const BYTES_MAX: u64 = 17 << 20;
 
 /// Reads the value that `argument` names, as a JSON string if `is_text`. Files in UTF-16 or with a byte order
 /// mark are converted to UTF-8.
-pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, Failure> {
+pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, CliError> {
     // A text may hold any character, so only a mark shows its encoding.
     let detection = if is_text { Detection::MarkOnly } else { Detection::MarkOrContent };
     let text = match (argument, argument.strip_prefix('@')) {
-        ("-", _) => all(io::stdin().lock(), "standard input", detection)?,
+        ("-", _) => read_all(io::stdin().lock(), "standard input", detection)?,
         (_, Some(file)) => {
             let opened = File::open(file);
-            all(opened.map_err(|source| input(file, source))?, file, detection)?
+            read_all(opened.map_err(|source| input(file, source))?, file, detection)?
         }
         _ => argument.to_owned(),
     };
@@ -36,11 +36,11 @@ pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, Failure> {
     }
 }
 
-fn input(what: &str, source: io::Error) -> Failure {
-    Failure::Input { what: what.to_owned(), source }
+fn input(what: &str, source: io::Error) -> CliError {
+    CliError::Input { what: what.to_owned(), source }
 }
 
-fn all(source: impl Read, what: &str, detection: Detection) -> Result<String, Failure> {
+fn read_all(source: impl Read, what: &str, detection: Detection) -> Result<String, CliError> {
     let mut text = Vec::new();
     let decoded = Text::new(source, None, detection);
     let read = decoded.and_then(|decoded| decoded.take(BYTES_MAX + 1).read_to_end(&mut text));
@@ -54,8 +54,8 @@ fn all(source: impl Read, what: &str, detection: Detection) -> Result<String, Fa
     String::from_utf8(text).map_err(|error| usage(format!("{what}: {error}")))
 }
 
-fn usage(detail: String) -> Failure {
-    Failure::Usage { detail }
+fn usage(detail: String) -> CliError {
+    CliError::Usage { detail }
 }
 
 #[cfg(test)]
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_json_is_a_wrong_usage_unless_it_is_called_a_text() {
+    fn invalid_json_is_a_usage_error_without_the_string_flag() {
         for text in ["alice", "", "{", "1 2", "'a'"] {
             assert_eq!(argument(text, false), Err(2), "{text}");
         }

@@ -3,10 +3,10 @@
 
 use serde::Deserialize;
 
-use super::{Desk, reports};
+use super::{CommandContext, reports};
 use crate::cli::Format;
-use crate::client::{Call, Resource};
-use crate::failure::Failure;
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
 #[derive(Debug, Deserialize)]
@@ -64,13 +64,13 @@ impl Peer {
     }
 }
 
-pub(super) fn run(desk: &mut Desk<'_>) -> Result<(), Failure> {
-    let admin = desk.asking.admin();
-    let call = Call::new("POST", &admin, Resource::at("/v1/verify")).json("").patiently();
-    let reply = desk.client.ask(call)?;
+pub(super) fn run(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
+    let admin = cx.options.admin();
+    let call = RestCall::new("POST", &admin, Resource::at("/v1/verify")).json("").without_timeout();
+    let reply = cx.client.send(call)?;
     let Verification { regions } = reply.read()?;
-    match desk.printer.format {
-        Format::Json => desk.printer.line(&reply.body)?,
+    match cx.printer.format {
+        Format::Json => cx.printer.line(&reply.body)?,
         Format::Table => {
             let names = [
                 "REGION",
@@ -85,14 +85,14 @@ pub(super) fn run(desk: &mut Desk<'_>) -> Result<(), Failure> {
             for region in &regions {
                 grid.row(region.row());
             }
-            desk.printer.grid(&mut grid)?;
+            cx.printer.grid(&mut grid)?;
         }
     }
     verdict(&regions)
 }
 
-pub(super) fn history(desk: &mut Desk<'_>) -> Result<(), Failure> {
-    reports::print(desk, "/v1/verifications", |History { verifications }| {
+pub(super) fn history(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
+    reports::print(cx, "/v1/verifications", |History { verifications }| {
         let mut grid = Grid::new([
             "AT",
             "REGION",
@@ -111,11 +111,11 @@ pub(super) fn history(desk: &mut Desk<'_>) -> Result<(), Failure> {
 }
 
 /// Succeeds only if all regions were compared and were identical.
-fn verdict(regions: &[Peer]) -> Result<(), Failure> {
+fn verdict(regions: &[Peer]) -> Result<(), CliError> {
     if regions.iter().any(Peer::differs) {
-        Err(Failure::Different)
+        Err(CliError::Different)
     } else if regions.iter().any(|region| !region.identical) {
-        Err(Failure::NotCompared)
+        Err(CliError::NotCompared)
     } else {
         Ok(())
     }
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_is_an_exit_code_of_its_own_also_where_it_was_repaired() {
+    fn even_a_repaired_difference_has_its_own_exit_code() {
         let code = |regions: &[Peer]| verdict(regions).map_err(|failure| failure.code());
         let (same, different) = (region(true, 0, None), region(false, 1, None));
         let silent = region(false, 0, Some("it was silent for too long"));
@@ -148,8 +148,8 @@ mod tests {
         assert_eq!(code(&[same, silent]), Err(1));
         let silent = region(false, 0, Some("it was silent for too long"));
         assert_eq!(code(&[silent, different]), Err(4));
-        let aside = Peer { differing_exceptions: 1, ..region(false, 0, Some("set aside")) };
-        assert_eq!(code(&[aside]), Err(4));
+        let quarantined = Peer { differing_exceptions: 1, ..region(false, 0, Some("set aside")) };
+        assert_eq!(code(&[quarantined]), Err(4));
     }
 
     #[test]

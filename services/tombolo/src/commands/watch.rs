@@ -7,18 +7,18 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use super::{Desk, links, regions};
+use super::{CommandContext, links, regions};
 use crate::cli::{Format, Watch};
-use crate::client::{Address, Client, Reply};
-use crate::failure::Failure;
+use crate::client::{Address, CliClient, RestReply};
+use crate::failure::CliError;
 use crate::output::Grid;
 use crate::signals::Signals;
 
 /// One region's description and links.
-type Seen = Result<(Reply, Reply), Failure>;
+type PollResult = Result<(RestReply, RestReply), CliError>;
 
-pub(super) fn run(desk: &mut Desk<'_>, arguments: &Watch) -> Result<(), Failure> {
-    let admin = [desk.asking.admin()];
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Watch) -> Result<(), CliError> {
+    let admin = [cx.options.admin()];
     let urls = if arguments.urls.is_empty() { &admin[..] } else { &arguments.urls };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -33,33 +33,37 @@ pub(super) fn run(desk: &mut Desk<'_>, arguments: &Watch) -> Result<(), Failure>
                 () = signals.next() => break,
                 _ = times.tick() => {}
             }
-            let seen = look(&desk.client, urls);
-            show(desk, urls, &seen)?;
+            let seen = poll(&cx.client, urls);
+            show(cx, urls, &seen)?;
             // A poll fails only if no region answers.
             let is_any = seen.iter().any(Result::is_ok);
-            let away = seen.iter().find_map(|seen| seen.as_ref().err());
-            code = away.filter(|_| !is_any).map(Failure::code);
+            let unreachable = seen.iter().find_map(|seen| seen.as_ref().err());
+            code = unreachable.filter(|_| !is_any).map(CliError::code);
             left -= 1;
         }
         match code {
-            Some(code) if left == 0 => Err(Failure::Some { code }),
+            Some(code) if left == 0 => Err(CliError::Reported { code }),
             _ => Ok(()),
         }
     })
 }
 
 /// Polls all regions concurrently, so that a slow one delays no other request.
-fn look(client: &Client, urls: &[Address]) -> Vec<Seen> {
-    let ask = |url| Ok((regions::ask(client, url)?, links::ask(client, url)?));
+fn poll(client: &CliClient, urls: &[Address]) -> Vec<PollResult> {
+    let fetch = |url| Ok((regions::fetch(client, url)?, links::fetch(client, url)?));
     thread::scope(|scope| {
-        let asked: Vec<_> = urls.iter().map(|url| scope.spawn(move || ask(url))).collect();
-        let seen = asked.into_iter().map(thread::ScopedJoinHandle::join);
+        let threads: Vec<_> = urls.iter().map(|url| scope.spawn(move || fetch(url))).collect();
+        let seen = threads.into_iter().map(thread::ScopedJoinHandle::join);
         seen.map(|seen| seen.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
     })
 }
 
-fn show(desk: &mut Desk<'_>, urls: &[Address], seen: &[Seen]) -> Result<(), Failure> {
-    if desk.printer.format == Format::Json {
+fn show(
+    cx: &mut CommandContext<'_>,
+    urls: &[Address],
+    seen: &[PollResult],
+) -> Result<(), CliError> {
+    if cx.printer.format == Format::Json {
         let mut list = Vec::new();
         for (url, seen) in urls.iter().zip(seen) {
             list.push(match seen {
@@ -71,38 +75,38 @@ fn show(desk: &mut Desk<'_>, urls: &[Address], seen: &[Seen]) -> Result<(), Fail
                 Err(failure) => json!({"url": url.to_string(), "error": failure.to_string()}),
             });
         }
-        desk.printer.line(&json!({"regions": list}).to_string())?;
-        return Ok(desk.printer.flush()?);
+        cx.printer.line(&json!({"regions": list}).to_string())?;
+        return Ok(cx.printer.flush()?);
     }
     let mut of_regions = Grid::new(regions::COLUMNS);
     let mut of_links = Grid::new(LINK_COLUMNS);
-    let mut away = Vec::new();
+    let mut unreachable = Vec::new();
     for seen in seen {
         let (region, links) = match seen {
             Ok(seen) => seen,
             Err(failure) => {
-                away.push(failure.to_string());
+                unreachable.push(failure.to_string());
                 continue;
             }
         };
-        let region: regions::Region<'_> = region.read()?;
+        let region: regions::ListedRegion<'_> = region.read()?;
         of_regions.row(region.row());
         for link in links::read(links)? {
             let [peer, state, lag, rtt, pending, breaker, reason] = link.row();
             of_links.row([region.name(), peer, state, lag, rtt, pending, breaker, reason]);
         }
     }
-    if desk.printer.is_terminal() {
-        desk.printer.clear()?;
+    if cx.printer.is_terminal() {
+        cx.printer.clear()?;
     }
-    desk.printer.grid(&mut of_regions)?;
-    desk.printer.line("")?;
-    desk.printer.grid(&mut of_links)?;
-    desk.printer.line("")?;
-    for failure in away {
-        desk.printer.line(&failure)?;
+    cx.printer.grid(&mut of_regions)?;
+    cx.printer.line("")?;
+    cx.printer.grid(&mut of_links)?;
+    cx.printer.line("")?;
+    for failure in unreachable {
+        cx.printer.line(&failure)?;
     }
-    Ok(desk.printer.flush()?)
+    Ok(cx.printer.flush()?)
 }
 
 /// The reporting region, followed by the columns of a link.

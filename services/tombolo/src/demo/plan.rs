@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use tombolo_causality::RegionId;
 use tombolo_topology::places::{self, Place};
-use tombolo_topology::settings::{LogLevel, Member};
+use tombolo_topology::settings::{LogLevel, MemberSettings};
 use tombolo_topology::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
-use crate::cli::{Demo, Distance};
+use crate::cli::{Demo, DemoLatency};
 
 /// The cluster id of every demo.
 const CLUSTER: &str = "demo";
@@ -20,11 +20,11 @@ const SEED: u64 = 1;
 
 /// The validated configuration of a demo.
 #[derive(Debug)]
-pub(super) struct Plan {
+pub(super) struct DemoPlan {
     pub(super) regions: Vec<DemoRegion>,
     pub(super) restart: bool,
     data_dir: PathBuf,
-    distance: Distance,
+    distance: DemoLatency,
 }
 
 /// One region of a demo.
@@ -37,7 +37,7 @@ pub(super) struct DemoRegion {
     pub(super) replication: SocketAddr,
 }
 
-impl Plan {
+impl DemoPlan {
     /// Validates the arguments and assigns ports.
     pub(super) fn new(arguments: &Demo) -> anyhow::Result<Self> {
         super::check(arguments)?;
@@ -65,7 +65,7 @@ impl Plan {
 
     /// Starts the relay between the regions, if the demo adds latency.
     pub(super) fn relay(&self) -> anyhow::Result<Option<Wan>> {
-        if self.distance == Distance::None || self.regions.len() < 2 {
+        if self.distance == DemoLatency::None || self.regions.len() < 2 {
             return Ok(None);
         }
         let matrix = LatencyMatrix::measured();
@@ -101,7 +101,7 @@ impl Plan {
                 }
                 _ => member.replication,
             };
-            let member = Member { name: member.name, replication: address.into() };
+            let member = MemberSettings { name: member.name, replication: address.into() };
             settings.cluster.regions.push(member);
         }
         settings.listen.api = region.api;

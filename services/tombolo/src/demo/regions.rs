@@ -12,9 +12,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::plan::{DemoRegion, Plan};
+use super::plan::{DemoPlan, DemoRegion};
 use super::walkthrough;
-use crate::logging::say;
+use crate::logging::print_line;
 use crate::serve::READY;
 
 /// The time for a graceful shutdown, after which a region is killed.
@@ -29,20 +29,20 @@ enum Event {
 
 /// The processes and their events.
 #[derive(Debug)]
-pub(super) struct Regions<'a> {
-    plan: &'a Plan,
+pub(super) struct DemoProcesses<'a> {
+    plan: &'a DemoPlan,
     pids: Vec<Option<u32>>,
     running: JoinSet<()>,
     events: mpsc::Receiver<Event>,
-    tell: mpsc::Sender<Event>,
+    sender: mpsc::Sender<Event>,
 }
 
-impl<'a> Regions<'a> {
+impl<'a> DemoProcesses<'a> {
     /// Starts a process for each region.
-    pub(super) fn start(plan: &'a Plan) -> anyhow::Result<Self> {
-        let (tell, events) = mpsc::channel(64);
+    pub(super) fn start(plan: &'a DemoPlan) -> anyhow::Result<Self> {
+        let (sender, events) = mpsc::channel(64);
         let pids = vec![None; plan.regions.len()];
-        let mut regions = Self { plan, pids, running: JoinSet::new(), events, tell };
+        let mut regions = Self { plan, pids, running: JoinSet::new(), events, sender };
         for nth in 0..plan.regions.len() {
             regions.spawn(nth)?;
         }
@@ -67,7 +67,7 @@ impl<'a> Regions<'a> {
         let out = child.stdout.take().context("a process without standard output")?;
         self.pids[nth] = Some(pid);
         let lines = BufReader::new(out).lines();
-        self.running.spawn(attend(nth, pid, child, lines, self.tell.clone()));
+        self.running.spawn(supervise(nth, pid, child, lines, self.sender.clone()));
         Ok(())
     }
 
@@ -86,7 +86,7 @@ impl<'a> Regions<'a> {
                     }
                 }
                 Event::Ready { nth, pid } => {
-                    say(&line(&self.plan.regions[nth], pid))?;
+                    print_line(&line(&self.plan.regions[nth], pid))?;
                 }
                 Event::Ended { nth, how } => {
                     let name = self.plan.regions[nth].name;
@@ -97,7 +97,7 @@ impl<'a> Regions<'a> {
                              others with --base-port"
                         );
                     }
-                    say(&format!("{name} ended: its process {how}"))?;
+                    print_line(&format!("{name} ended: its process {how}"))?;
                     if self.plan.restart {
                         // A region that cannot start must not keep a processor busy.
                         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -112,14 +112,14 @@ impl<'a> Regions<'a> {
 
     fn announce(&self) -> anyhow::Result<()> {
         for (region, pid) in self.plan.regions.iter().zip(&self.pids) {
-            say(&line(region, pid.unwrap_or_default()))?;
+            print_line(&line(region, pid.unwrap_or_default()))?;
         }
         // Hints go to standard error: programs read one line per region, and then `ready`.
         writeln!(io::stderr(), "data in {}", self.plan.data_dir().display()).ok();
         if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             writeln!(io::stderr(), "{text}").ok();
         }
-        say("ready")?;
+        print_line("ready")?;
         Ok(())
     }
 
@@ -140,16 +140,16 @@ impl<'a> Regions<'a> {
 }
 
 /// Reports a process's events until it exits. Dropping the future kills the process.
-async fn attend(
+async fn supervise(
     nth: usize,
     pid: u32,
     mut child: Child,
     mut lines: Lines<BufReader<ChildStdout>>,
-    tell: mpsc::Sender<Event>,
+    sender: mpsc::Sender<Event>,
 ) {
     while let Ok(Some(line)) = lines.next_line().await {
         let is_ready = line.split(' ').nth(1) == Some(READY);
-        if is_ready && tell.send(Event::Ready { nth, pid }).await.is_err() {
+        if is_ready && sender.send(Event::Ready { nth, pid }).await.is_err() {
             break;
         }
     }
@@ -158,7 +158,7 @@ async fn attend(
         Err(error) => format!("cannot be waited for: {error}"),
     };
     // The receiver may be gone during shutdown.
-    tell.send(Event::Ended { nth, how }).await.ok();
+    sender.send(Event::Ended { nth, how }).await.ok();
 }
 
 fn line(region: &DemoRegion, pid: u32) -> String {

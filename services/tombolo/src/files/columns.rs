@@ -10,13 +10,13 @@ use std::collections::HashMap;
 use tombolo_datatypes::JsonText;
 
 use super::cell::{JSON_SUFFIX, is_formula, written};
-use super::item::{Content, Item};
-use super::members::{Members, members, quoted};
+use super::item::{FileItem, ItemContent};
+use super::members::{JsonMembers, members, quoted};
 
 /// The most members that become columns.
 const COLUMNS_MAX: usize = 1_000;
 
-/// The columns of an export. Pass every item to [`see`](Self::see) first, then write the
+/// The columns of an export. Pass every item to [`observe`](Self::observe) first, then write the
 /// [`names`](Self::names) and a [`row`](Self::row) for each item.
 #[derive(Debug)]
 pub(crate) struct Columns {
@@ -27,11 +27,11 @@ pub(crate) struct Columns {
     has_plain_values: bool,
     has_siblings: bool,
     /// The members of all values; `None` as soon as one value cannot be a row of members.
-    members: Option<Named>,
+    members: Option<MemberColumns>,
 }
 
 #[derive(Debug, Default)]
-struct Named {
+struct MemberColumns {
     places: HashMap<String, usize>,
     columns: Vec<Column>,
 }
@@ -50,22 +50,22 @@ impl Default for Columns {
             has_plain_keys: true,
             has_plain_values: true,
             has_siblings: false,
-            members: Some(Named::default()),
+            members: Some(MemberColumns::default()),
         }
     }
 }
 
 impl Columns {
     /// Counts an item that will get a row.
-    pub(crate) fn see(&mut self, item: &Item) {
+    pub(crate) fn observe(&mut self, item: &FileItem) {
         self.items += 1;
         self.has_plain_keys &= is_plain_key(&item.key);
         let members = match &item.content {
-            Content::Siblings(_) => {
+            ItemContent::Siblings(_) => {
                 self.has_siblings = true;
                 None
             }
-            Content::Value(value) => {
+            ItemContent::Value(value) => {
                 self.has_plain_values &= written(value).is_some();
                 members(value).filter(could_be_row)
             }
@@ -88,7 +88,7 @@ impl Columns {
     }
 
     /// Returns the row of an item that was observed.
-    pub(crate) fn row(&self, item: &Item) -> Vec<String> {
+    pub(crate) fn row(&self, item: &FileItem) -> Vec<String> {
         let mut row = vec![if self.has_plain_keys {
             item.key.clone()
         } else {
@@ -99,7 +99,7 @@ impl Columns {
             None => value.as_str().to_owned(),
         };
         match (&item.content, self.rows()) {
-            (Content::Value(value), Some(named)) => {
+            (ItemContent::Value(value), Some(named)) => {
                 row.resize(1 + named.columns.len(), String::new());
                 for (name, value) in members(value).unwrap_or_default() {
                     if let Some(place) = named.places.get(&name) {
@@ -108,25 +108,25 @@ impl Columns {
                     }
                 }
             }
-            (Content::Value(value), None) => {
+            (ItemContent::Value(value), None) => {
                 row.push(cell(value, self.has_plain_values && !self.has_siblings));
                 row.extend(self.has_siblings.then(String::new));
             }
-            (Content::Siblings(_), _) => {
+            (ItemContent::Siblings(_), _) => {
                 row.extend([String::new(), item.content.member().1.as_str().to_owned()]);
             }
         }
         row
     }
 
-    fn rows(&self) -> Option<&Named> {
+    fn rows(&self) -> Option<&MemberColumns> {
         self.members.as_ref().filter(|named| !named.columns.is_empty())
     }
 }
 
-impl Named {
+impl MemberColumns {
     /// Adds these members. Returns `None` if there are too many columns.
-    fn with(mut self, members: Members) -> Option<Self> {
+    fn with(mut self, members: JsonMembers) -> Option<Self> {
         for (name, value) in members {
             let place = *self.places.entry(name.clone()).or_insert(self.columns.len());
             if place == self.columns.len() {
@@ -155,7 +155,7 @@ fn is_plain_key(key: &str) -> bool {
 }
 
 /// Returns true if a row with these columns beside the key loads as an object with these members.
-fn could_be_row(members: &Members) -> bool {
+fn could_be_row(members: &JsonMembers) -> bool {
     let is_name = |name: &str| {
         let is_plain = name.trim() == name && is_plain_key(name);
         is_plain && name != "key" && !name.ends_with(JSON_SUFFIX)

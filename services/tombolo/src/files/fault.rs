@@ -5,21 +5,21 @@ use std::io;
 use tombolo_datatypes::JsonFault;
 use tombolo_replication::KeyError;
 
-use super::Position;
+use super::TextPosition;
 
 /// A fault and its place. The whole file is refused.
 #[derive(Debug, thiserror::Error)]
 #[error("{at}: {fault}")]
 pub(crate) struct FileError {
     /// The position of the fault.
-    pub(crate) at: Position,
+    pub(crate) at: TextPosition,
     /// The cause, in words.
-    pub(crate) fault: Fault,
+    pub(crate) fault: FileFault,
 }
 
 /// The reason why a file is invalid.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Fault {
+pub(crate) enum FileFault {
     /// A read failed.
     #[error("it cannot be read further: {0}")]
     Unreadable(io::Error),
@@ -99,7 +99,7 @@ pub(crate) enum Fault {
     #[error(
         "an item has no member {name:?}; with --key key, all members but the key are the value"
     )]
-    Stranger { name: String },
+    UnknownMember { name: String },
     /// A row without its key member.
     #[error("the member {name:?}, which --key names, is missing")]
     NoKeyMember { name: String },
@@ -126,7 +126,7 @@ pub(crate) enum Fault {
     Siblings,
     /// Siblings for a table that keeps one value per item.
     #[error("several values for one item; this table keeps one")]
-    SideBySide,
+    UnsupportedSiblings,
     /// An object of keys and values beside something else.
     #[error(
         "several objects without `key`; an item is {{\"key\":…,\"value\":…}}, and --key NAME makes \
@@ -140,7 +140,7 @@ pub(crate) enum Fault {
     #[error(
         "{name:?} next to `items`: this is neither a page of a scan nor an object of keys and values"
     )]
-    PageStranger { name: String },
+    UnknownPageMember { name: String },
 
     /// A table without the column of keys.
     #[error("the first row has no column {name:?}; choose one with --key: {columns}")]
@@ -173,24 +173,24 @@ pub(crate) enum Fault {
     SpacesBeforeQuote,
     /// A table that a command has printed for people.
     #[error("this is a table for people; `tombolo export` writes what can be loaded")]
-    ForPeople,
+    DisplayTable,
 }
 
-impl Fault {
+impl FileFault {
     /// Attaches a position.
-    pub(crate) fn at(self, at: Position) -> FileError {
+    pub(crate) fn at(self, at: TextPosition) -> FileError {
         FileError { at, fault: self }
     }
 }
 
 impl FileError {
     /// Unpacks the fault inside a read error; any other error gets the place `at`.
-    pub(super) fn of(error: io::Error, at: Position) -> Self {
+    pub(super) fn from_io(error: io::Error, at: TextPosition) -> Self {
         let error = match error.downcast::<Self>() {
             Ok(error) => return error,
             Err(error) => error,
         };
-        error.downcast::<Fault>().unwrap_or_else(Fault::Unreadable).at(at)
+        error.downcast::<FileFault>().unwrap_or_else(FileFault::Unreadable).at(at)
     }
 }
 

@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use tombolo_datatypes::JsonText;
 
-use super::fault::{Fault, FileError};
-use super::item::Item;
+use super::fault::{FileError, FileFault};
+use super::item::FileItem;
 use super::json_reader::VALUE_BYTES_MAX;
-use super::position::Position;
+use super::position::TextPosition;
 
 /// The size of one read.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -24,12 +24,12 @@ const QUEUE: usize = 4;
 
 /// Input that a background thread reads.
 #[derive(Debug)]
-pub(super) struct Incoming {
+pub(super) struct PipedInput {
     chunks: Receiver<io::Result<Vec<u8>>>,
     chunk: io::Cursor<Vec<u8>>,
 }
 
-impl Incoming {
+impl PipedInput {
     pub(super) fn new(mut source: impl Read + Send + 'static) -> Self {
         let (sender, chunks) = sync_channel(QUEUE);
         thread::spawn(move || {
@@ -59,12 +59,12 @@ impl Incoming {
         file: &mut File,
         pause: Duration,
     ) -> io::Result<Option<Lines<BufReader<Self>>>> {
-        let mut has_news = false;
+        let mut has_new_data = false;
         loop {
             match self.chunks.recv_timeout(pause) {
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
                 Err(RecvTimeoutError::Timeout) => {
-                    if core::mem::take(&mut has_news)
+                    if core::mem::take(&mut has_new_data)
                         && let Some(line) = lines_of_items(file)?
                     {
                         return Ok(Some(Lines { text: BufReader::new(self), line }));
@@ -72,14 +72,14 @@ impl Incoming {
                 }
                 Ok(chunk) => {
                     file.write_all(&chunk?)?;
-                    has_news = true;
+                    has_new_data = true;
                 }
             }
         }
     }
 }
 
-impl Read for Incoming {
+impl Read for PipedInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.chunk.read(buffer)?;
         if read > 0 || buffer.is_empty() {
@@ -125,7 +125,7 @@ pub(super) struct Lines<R> {
 
 impl<R: BufRead> Lines<R> {
     /// Returns the next item or its line's fault, or `None` at the end.
-    pub(super) fn next_item(&mut self) -> Option<Result<Item, FileError>> {
+    pub(super) fn next_item(&mut self) -> Option<Result<FileItem, FileError>> {
         let mut line = Vec::new();
         while line.trim_ascii().is_empty() {
             line.clear();
@@ -134,13 +134,13 @@ impl<R: BufRead> Lines<R> {
                 Ok(0) => return None,
                 Ok(_) => self.line += 1,
                 Err(error) => {
-                    return Some(Err(FileError::of(error, Position::line(self.line + 1))));
+                    return Some(Err(FileError::from_io(error, TextPosition::line(self.line + 1))));
                 }
             }
         }
-        let at = Position::line(self.line);
-        let json = JsonText::parse(&line).map_err(|error| Fault::Json(error.fault).at(at));
-        Some(json.and_then(|json| Item::read(at, &json)))
+        let at = TextPosition::line(self.line);
+        let json = JsonText::parse(&line).map_err(|error| FileFault::Json(error.fault).at(at));
+        Some(json.and_then(|json| FileItem::read(at, &json)))
     }
 }
 
@@ -163,16 +163,16 @@ mod tests {
         }
     }
 
-    fn open(text: &'static str) -> (Sender<&'static str>, Incoming) {
+    fn open(text: &'static str) -> (Sender<&'static str>, PipedInput) {
         let (sender, texts) = channel();
         sender.send(text).unwrap();
-        (sender, Incoming::new(Open(texts)))
+        (sender, PipedInput::new(Open(texts)))
     }
 
     #[test]
     fn input_that_ends_is_copied_whole() {
         let mut file = tempfile::tempfile().unwrap();
-        let lines = Incoming::new(A.as_bytes()).copy(&mut file, Duration::MAX).unwrap();
+        let lines = PipedInput::new(A.as_bytes()).copy(&mut file, Duration::MAX).unwrap();
         assert!(lines.is_none());
         assert_eq!(file.metadata().unwrap().len(), A.len() as u64);
     }
@@ -185,7 +185,7 @@ mod tests {
         sender.send("\n{\"key\":\"b\",\"va").unwrap();
         sender.send("lue\":2}\n{\"key\":1,}\n").unwrap();
         let b = lines.next_item().unwrap().unwrap();
-        assert_eq!((b.at, &*b.key), (Position::line(3), "b"));
+        assert_eq!((b.at, &*b.key), (TextPosition::line(3), "b"));
         let refused = lines.next_item().unwrap().unwrap_err().to_string();
         assert_eq!(refused, "line 4: unexpected character");
         drop(sender);

@@ -6,10 +6,10 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::Key;
 
-use super::fault::{Fault, FileError};
-use super::members::{Members, members, object, quoted};
-use super::position::Position;
-use crate::failure::Failure;
+use super::fault::{FileError, FileFault};
+use super::members::{JsonMembers, members, object, quoted};
+use super::position::TextPosition;
+use crate::failure::CliError;
 
 /// The form of times in answers, with zeros for digits.
 const TIME: &str = "0000-00-00T00:00:00.000Z";
@@ -18,23 +18,23 @@ const VERSION_CHARS_MIN: usize = 11;
 
 /// A key, its content, and the place of both in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Item {
+pub(crate) struct FileItem {
     /// The item's start position.
-    pub(crate) at: Position,
+    pub(crate) at: TextPosition,
     pub(crate) key: String,
-    pub(crate) content: Content,
+    pub(crate) content: ItemContent,
 }
 
 /// The content of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum ItemContent {
     /// One value.
     Value(JsonText),
     /// Siblings: values that regions wrote at the same time, in a table that keeps all of them.
     Siblings(Vec<JsonText>),
 }
 
-/// Checks that either all rows hold one value each, or all are objects. See [`Content::of`].
+/// Checks that either all rows hold one value each, or all are objects. See [`ItemContent::from_members`].
 #[derive(Debug, Default)]
 pub(super) struct RowForm {
     is_one_value: Option<bool>,
@@ -42,7 +42,7 @@ pub(super) struct RowForm {
 
 impl RowForm {
     /// Refuses a row whose form differs from earlier rows. `row` excludes the key.
-    pub(super) fn check(&mut self, row: &Members) -> Result<(), Fault> {
+    pub(super) fn check(&mut self, row: &JsonMembers) -> Result<(), FileFault> {
         if row.is_empty() {
             return Ok(());
         }
@@ -50,7 +50,7 @@ impl RowForm {
         if *self.is_one_value.get_or_insert(is_one_value) == is_one_value {
             Ok(())
         } else {
-            Err(Fault::MixedRows)
+            Err(FileFault::MixedRows)
         }
     }
 }
@@ -61,62 +61,77 @@ struct Sibling<'a> {
     value: &'a RawValue,
 }
 
-impl Item {
+impl FileItem {
     /// Creates an item, if the key is valid.
-    pub(super) fn new(at: Position, key: String, content: Content) -> Result<Self, FileError> {
+    pub(super) fn new(
+        at: TextPosition,
+        key: String,
+        content: ItemContent,
+    ) -> Result<Self, FileError> {
         let checked = if key.is_empty() {
-            Err(Fault::EmptyKey)
+            Err(FileFault::EmptyKey)
         } else {
-            Key::new(&key).map(drop).map_err(Fault::Key)
+            Key::new(&key).map(drop).map_err(FileFault::Key)
         };
         checked.map_err(|fault| fault.at(at))?;
         Ok(Self { at, key, content })
     }
 
     /// Parses an item from a region's response.
-    pub(crate) fn of_answer(answer: &RawValue) -> Result<Self, Failure> {
+    pub(crate) fn from_response(answer: &RawValue) -> Result<Self, CliError> {
         let json = JsonText::from_checked(answer.get());
-        Self::read(Position::START, &json).map_err(|error| Failure::Answer {
+        Self::read(TextPosition::START, &json).map_err(|error| CliError::BadResponse {
             url: "an item".to_owned(),
             detail: error.fault.to_string(),
         })
     }
 
     /// An item from an object with `key` and `value`.
-    pub(crate) fn read(at: Position, json: &JsonText) -> Result<Self, FileError> {
-        Self::of(at, members(json).ok_or_else(|| Fault::NoItem.at(at))?)
+    pub(crate) fn read(at: TextPosition, json: &JsonText) -> Result<Self, FileError> {
+        Self::from_members(at, members(json).ok_or_else(|| FileFault::NoItem.at(at))?)
     }
 
     /// An item from the members `key` and `value` or `siblings`. Any other member is refused, except
     /// those that a region adds to its answers.
-    pub(super) fn of(at: Position, mut members: Members) -> Result<Self, FileError> {
-        let key = take(&mut members, "key").ok_or_else(|| Fault::NoKey.at(at))?;
+    pub(super) fn from_members(
+        at: TextPosition,
+        mut members: JsonMembers,
+    ) -> Result<Self, FileError> {
+        let key = take(&mut members, "key").ok_or_else(|| FileFault::NoKey.at(at))?;
         // Answers always have a version. Without one the other members are the user's own.
-        if members.iter().any(|(name, value)| name == "version" && is_added(name, value)) {
-            members.retain(|(name, value)| !is_added(name, value));
+        if members.iter().any(|(name, value)| name == "version" && is_metadata(name, value)) {
+            members.retain(|(name, value)| !is_metadata(name, value));
         }
-        let strange = members.iter().find(|(name, _)| !is_content(name));
-        if let Some((name, _)) = strange {
-            return Err(Fault::Stranger { name: name.clone() }.at(at));
+        let unknown = members.iter().find(|(name, _)| !is_content(name));
+        if let Some((name, _)) = unknown {
+            return Err(FileFault::UnknownMember { name: name.clone() }.at(at));
         }
-        Self::new(at, key_text(&key).map_err(|fault| fault.at(at))?, Content::of(members, at)?)
+        Self::new(
+            at,
+            key_text(&key).map_err(|fault| fault.at(at))?,
+            ItemContent::from_members(members, at)?,
+        )
     }
 
     /// An item from a row: the member `key` is its key, the others are its value.
-    pub(super) fn of_row(
-        at: Position,
-        mut row: Members,
+    pub(super) fn from_row(
+        at: TextPosition,
+        mut row: JsonMembers,
         key: &str,
         form: &mut RowForm,
     ) -> Result<Self, FileError> {
-        let missing = || Fault::NoKeyMember { name: key.to_owned() }.at(at);
+        let missing = || FileFault::NoKeyMember { name: key.to_owned() }.at(at);
         let key = take(&mut row, key).ok_or_else(missing)?;
         form.check(&row).map_err(|fault| fault.at(at))?;
-        Self::new(at, key_text(&key).map_err(|fault| fault.at(at))?, Content::of(row, at)?)
+        Self::new(
+            at,
+            key_text(&key).map_err(|fault| fault.at(at))?,
+            ItemContent::from_members(row, at)?,
+        )
     }
 }
 
-impl Item {
+impl FileItem {
     /// The object that [`read`](Self::read) turns back into this item.
     pub(crate) fn to_json(&self) -> JsonText {
         let (name, value) = self.content.member();
@@ -124,7 +139,7 @@ impl Item {
     }
 }
 
-impl Content {
+impl ItemContent {
     /// The value, or all siblings.
     pub(crate) fn values(&self) -> &[JsonText] {
         match self {
@@ -133,7 +148,7 @@ impl Content {
         }
     }
 
-    /// The member that holds it in [`Item::to_json`].
+    /// The member that holds it in [`FileItem::to_json`].
     pub(crate) fn member(&self) -> (&'static str, JsonText) {
         match self {
             Self::Value(value) => ("value", value.clone()),
@@ -147,14 +162,17 @@ impl Content {
 
     /// Builds the content from the members beside the key. A single `value` or `siblings` is the content
     /// itself; others form an object.
-    pub(super) fn of(mut members: Members, at: Position) -> Result<Self, FileError> {
+    pub(super) fn from_members(
+        mut members: JsonMembers,
+        at: TextPosition,
+    ) -> Result<Self, FileError> {
         match &mut members[..] {
-            [] => Err(Fault::NoValue.at(at)),
+            [] => Err(FileFault::NoValue.at(at)),
             [(name, value)] if name == "value" => Ok(Self::Value(value.clone())),
             [(name, siblings)] if name == "siblings" => {
                 let read = serde_json::from_str::<Vec<Sibling<'_>>>(siblings.as_str());
                 let read = read.ok().filter(|read| !read.is_empty());
-                let read = read.ok_or_else(|| Fault::Siblings.at(at))?;
+                let read = read.ok_or_else(|| FileFault::Siblings.at(at))?;
                 let values = read.iter().map(|sibling| JsonText::from_checked(sibling.value.get()));
                 Ok(Self::Siblings(values.collect()))
             }
@@ -164,7 +182,7 @@ impl Content {
 }
 
 /// Returns true if this member looks like metadata that a region adds to an item.
-fn is_added(name: &str, value: &JsonText) -> bool {
+fn is_metadata(name: &str, value: &JsonText) -> bool {
     let json = value.as_str();
     let text = json.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
     let is_of_version = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
@@ -191,16 +209,16 @@ fn is_content(name: &str) -> bool {
     matches!(name, "value" | "siblings")
 }
 
-fn take(members: &mut Members, name: &str) -> Option<JsonText> {
+fn take(members: &mut JsonMembers, name: &str) -> Option<JsonText> {
     let at = members.iter().position(|member| member.0 == name)?;
     Some(members.remove(at).1)
 }
 
 /// A key as text. A number becomes its digits.
-pub(super) fn key_text(key: &JsonText) -> Result<String, Fault> {
+pub(super) fn key_text(key: &JsonText) -> Result<String, FileFault> {
     match key.as_str().as_bytes() {
         [b'-' | b'0'..=b'9', ..] => Ok(key.as_str().to_owned()),
-        _ => serde_json::from_str(key.as_str()).map_err(|_| Fault::KeyKind),
+        _ => serde_json::from_str(key.as_str()).map_err(|_| FileFault::KeyKind),
     }
 }
 
@@ -212,12 +230,12 @@ mod tests {
 
     fn read(more: &str) -> Result<String, String> {
         let json = format!(r#"{{"key":"a","value":1,{more}}}"#);
-        let item = Item::read(Position::START, &JsonText::parse(json.as_bytes()).unwrap());
+        let item = FileItem::read(TextPosition::START, &JsonText::parse(json.as_bytes()).unwrap());
         item.map(|item| item.to_json().as_str().to_owned()).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn what_a_region_adds_is_skipped_and_anything_else_refused() {
+    fn metadata_is_skipped_and_other_members_are_refused() {
         let a = Ok(r#"{"key":"a","value":1}"#.to_owned());
         assert_eq!(read(VERSION), a);
         let all = r#""written_at":"2026-11-24T16:51:15.123Z","written_in":"us-east","conflicts":2,"clamped":true"#;
@@ -233,8 +251,8 @@ mod tests {
             (&format!(r#"{VERSION},"clamped":false"#), "clamped"),
         ] {
             let refused = read(own).unwrap_err();
-            let told = format!("line 1, column 1: an item has no member {name:?}");
-            assert!(refused.starts_with(&told), "{own}: {refused}");
+            let expected = format!("line 1, column 1: an item has no member {name:?}");
+            assert!(refused.starts_with(&expected), "{own}: {refused}");
         }
     }
 }

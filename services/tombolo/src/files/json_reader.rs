@@ -8,8 +8,8 @@ use std::io::{BufRead as _, BufReader, Read};
 
 use tombolo_datatypes::{JsonError, JsonFault, JsonText};
 
-use super::fault::{Fault, FileError};
-use super::position::Position;
+use super::fault::{FileError, FileFault};
+use super::position::TextPosition;
 
 /// The longest value, white space included. No region accepts as much.
 pub(super) const VALUE_BYTES_MAX: usize = 64 << 20;
@@ -20,31 +20,32 @@ const WORD_CHARS: usize = 20;
 #[derive(Debug)]
 pub(super) struct JsonReader<R> {
     reader: BufReader<R>,
-    at: Position,
+    at: TextPosition,
     value_bytes_max: usize,
 }
 
 /// A value and its start position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Piece {
-    pub(super) at: Position,
+pub(super) struct LocatedJson {
+    pub(super) at: TextPosition,
     pub(super) json: JsonText,
 }
 
 impl<R: Read> JsonReader<R> {
     pub(super) fn new(text: BufReader<R>) -> Self {
-        Self { reader: text, at: Position::START, value_bytes_max: VALUE_BYTES_MAX }
+        Self { reader: text, at: TextPosition::START, value_bytes_max: VALUE_BYTES_MAX }
     }
 
     /// Returns the position of the next byte.
-    pub(super) fn at(&self) -> Position {
+    pub(super) fn at(&self) -> TextPosition {
         self.at
     }
 
     /// The next byte that is not white space, without consuming it; `None` at the end.
     pub(super) fn peek(&mut self) -> Result<Option<u8>, FileError> {
         loop {
-            let buffer = self.reader.fill_buf().map_err(|error| FileError::of(error, self.at))?;
+            let buffer =
+                self.reader.fill_buf().map_err(|error| FileError::from_io(error, self.at))?;
             let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r' | b'\n');
             let spaces = buffer.iter().take_while(|byte| is_space(byte)).count();
             let next = buffer.get(spaces).copied();
@@ -58,36 +59,36 @@ impl<R: Read> JsonReader<R> {
     }
 
     /// Consumes the byte that [`peek`](Self::peek) returned.
-    pub(super) fn pass(&mut self) {
+    pub(super) fn consume(&mut self) {
         self.at.column += 1;
         self.reader.consume(1);
     }
 
     /// Returns true if the array or object that began at `opened` has another entry. Consumes the comma
     /// before the entry, or the closing byte `close`.
-    pub(super) fn goes_on(
+    pub(super) fn has_next(
         &mut self,
-        opened: Position,
+        opened: TextPosition,
         close: u8,
         is_first: bool,
     ) -> Result<bool, FileError> {
-        let next = self.peek()?.ok_or_else(|| Fault::Unclosed.at(opened))?;
+        let next = self.peek()?.ok_or_else(|| FileFault::Unclosed.at(opened))?;
         if next == close {
-            self.pass();
+            self.consume();
             return Ok(false);
         }
         if is_first {
             return Ok(true);
         }
         if next != b',' {
-            return Err(Fault::NoComma.at(self.at));
+            return Err(FileFault::NoComma.at(self.at));
         }
         let comma = self.at;
-        self.pass();
+        self.consume();
         match self.peek()? {
-            Some(next) if next == close => Err(Fault::CommaAfterLast.at(comma)),
+            Some(next) if next == close => Err(FileFault::CommaAfterLast.at(comma)),
             Some(_) => Ok(true),
-            None => Err(Fault::Unclosed.at(opened)),
+            None => Err(FileFault::Unclosed.at(opened)),
         }
     }
 
@@ -96,36 +97,40 @@ impl<R: Read> JsonReader<R> {
         if self.peek()? != Some(b'"') {
             let at = self.at;
             // Prefer a specific fault, such as the wrong kind of quote.
-            return Err(match self.piece() {
+            return Err(match self.value() {
                 Err(FileError {
-                    fault: fault @ (Fault::SingleQuote | Fault::TypographicQuote | Fault::Comment),
+                    fault:
+                        fault @ (FileFault::SingleQuote
+                        | FileFault::TypographicQuote
+                        | FileFault::Comment),
                     ..
                 }) => fault.at(at),
-                _ => Fault::NameWithoutQuotes.at(at),
+                _ => FileFault::NameWithoutQuotes.at(at),
             });
         }
-        let Piece { at, json } = self.piece()?;
+        let LocatedJson { at, json } = self.value()?;
         if self.peek()? != Some(b':') {
-            return Err(Fault::NoColon.at(self.at));
+            return Err(FileFault::NoColon.at(self.at));
         }
-        self.pass();
-        serde_json::from_str(json.as_str()).map_err(|_| Fault::Json(JsonFault::Text).at(at))
+        self.consume();
+        serde_json::from_str(json.as_str()).map_err(|_| FileFault::Json(JsonFault::Text).at(at))
     }
 
     /// The next value.
-    pub(super) fn piece(&mut self) -> Result<Piece, FileError> {
+    pub(super) fn value(&mut self) -> Result<LocatedJson, FileError> {
         self.peek()?;
         let at = self.at;
         let mut text = Vec::new();
-        let mut extent = Extent::default();
+        let mut scanner = ValueScanner::default();
         loop {
-            let buffer = self.reader.fill_buf().map_err(|error| FileError::of(error, self.at))?;
-            let (taken, is_whole) = extent.of(buffer);
+            let buffer =
+                self.reader.fill_buf().map_err(|error| FileError::from_io(error, self.at))?;
+            let (taken, is_whole) = scanner.scan(buffer);
             let is_over = is_whole || buffer.is_empty();
             text.extend_from_slice(&buffer[..taken]);
             self.reader.consume(taken);
             if text.len() > self.value_bytes_max {
-                return Err(Fault::TooLong { bytes_max: self.value_bytes_max }.at(at));
+                return Err(FileFault::TooLong { bytes_max: self.value_bytes_max }.at(at));
             }
             if is_over {
                 break;
@@ -133,7 +138,7 @@ impl<R: Read> JsonReader<R> {
         }
         self.at = at.after(&text);
         match JsonText::parse(&text) {
-            Ok(json) => Ok(Piece { at, json }),
+            Ok(json) => Ok(LocatedJson { at, json }),
             Err(error) => Err(explained(&text, at, error)),
         }
     }
@@ -141,16 +146,16 @@ impl<R: Read> JsonReader<R> {
 
 /// Finds the end of a value while it is read.
 #[derive(Debug, Default)]
-struct Extent {
+struct ValueScanner {
     depth: usize,
     is_begun: bool,
     is_in_text: bool,
     is_escaped: bool,
 }
 
-impl Extent {
+impl ValueScanner {
     /// Returns the number of bytes that belong to the value, and whether it ends there.
-    fn of(&mut self, bytes: &[u8]) -> (usize, bool) {
+    fn scan(&mut self, bytes: &[u8]) -> (usize, bool) {
         for (at, byte) in bytes.iter().enumerate() {
             let is_first = !core::mem::replace(&mut self.is_begun, true);
             if self.is_in_text {
@@ -184,22 +189,22 @@ impl Extent {
 }
 
 /// Translates a parser error into the mistake that a person would see in `text`.
-fn explained(text: &[u8], begin: Position, error: JsonError) -> FileError {
+fn explained(text: &[u8], begin: TextPosition, error: JsonError) -> FileError {
     let JsonError { offset, fault } = error;
     let (before, rest) = text.split_at(offset.min(text.len()));
     let at = begin.after(before);
     if fault == JsonFault::EndsEarly {
         // A bare word such as `tru` ends early too.
         return match text.first() {
-            Some(b'"' | b'[' | b'{') | None => Fault::Unclosed.at(begin),
-            Some(_) => Fault::BareWord { word: word(text) }.at(begin),
+            Some(b'"' | b'[' | b'{') | None => FileFault::Unclosed.at(begin),
+            Some(_) => FileFault::BareWord { word: word(text) }.at(begin),
         };
     }
     if let (JsonFault::Text, [b'\n' | b'\r', ..]) = (&fault, rest) {
-        return Fault::OpenText.at(at);
+        return FileFault::OpenText.at(at);
     }
     if !matches!(fault, JsonFault::Unexpected | JsonFault::Number) {
-        return Fault::Json(fault).at(at);
+        return FileFault::Json(fault).at(at);
     }
     let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || b"_+-.".contains(byte);
     let word_bytes = before.iter().rev().take_while(|byte| is_of_word(byte)).count();
@@ -208,21 +213,21 @@ fn explained(text: &[u8], begin: Position, error: JsonError) -> FileError {
     let trimmed = before.trim_ascii_end();
     let plain = match (trimmed.last(), found) {
         (Some(b','), [b']' | b'}', ..]) => {
-            return Fault::CommaAfterLast.at(begin.after(&trimmed[..trimmed.len() - 1]));
+            return FileFault::CommaAfterLast.at(begin.after(&trimmed[..trimmed.len() - 1]));
         }
-        (_, [b'\'', ..]) => Fault::SingleQuote,
-        (_, [b'/' | b'#', ..]) => Fault::Comment,
-        (_, [0xE2, 0x80, 0x98..=0x9F, ..]) => Fault::TypographicQuote,
+        (_, [b'\'', ..]) => FileFault::SingleQuote,
+        (_, [b'/' | b'#', ..]) => FileFault::Comment,
+        (_, [0xE2, 0x80, 0x98..=0x9F, ..]) => FileFault::TypographicQuote,
         (Some(last), [first, ..])
             if (is_of_word(last) || b"\"]}".contains(last))
                 && (is_of_word(first) || b"\"[{".contains(first)) =>
         {
-            Fault::NoComma
+            FileFault::NoComma
         }
-        (_, [first, ..]) if is_of_word(first) => Fault::BareWord { word: word(found) },
+        (_, [first, ..]) if is_of_word(first) => FileFault::BareWord { word: word(found) },
         _ => match String::from_utf8_lossy(&found[..found.len().min(4)]).chars().next() {
-            Some(character) => Fault::Character { character },
-            None => Fault::Json(fault),
+            Some(character) => FileFault::Character { character },
+            None => FileFault::Json(fault),
         },
     };
     plain.at(begin.after(before))

@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 
 /// Names and values.
-pub(super) type Members = Vec<(String, JsonText)>;
+pub(super) type JsonMembers = Vec<(String, JsonText)>;
 
 /// Answers of this store that hold no items: a name, members that identify it, and how the value of
 /// the first one begins. An answer with one or two such members has no others.
@@ -27,7 +27,7 @@ const OTHER_ANSWERS: [(&str, &[&str], &str); 12] = [
 ];
 
 /// The members of `json`, if it is an object with any.
-pub(super) fn members(json: &JsonText) -> Option<Members> {
+pub(super) fn members(json: &JsonText) -> Option<JsonMembers> {
     let mut deserializer = serde_json::Deserializer::from_str(json.as_str());
     deserializer.deserialize_map(InOrder).ok()
 }
@@ -67,13 +67,13 @@ pub(super) fn other_answer(members: &[(String, JsonText)]) -> Option<&'static st
 struct InOrder;
 
 impl<'de> Visitor<'de> for InOrder {
-    type Value = Members;
+    type Value = JsonMembers;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Members, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<JsonMembers, A::Error> {
         let mut members = Vec::new();
         while let Some((name, value)) = object.next_entry::<String, &RawValue>()? {
             members.push((name, JsonText::from_checked(value.get())));

@@ -5,12 +5,12 @@ use core::fmt;
 /// A place in a text. Lines and columns begin at 1. Columns count characters; column 0 means the whole
 /// line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Position {
+pub(crate) struct TextPosition {
     pub(crate) line: u64,
     pub(crate) column: u64,
 }
 
-impl Position {
+impl TextPosition {
     /// The beginning of a text.
     pub(crate) const START: Self = Self { line: 1, column: 1 };
 
@@ -40,7 +40,7 @@ impl Position {
     }
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for TextPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self { line, column: 0 } => write!(f, "line {line}"),
@@ -56,13 +56,13 @@ mod tests {
     #[test]
     fn columns_count_characters_and_begin_anew_on_each_line() {
         let after = |text: &str| {
-            let Position { line, column } = Position::START.after(text.as_bytes());
+            let TextPosition { line, column } = TextPosition::START.after(text.as_bytes());
             (line, column)
         };
         assert_eq!(after(""), (1, 1));
         assert_eq!(after("añb"), (1, 4));
         assert_eq!(after("a\r\n\nxy"), (3, 3));
-        let split = Position::START.after("a\nb".as_bytes()).after("c".as_bytes());
-        assert_eq!(split, Position { line: 2, column: 3 });
+        let split = TextPosition::START.after("a\nb".as_bytes()).after("c".as_bytes());
+        assert_eq!(split, TextPosition { line: 2, column: 3 });
     }
 }

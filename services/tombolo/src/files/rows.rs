@@ -9,8 +9,8 @@ use std::io::{self, BufReader, Chain, Read};
 
 use csv::{ReaderBuilder, StringRecord};
 
-use super::fault::{Fault, FileError};
-use super::position::Position;
+use super::fault::{FileError, FileFault};
+use super::position::TextPosition;
 
 /// The longest row: more than any region takes.
 const ROW_BYTES_MAX: usize = 64 << 20;
@@ -20,13 +20,13 @@ const END: &str = "\n\0\n";
 
 /// A CSV reader that tracks line numbers.
 #[derive(Debug)]
-pub(super) struct Rows<R> {
+pub(super) struct CsvRows<R> {
     reader: csv::Reader<LineTracker<Chain<BufReader<R>, &'static [u8]>>>,
     row: StringRecord,
     row_bytes_max: usize,
 }
 
-impl<R: Read> Rows<R> {
+impl<R: Read> CsvRows<R> {
     /// The rows of `text`, whose first line has the number `line` in the file.
     pub(super) fn new(text: BufReader<R>, separator: u8, line: u64) -> Self {
         let text = LineTracker::new(text.chain(END.as_bytes()), separator, line);
@@ -35,27 +35,27 @@ impl<R: Read> Rows<R> {
     }
 
     /// Reads the next row that is not empty and returns its place, or `None` at the end.
-    pub(super) fn advance(&mut self) -> Result<Option<Position>, FileError> {
+    pub(super) fn advance(&mut self) -> Result<Option<TextPosition>, FileError> {
         let begin = self.reader.position().byte();
         self.reader.get_mut().left = self.row_bytes_max;
         let read = self.reader.read_record(&mut self.row);
         let end = self.reader.position().byte();
-        let at = Position::line(self.reader.get_mut().line_at(begin));
+        let at = TextPosition::line(self.reader.get_mut().line_at(begin));
         // The parser reads ahead, so defer a fault that lies after this row.
-        let is_here = |(byte, _): &mut (u64, Fault)| *byte < end || read.is_err();
+        let is_here = |(byte, _): &mut (u64, FileFault)| *byte < end || read.is_err();
         if let Some((_, fault)) = self.reader.get_mut().quotes.fault.take_if(is_here) {
             return Err(fault.at(at));
         }
         if let Err(error) = read {
             return Err(match error.into_kind() {
-                csv::ErrorKind::Io(error) => FileError::of(error, at),
-                other => Fault::Unreadable(io::Error::other(format!("{other:?}"))).at(at),
+                csv::ErrorKind::Io(error) => FileError::from_io(error, at),
+                other => FileFault::Unreadable(io::Error::other(format!("{other:?}"))).at(at),
             });
         }
         match self.row.iter().position(|cell| cell.contains('\0')) {
             None => Ok(Some(at)),
             Some(0) if self.row.len() == 1 && &self.row[0] == "\0" => Ok(None),
-            Some(_) => Err(Fault::OpenQuote.at(at)),
+            Some(_) => Err(FileFault::OpenQuote.at(at)),
         }
     }
 
@@ -101,7 +101,7 @@ struct Quotes {
     separator: u8,
     cell: Cell,
     /// The quote's offset and fault.
-    fault: Option<(u64, Fault)>,
+    fault: Option<(u64, FileFault)>,
 }
 
 /// The scanner's state within a cell.
@@ -118,11 +118,11 @@ enum Cell {
 
 impl Quotes {
     /// Scans the byte at offset `at`.
-    fn saw(&mut self, byte: u8, at: u64) {
+    fn scan(&mut self, byte: u8, at: u64) {
         let ends_cell = byte == self.separator || matches!(byte, b'\r' | b'\n');
         let misplaced = match (self.cell, byte) {
-            (Cell::Closed, _) if !ends_cell && byte != b'"' => Some(Fault::TextAfterQuote),
-            (Cell::Spaces, b'"') => Some(Fault::SpacesBeforeQuote),
+            (Cell::Closed, _) if !ends_cell && byte != b'"' => Some(FileFault::TextAfterQuote),
+            (Cell::Spaces, b'"') => Some(FileFault::SpacesBeforeQuote),
             _ => None,
         };
         if let (None, Some(fault)) = (&self.fault, misplaced) {
@@ -152,9 +152,9 @@ impl<R: Read> LineTracker<R> {
         self.lines.front().map_or(self.line, |(_, line)| *line)
     }
 
-    fn saw(&mut self, bytes: &[u8]) {
+    fn scan(&mut self, bytes: &[u8]) {
         for byte in bytes {
-            self.quotes.saw(*byte, self.bytes);
+            self.quotes.scan(*byte, self.bytes);
             let is_break = matches!(byte, b'\r' | b'\n');
             if !is_break && matches!(self.last, b'\r' | b'\n') {
                 self.lines.push_back((self.bytes, self.line));
@@ -172,12 +172,12 @@ impl<R: Read> LineTracker<R> {
 impl<R: Read> Read for LineTracker<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.left == 0 {
-            return Err(io::Error::other(Fault::TooLong { bytes_max: ROW_BYTES_MAX }));
+            return Err(io::Error::other(FileFault::TooLong { bytes_max: ROW_BYTES_MAX }));
         }
-        let room = buffer.len().min(self.left);
-        let read = self.inner.read(&mut buffer[..room])?;
+        let capacity = buffer.len().min(self.left);
+        let read = self.inner.read(&mut buffer[..capacity])?;
         self.left -= read;
-        self.saw(&buffer[..read]);
+        self.scan(&buffer[..read]);
         Ok(read)
     }
 }
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     fn rows(text: impl Read, row_bytes_max: usize) -> Result<Vec<(u64, String)>, String> {
-        let mut rows = Rows { row_bytes_max, ..Rows::new(BufReader::new(text), b',', 1) };
+        let mut rows = CsvRows { row_bytes_max, ..CsvRows::new(BufReader::new(text), b',', 1) };
         let mut read = Vec::new();
         while let Some(at) = rows.advance().map_err(|error| error.to_string())? {
             read.push((at.line, rows.cells().iter().collect::<Vec<_>>().join("|")));
@@ -217,7 +217,7 @@ mod tests {
     fn quotes_stand_around_a_whole_cell() {
         let after = "text after a closing quote";
         let before = "spaces before a quote";
-        for (text, line, told) in [
+        for (text, line, expected) in [
             // Quotes escaped by a backslash: the parser alone reads two rows here.
             ("a,b,c\n1,\"5\\\"\",7\n2,\"6\\\"\",8\n3,\"x\",9\n", 2, after),
             ("a,b\n1,\"x\"y\n", 2, after),
@@ -226,7 +226,7 @@ mod tests {
             ("a,b\n1, \"x,y\"\n", 2, before),
         ] {
             let refused = rows(text.as_bytes(), 1_000).unwrap_err();
-            assert!(refused.starts_with(&format!("line {line}: {told}")), "{text}: {refused}");
+            assert!(refused.starts_with(&format!("line {line}: {expected}")), "{text}: {refused}");
         }
         let sound = "a,5\" disk, x,\"\"\n\"\"\"q\"\"\",\"x,\ny\"\r\n";
         let read = [(1, "a|5\" disk| x|".to_owned()), (2, "\"q\"|x,\ny".to_owned())];
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_does_not_end_is_given_up() {
+    fn an_endless_row_is_refused() {
         let endless = (&b"a\n\""[..]).chain(io::repeat(b'b'));
         let refused = rows(endless, 20_000).unwrap_err();
         assert!(refused.starts_with("line 2: this has more than "), "{refused}");

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 
-use super::fault::{Fault, FileError};
-use super::position::Position;
+use super::fault::{FileError, FileFault};
+use super::position::TextPosition;
 
 /// The most remembered keys, at 16 bytes each. Later keys are compared only with these.
 const KEYS_MAX: usize = 1 << 21;
@@ -27,10 +27,10 @@ impl Default for SeenKeys {
 
 impl SeenKeys {
     /// Remembers `key`, or refuses it if an earlier line has it.
-    pub(crate) fn insert(&mut self, key: &str, at: Position) -> Result<(), FileError> {
+    pub(crate) fn insert(&mut self, key: &str, at: TextPosition) -> Result<(), FileError> {
         let hash = self.seed.hash_one(key);
         if let Some(first) = self.lines.get(&hash) {
-            return Err(Fault::KeyTwice { key: key.to_owned(), first: *first }.at(at));
+            return Err(FileFault::KeyTwice { key: key.to_owned(), first: *first }.at(at));
         }
         if self.lines.len() < self.most {
             self.lines.insert(hash, at.line);
@@ -56,9 +56,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_stands_twice_is_named_with_both_places() {
+    fn a_duplicate_key_is_reported_with_both_positions() {
         let mut keys = SeenKeys::default();
-        let at = |line| Position { line, column: 1 };
+        let at = |line| TextPosition { line, column: 1 };
         keys.insert("a", at(2)).unwrap();
         keys.insert("b", at(3)).unwrap();
         let twice = keys.insert("a", at(4)).unwrap_err().to_string();
@@ -66,17 +66,17 @@ mod tests {
     }
 
     #[test]
-    fn as_many_keys_are_remembered_as_may_be() {
+    fn the_number_of_remembered_keys_is_bounded() {
         let mut keys = SeenKeys { most: 2, ..SeenKeys::default() };
         for key in ["a", "b"] {
-            keys.insert(key, Position::START).unwrap();
+            keys.insert(key, TextPosition::START).unwrap();
         }
         assert_eq!(keys.note(), None);
         for key in ["c", "c"] {
-            keys.insert(key, Position::START).unwrap();
+            keys.insert(key, TextPosition::START).unwrap();
         }
         let note = "only the first 2 keys were remembered; a key that appears twice after them is not noticed";
         assert_eq!(keys.note().as_deref(), Some(note));
-        assert!(keys.insert("b", Position::START).is_err());
+        assert!(keys.insert("b", TextPosition::START).is_err());
     }
 }

@@ -14,12 +14,12 @@ use indicatif::{ProgressBar, ProgressBarIter};
 
 use super::document::Document;
 use super::fault::FileError;
-use super::incoming::{Incoming, Lines};
-use super::item::Item;
-use super::position::Position;
-use super::table::{Cells, Table};
+use super::incoming::{Lines, PipedInput};
+use super::item::FileItem;
+use super::position::TextPosition;
+use super::table::{Cells, CsvTable};
 use super::text::{Detection, Text};
-use crate::failure::Failure;
+use crate::failure::CliError;
 use crate::output::progress;
 
 /// The size of the read buffer. A table's separator is detected in the first buffer.
@@ -42,21 +42,21 @@ pub(crate) struct ReadOptions {
 
 /// A file of items that can be read repeatedly.
 #[derive(Debug)]
-pub(crate) struct Source {
+pub(crate) struct ItemFile {
     name: String,
     file: File,
     options: ReadOptions,
     bar: ProgressBar,
     is_json: bool,
     /// The lines that follow the file if the input is a stream.
-    stream: Option<Lines<BufReader<Incoming>>>,
+    stream: Option<Lines<BufReader<PipedInput>>>,
 }
 
 type Reader<'a> = Text<ProgressBarIter<&'a File>>;
 
 /// The items of a file, in memory one at a time.
 #[derive(Debug)]
-pub(crate) struct Items<'a> {
+pub(crate) struct FileItems<'a> {
     name: &'a str,
     form: Form<'a>,
 }
@@ -64,26 +64,26 @@ pub(crate) struct Items<'a> {
 #[derive(Debug)]
 enum Form<'a> {
     Json(Box<Document<Reader<'a>>>),
-    Table(Box<Table<Reader<'a>>>),
+    Table(Box<CsvTable<Reader<'a>>>),
 }
 
-impl Source {
+impl ItemFile {
     /// Opens `path`, `-` for standard input.
-    pub(crate) fn open(path: &Path, options: ReadOptions) -> Result<Self, Failure> {
+    pub(crate) fn open(path: &Path, options: ReadOptions) -> Result<Self, CliError> {
         // Only lines of items in UTF-8 are taken for a stream.
         let is_plain = options.key.is_none() && options.encoding.is_none();
         let pause = if is_plain { PAUSE } else { Duration::MAX };
         let (name, opened) = if path == Path::new("-") {
-            ("standard input".to_owned(), kept(io::stdin(), pause))
+            ("standard input".to_owned(), spool(io::stdin(), pause))
         } else {
             let opened = File::open(path).and_then(|file| {
-                if file.metadata()?.is_file() { Ok((file, None)) } else { kept(file, pause) }
+                if file.metadata()?.is_file() { Ok((file, None)) } else { spool(file, pause) }
             });
             (path.display().to_string(), opened)
         };
         let bytes = opened.and_then(|(file, stream)| Ok((file.metadata()?.len(), file, stream)));
         let (bytes, file, stream) =
-            bytes.map_err(|source| Failure::Input { what: name.clone(), source })?;
+            bytes.map_err(|source| CliError::Input { what: name.clone(), source })?;
         let ending = path.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
         let is_json = JSON_ENDINGS.iter().any(|json| ending.eq_ignore_ascii_case(json));
         Ok(Self { name, file, options, bar: progress(Some(bytes)), is_json, stream })
@@ -95,9 +95,9 @@ impl Source {
     }
 
     /// Reads the items from the start.
-    pub(crate) fn items(&self) -> Result<Items<'_>, Failure> {
+    pub(crate) fn items(&self) -> Result<FileItems<'_>, CliError> {
         let form = self.form().map_err(|error| self.error(error))?;
-        Ok(Items { name: &self.name, form })
+        Ok(FileItems { name: &self.name, form })
     }
 
     /// Returns true if more lines may follow the file.
@@ -106,18 +106,18 @@ impl Source {
     }
 
     /// Waits for the next line of the stream. Returns `None` at the end.
-    pub(crate) fn next_of_stream(&mut self) -> Option<Result<Item, FileError>> {
+    pub(crate) fn next_of_stream(&mut self) -> Option<Result<FileItem, FileError>> {
         self.stream.as_mut()?.next_item()
     }
 
     /// Adds the file's name to a fault.
-    pub(crate) fn error(&self, error: FileError) -> Failure {
-        Failure::File { name: self.name.clone(), error }
+    pub(crate) fn error(&self, error: FileError) -> CliError {
+        CliError::File { name: self.name.clone(), error }
     }
 
     fn form(&self) -> Result<Form<'_>, FileError> {
         let ReadOptions { key, encoding, cells } = &self.options;
-        let failed = |error| FileError::of(error, Position::START);
+        let failed = |error| FileError::from_io(error, TextPosition::START);
         self.bar.reset();
         (&self.file).rewind().map_err(failed)?;
         let text = Text::new(self.bar.wrap_read(&self.file), *encoding, Detection::MarkOrContent);
@@ -127,19 +127,19 @@ impl Source {
             Ok(Form::Json(Box::new(Document::new(text, key.clone()))))
         } else {
             let key = key.as_deref().unwrap_or(KEY);
-            Ok(Form::Table(Box::new(Table::new(text, key, *cells)?)))
+            Ok(Form::Table(Box::new(CsvTable::new(text, key, *cells)?)))
         }
     }
 }
 
-impl Items<'_> {
+impl FileItems<'_> {
     /// Returns the next item, or `None` at the end.
-    pub(crate) fn next_item(&mut self) -> Result<Option<Item>, Failure> {
+    pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, CliError> {
         let item = match &mut self.form {
             Form::Json(document) => document.next_item(),
             Form::Table(table) => table.next_item(),
         };
-        item.map_err(|error| Failure::File { name: self.name.to_owned(), error })
+        item.map_err(|error| CliError::File { name: self.name.to_owned(), error })
     }
 
     /// Notes for the user about the items read so far.
@@ -152,12 +152,12 @@ impl Items<'_> {
 }
 
 /// Copies `source` to a temporary file that disappears when it is closed.
-fn kept(
+fn spool(
     source: impl Read + Send + 'static,
     pause: Duration,
-) -> io::Result<(File, Option<Lines<BufReader<Incoming>>>)> {
+) -> io::Result<(File, Option<Lines<BufReader<PipedInput>>>)> {
     let copied = tempfile::tempfile().and_then(|mut file| {
-        let stream = Incoming::new(source).copy(&mut file, pause)?;
+        let stream = PipedInput::new(source).copy(&mut file, pause)?;
         Ok((file, stream))
     });
     copied.map_err(|error| {

@@ -10,22 +10,22 @@ use std::io::{BufRead as _, BufReader, Read};
 use tombolo_datatypes::JsonText;
 
 use super::cell::{self, JSON_SUFFIX};
-use super::fault::{Fault, FileError};
-use super::item::{Content, Item, RowForm, key_text};
-use super::members::{Members, quoted};
-use super::position::Position;
-use super::rows::{self, Rows};
+use super::fault::{FileError, FileFault};
+use super::item::{FileItem, ItemContent, RowForm, key_text};
+use super::members::{JsonMembers, quoted};
+use super::position::TextPosition;
+use super::rows::{self, CsvRows};
 use super::seen_keys::SeenKeys;
 
 /// The separators of columns.
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The most columns that an error or a note names.
-const COLUMNS_TOLD: usize = 20;
+const COLUMNS_REPORTED_MAX: usize = 20;
 
 /// A streaming reader of the items in a CSV file.
 #[derive(Debug)]
-pub(super) struct Table<R> {
-    rows: Rows<R>,
+pub(super) struct CsvTable<R> {
+    rows: CsvRows<R>,
     columns: Vec<Column>,
     keys: SeenKeys,
     form: RowForm,
@@ -36,7 +36,7 @@ pub(super) struct Table<R> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cells {
     /// Numbers and booleans as such, the rest as text; see [`cell`].
-    ByLook,
+    Inferred,
     /// All as text.
     Texts,
 }
@@ -56,30 +56,30 @@ struct Seen {
     texts: bool,
 }
 
-impl<R: Read> Table<R> {
+impl<R: Read> CsvTable<R> {
     /// The table in `text`, whose first row is in the buffer. `key` names the column of keys.
     pub(super) fn new(mut text: BufReader<R>, key: &str, cells: Cells) -> Result<Self, FileError> {
-        let told = told_separator(text.buffer());
-        if told.is_some() {
+        let declared = declared_separator(text.buffer());
+        if declared.is_some() {
             let skipped = text.skip_until(b'\n');
-            skipped.map_err(|error| FileError::of(error, Position::START))?;
+            skipped.map_err(|error| FileError::from_io(error, TextPosition::START))?;
         }
-        let separator = told.unwrap_or_else(|| separator(text.buffer(), key));
-        let mut rows = Rows::new(text, separator, if told.is_some() { 2 } else { 1 });
-        let at = rows.advance()?.unwrap_or(Position::START);
+        let separator = declared.unwrap_or_else(|| separator(text.buffer(), key));
+        let mut rows = CsvRows::new(text, separator, if declared.is_some() { 2 } else { 1 });
+        let at = rows.advance()?.unwrap_or(TextPosition::START);
         let names: Vec<_> = rows.cells().iter().map(|name| name.trim().to_owned()).collect();
         let columns = columns(&names, key, cells).map_err(|fault| fault.at(at))?;
         Ok(Self { rows, columns, keys: SeenKeys::default(), form: RowForm::default(), cells })
     }
 
     /// Returns the next item, or `None` at the end.
-    pub(super) fn next_item(&mut self) -> Result<Option<Item>, FileError> {
+    pub(super) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
         while let Some(at) = self.rows.advance()? {
             if self.rows.cells().iter().any(|cell| !cell.trim().is_empty()) {
                 let (key, members) = self.members().map_err(|fault| fault.at(at))?;
                 self.keys.insert(&key, at)?;
                 self.form.check(&members).map_err(|fault| fault.at(at))?;
-                return Item::new(at, key, Content::of(members, at)?).map(Some);
+                return FileItem::new(at, key, ItemContent::from_members(members, at)?).map(Some);
             }
         }
         Ok(None)
@@ -88,7 +88,8 @@ impl<R: Read> Table<R> {
     /// Notes for the user about the rows read so far.
     pub(super) fn notes(&self) -> Vec<String> {
         let mixed = self.columns.iter().filter(|column| column.seen.numbers && column.seen.texts);
-        let names: Vec<_> = mixed.take(COLUMNS_TOLD).map(|column| column.name.as_str()).collect();
+        let names: Vec<_> =
+            mixed.take(COLUMNS_REPORTED_MAX).map(|column| column.name.as_str()).collect();
         let note = format!(
             "columns that hold numbers and texts: {}; --all-strings makes all cells text",
             names.join(", ")
@@ -97,10 +98,10 @@ impl<R: Read> Table<R> {
     }
 
     /// The content of the row: its key, and the other cells by the names of their columns.
-    fn members(&mut self) -> Result<(String, Members), Fault> {
+    fn members(&mut self) -> Result<(String, JsonMembers), FileFault> {
         let cells = self.rows.cells();
         if cells.len() != self.columns.len() {
-            return Err(Fault::Ragged { cells: cells.len(), columns: self.columns.len() });
+            return Err(FileFault::Ragged { cells: cells.len(), columns: self.columns.len() });
         }
         let mut key = String::new();
         let mut members = Vec::new();
@@ -108,7 +109,7 @@ impl<R: Read> Table<R> {
             let is_empty = cell.trim().is_empty();
             if column.name.is_empty() {
                 if !is_empty {
-                    return Err(Fault::NamelessColumn { nth });
+                    return Err(FileFault::NamelessColumn { nth });
                 }
             } else if column.is_key {
                 key = if column.is_json { key_text(&column.json(cell)?)? } else { cell.to_owned() };
@@ -119,7 +120,7 @@ impl<R: Read> Table<R> {
                 }
             } else {
                 let value = match self.cells {
-                    Cells::ByLook => cell::read(cell),
+                    Cells::Inferred => cell::read(cell),
                     Cells::Texts => quoted(cell),
                 };
                 column.seen.numbers |= value.is_number();
@@ -132,15 +133,15 @@ impl<R: Read> Table<R> {
 }
 
 impl Column {
-    fn json(&self, cell: &str) -> Result<JsonText, Fault> {
+    fn json(&self, cell: &str) -> Result<JsonText, FileFault> {
         let column = || self.name.clone();
         JsonText::parse(cell.as_bytes())
-            .map_err(|error| Fault::Cell { column: column(), fault: error.fault })
+            .map_err(|error| FileFault::Cell { column: column(), fault: error.fault })
     }
 }
 
 /// The separator in a first line such as `sep=;`, which some programs write for spreadsheets.
-fn told_separator(text: &[u8]) -> Option<u8> {
+fn declared_separator(text: &[u8]) -> Option<u8> {
     match text.strip_prefix(b"sep=")? {
         [separator, b'\n', ..] | [separator, b'\r', b'\n', ..] => Some(*separator),
         _ => None,
@@ -164,34 +165,34 @@ fn key_place(names: &[String], key: &str) -> Option<usize> {
     same.or_else(|| like.next().filter(|_| like.next().is_none()))
 }
 
-fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, Fault> {
+fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, FileFault> {
     if let [name] = names
         && name.starts_with("KEY ")
         && name.contains("  VALUE")
     {
-        return Err(Fault::ForPeople);
+        return Err(FileFault::DisplayTable);
     }
     let key_place = key_place(names, key);
     let mut columns: Vec<Column> = Vec::new();
     for (nth, name) in names.iter().enumerate() {
         // Keys are texts either way, so an exported table keeps them under `--all-strings` too.
-        let may_be_json = cells == Cells::ByLook || Some(nth) == key_place;
+        let may_be_json = cells == Cells::Inferred || Some(nth) == key_place;
         let json = name.strip_suffix(JSON_SUFFIX).filter(|_| may_be_json);
         let (name, is_json) = (json.unwrap_or(name).to_owned(), json.is_some());
         if !name.is_empty() && columns.iter().any(|column| column.name == name) {
-            return Err(Fault::ColumnTwice { name });
+            return Err(FileFault::ColumnTwice { name });
         }
         let is_key = Some(nth) == key_place;
         columns.push(Column { name, is_key, is_json, seen: Seen::default() });
     }
     if key_place.is_none() {
-        let told = names.iter().filter(|name| !name.is_empty()).take(COLUMNS_TOLD);
-        let told = told.cloned().collect::<Vec<_>>().join(", ");
-        return Err(Fault::NoKeyColumn { name: key.to_owned(), columns: told });
+        let declared = names.iter().filter(|name| !name.is_empty()).take(COLUMNS_REPORTED_MAX);
+        let declared = declared.cloned().collect::<Vec<_>>().join(", ");
+        return Err(FileFault::NoKeyColumn { name: key.to_owned(), columns: declared });
     }
     let mut others = columns.iter_mut().filter(|column| !column.is_key && !column.name.is_empty());
     match (others.next(), others.next()) {
-        (None, _) => return Err(Fault::OnlyKeys),
+        (None, _) => return Err(FileFault::OnlyKeys),
         (Some(only), None) if only.name.eq_ignore_ascii_case("value") => {
             "value".clone_into(&mut only.name);
         }

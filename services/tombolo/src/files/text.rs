@@ -8,13 +8,13 @@ use std::io::{self, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
-use super::Position;
-use super::fault::Fault;
+use super::TextPosition;
+use super::fault::FileFault;
 
 /// The number of bytes decoded at once.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// The capacity for decoded text: a decoder writes at most three bytes for each that it reads.
-const DECODED_BYTES: usize = 3 * PIECE_BYTES + 16;
+const DECODED_BYTES: usize = 3 * CHUNK_BYTES + 16;
 
 /// A reader that decodes to UTF-8. An error about the text itself holds a [`FileError`](super::FileError).
 pub(crate) struct Text<R> {
@@ -24,7 +24,7 @@ pub(crate) struct Text<R> {
     decoded: Box<[u8]>,
     /// The part of `decoded` that was not read yet.
     left: core::ops::Range<usize>,
-    at: Position,
+    at: TextPosition,
     detection: Detection,
     is_over: bool,
 }
@@ -51,14 +51,14 @@ impl<R: Read> Text<R> {
         named: Option<&'static Encoding>,
         detection: Detection,
     ) -> io::Result<Self> {
-        let mut raw = Vec::with_capacity(PIECE_BYTES);
+        let mut raw = Vec::with_capacity(CHUNK_BYTES);
         source.by_ref().take(4).read_to_end(&mut raw)?;
         let (encoding, mark) = match Encoding::for_bom(&raw) {
             Some(_) if raw == [0xFF, 0xFE, 0, 0] => {
-                return Err(Fault::Utf32.at(Position::START).into());
+                return Err(FileFault::Utf32.at(TextPosition::START).into());
             }
             Some(marked) => marked,
-            None => (named.map_or_else(|| looks_like(&raw, detection), Ok)?, 0),
+            None => (named.map_or_else(|| detect_encoding(&raw, detection), Ok)?, 0),
         };
         raw.drain(..mark);
         Ok(Self {
@@ -67,7 +67,7 @@ impl<R: Read> Text<R> {
             raw,
             decoded: vec![0; DECODED_BYTES].into(),
             left: 0..0,
-            at: Position::START,
+            at: TextPosition::START,
             detection,
             is_over: false,
         })
@@ -75,8 +75,8 @@ impl<R: Read> Text<R> {
 
     /// Decodes the next chunk, which always fits in `decoded`.
     fn decode(&mut self) -> io::Result<()> {
-        let room = u64::try_from(PIECE_BYTES - self.raw.len()).unwrap_or_default();
-        let read = self.source.by_ref().take(room).read_to_end(&mut self.raw)?;
+        let capacity = u64::try_from(CHUNK_BYTES - self.raw.len()).unwrap_or_default();
+        let read = self.source.by_ref().take(capacity).read_to_end(&mut self.raw)?;
         self.is_over = read == 0;
         let (result, _, written) = self.decoder.decode_to_utf8_without_replacement(
             &self.raw,
@@ -87,7 +87,7 @@ impl<R: Read> Text<R> {
         let text = &self.decoded[..written];
         let nul = text.iter().position(|byte| *byte == 0);
         if let Some(nul) = nul.filter(|_| self.detection == Detection::MarkOrContent) {
-            return Err(Fault::Nul.at(self.at.after(&text[..nul])).into());
+            return Err(FileFault::Nul.at(self.at.after(&text[..nul])).into());
         }
         self.at = self.at.after(text);
         self.left = 0..written;
@@ -95,25 +95,31 @@ impl<R: Read> Text<R> {
             DecoderResult::InputEmpty => Ok(()),
             DecoderResult::OutputFull | DecoderResult::Malformed(..) => {
                 let encoding = self.decoder.encoding().name();
-                Err(Fault::Encoding { encoding }.at(self.at).into())
+                Err(FileFault::Encoding { encoding }.at(self.at).into())
             }
         }
     }
 }
 
 /// Detects the encoding from the first bytes of a text without a byte order mark.
-fn looks_like(beginning: &[u8], detection: Detection) -> io::Result<&'static Encoding> {
+fn detect_encoding(beginning: &[u8], detection: Detection) -> io::Result<&'static Encoding> {
     let fault = match (beginning, detection) {
         (_, Detection::MarkOnly) => return Ok(UTF_8),
-        ([0, 0, 0xFE, 0xFF] | [0, 0, 0, 1..=u8::MAX] | [1..=u8::MAX, 0, 0, 0], _) => Fault::Utf32,
+        ([0, 0, 0xFE, 0xFF] | [0, 0, 0, 1..=u8::MAX] | [1..=u8::MAX, 0, 0, 0], _) => {
+            FileFault::Utf32
+        }
         ([1..=u8::MAX, 0, ..], _) => return Ok(UTF_16LE),
         ([0, 1..=u8::MAX, ..], _) => return Ok(UTF_16BE),
-        ([0x1F, 0x8B, ..], _) => Fault::Packed { what: "packed by gzip; unpack it first" },
-        ([0x28, 0xB5, 0x2F, 0xFD], _) => Fault::Packed { what: "packed by zstd; unpack it first" },
-        (b"PK\x03\x04", _) => Fault::Packed { what: "a workbook or an archive; save it as CSV" },
+        ([0x1F, 0x8B, ..], _) => FileFault::Packed { what: "packed by gzip; unpack it first" },
+        ([0x28, 0xB5, 0x2F, 0xFD], _) => {
+            FileFault::Packed { what: "packed by zstd; unpack it first" }
+        }
+        (b"PK\x03\x04", _) => {
+            FileFault::Packed { what: "a workbook or an archive; save it as CSV" }
+        }
         _ => return Ok(UTF_8),
     };
-    Err(fault.at(Position::START).into())
+    Err(fault.at(TextPosition::START).into())
 }
 
 impl<R: Read> Read for Text<R> {
@@ -184,22 +190,22 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_named() {
-        for (bytes, told) in [
+    fn binary_files_are_identified() {
+        for (bytes, expected) in [
             (&b"\x1f\x8b\x08\0"[..], "packed by gzip"),
             (b"PK\x03\x04\x14", "save it as CSV"),
             (b"\xff\xfe\0\0[\0\0\0", "UTF-32"),
             (b"key\0", "line 1, column 4: a NUL"),
         ] {
             let refused = read(bytes, None, Detection::MarkOrContent).unwrap_err();
-            assert!(refused.contains(told), "{refused}");
+            assert!(refused.contains(expected), "{refused}");
         }
         assert_eq!(read(b"", None, Detection::MarkOrContent).as_deref(), Ok(""));
     }
 
     #[test]
     fn a_character_may_lie_across_two_pieces() {
-        let text = format!("a{}", "é".repeat(PIECE_BYTES));
+        let text = format!("a{}", "é".repeat(CHUNK_BYTES));
         assert_eq!(read(text.as_bytes(), None, Detection::MarkOrContent).unwrap(), text);
     }
 }

@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_cannot_speak_to_the_terminal() {
+    fn a_key_cannot_control_the_terminal() {
         assert_eq!(plain("a\u{1b}[2J\n\u{9b}é\u{202e}"), "a\\u{1b}[2J\\u{a}\\u{9b}é\\u{202e}");
     }
 

@@ -7,21 +7,21 @@ use serde_json::{Value, json};
 use tombolo_topology::Settings;
 
 use crate::support::{
-    Asked, Client, Cluster, Distance, PATIENCE, Region, eventually, level, until,
+    CliRun, Client, Cluster, Distance, Region, WAIT_TIMEOUT, converge, eventually, until,
 };
 
 /// Shortens the wait for a dead member's confirmation.
-fn impatient(settings: &mut Settings) {
+fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(1);
 }
 
 fn agreement(region: &Region) -> Value {
-    region.ask_admin("GET", "/v1/members").expect(200)["agreement"].clone()
+    region.call_admin("GET", "/v1/members").expect(200)["agreement"].clone()
 }
 
 #[track_caller]
 fn wait_for_voters(region: &Region, voters: &[&str]) {
-    until(PATIENCE, "these voters have a leader", || {
+    until(WAIT_TIMEOUT, "these voters have a leader", || {
         let now = agreement(region);
         let holds = now["voters"] == json!(voters) && now["leader"].is_string();
         holds.then_some(()).ok_or_else(|| now.to_string())
@@ -31,18 +31,18 @@ fn wait_for_voters(region: &Region, voters: &[&str]) {
 /// Returns true if a majority agrees on a new table in time, even if not all members confirm it.
 fn defines(region: &Region, table: &str) -> bool {
     let path = format!("/v1/tables/{table}");
-    region.ask("PUT", &path, Some(&json!({"type": "register"})));
-    region.ask("GET", &path, None).status == 200
+    region.call("PUT", &path, Some(&json!({"type": "register"})));
+    region.call("GET", &path, None).status == 200
 }
 
 fn promote(region: &Region) {
-    eventually("it is promoted", || region.ask_admin("POST", "/v1/promotion").status == 200);
+    eventually("it is promoted", || region.call_admin("POST", "/v1/promotion").status == 200);
 }
 
 /// `a` and `b` hold data. `c` is their witness, or does not run.
 fn two_regions(has_witness: bool) -> Cluster {
     let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
-        impatient(settings);
+        short_timeout(settings);
         let third = settings.cluster.regions.split_off(2);
         if has_witness || settings.region.name.as_str() == "c" {
             settings.cluster.witnesses = third;
@@ -59,7 +59,7 @@ fn two_regions(has_witness: bool) -> Cluster {
 
 #[test]
 fn two_of_three_go_on_without_the_first_and_over_a_restart() {
-    let mut cluster = Cluster::start_with(Distance::None, &impatient);
+    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     for region in cluster.all() {
         wait_for_voters(region, &["a", "b", "c"]);
     }
@@ -73,23 +73,23 @@ fn two_of_three_go_on_without_the_first_and_over_a_restart() {
     eventually("they agree again", || defines(cluster.at("b"), "two"));
     eventually("only a is silent", || agreement(cluster.at("b"))["silent"] == json!(["a"]));
     cluster.at_mut("a").start();
-    assert_eq!(cluster.level().items, 1);
+    assert_eq!(cluster.converge().items, 1);
 }
 
 #[test]
 fn a_paused_link_is_relayed_around() {
-    let cluster = Cluster::start_with(Distance::None, &impatient);
+    let cluster = Cluster::start_with(Distance::None, &short_timeout);
     let [a, _, c] = cluster.all();
     wait_for_voters(c, &["a", "b", "c"]);
-    a.steer("c", "pause");
+    a.control_link("c", "pause");
     eventually("both ends agree", || defines(c, "one") && defines(a, "two"));
-    c.steer("b", "pause");
+    c.control_link("b", "pause");
     assert!(!defines(c, "three"));
 }
 
 #[test]
 fn after_most_directories_are_lost_the_cluster_agrees_again_by_itself() {
-    let mut cluster = Cluster::start_with(Distance::None, &impatient);
+    let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     wait_for_voters(cluster.at("c"), &["a", "b", "c"]);
     eventually("it is defined", || defines(cluster.at("c"), "before"));
     cluster.at("c").put("before", "k", 1);
@@ -101,7 +101,7 @@ fn after_most_directories_are_lost_the_cluster_agrees_again_by_itself() {
     cluster.at_mut("b").start();
     cluster.at_mut("a").wait_ready();
     eventually("a new group agrees", || defines(cluster.at("b"), "after"));
-    assert_eq!(cluster.level().items, 1);
+    assert_eq!(cluster.converge().items, 1);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn two_regions_and_a_witness_survive_the_loss_of_the_first() {
     eventually("the witness is ready", || {
         Client::new(witness.admin).call("GET", "/readyz", None).is_ok_and(|it| it.status == 200)
     });
-    assert_eq!(a.about()["members"], json!(["a", "b"]));
+    assert_eq!(a.describe()["members"], json!(["a", "b"]));
     cluster.at_mut("a").kill();
     let [_, b, witness] = cluster.all();
     eventually("the second agrees with the witness", || defines(b, "notes"));
@@ -127,13 +127,13 @@ fn two_regions_and_a_witness_survive_the_loss_of_the_first() {
 fn an_operator_promotes_the_second_of_two_regions() {
     let mut cluster = two_regions(false);
     wait_for_voters(cluster.at("b"), &["a"]);
-    let needless = cluster.at("b").ask_admin("POST", "/v1/promotion").expect(200);
+    let needless = cluster.at("b").call_admin("POST", "/v1/promotion").expect(200);
     assert_eq!(needless["without"], json!([]));
     cluster.at_mut("a").kill();
     let b = cluster.at("b");
     assert!(!defines(b, "notes"));
     promote(b);
-    Asked::of(b, &["members", "promote"]).expect(0);
+    CliRun::at(b, &["members", "promote"]).expect(0);
     assert_eq!(agreement(b)["voters"], json!(["b"]));
     assert!(agreement(b)["term"].as_u64() > needless["agreement"]["term"].as_u64());
     eventually("it agrees alone", || defines(b, "notes"));
@@ -149,5 +149,5 @@ fn an_operator_promotes_the_second_of_two_regions() {
     let [a, b, _] = cluster.all();
     wait_for_voters(b, &["a"]);
     eventually("the first has its vote back", || defines(b, "later"));
-    level(&[a, b]);
+    converge(&[a, b]);
 }

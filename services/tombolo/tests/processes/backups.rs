@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{Asked, Cluster, Distance, Level, Load, Region, Tally, eventually, tombolo};
+use crate::support::{
+    CliRun, Cluster, DataSummary, Distance, Load, Region, Tally, eventually, tombolo,
+};
 
 /// A cluster whose regions may write backups below a directory.
 fn cluster_with_backups() -> (Cluster, TempDir) {
@@ -21,14 +23,14 @@ fn cluster_with_backups() -> (Cluster, TempDir) {
 
 /// Backs up `region` and returns the command's report.
 fn back_up(region: &Region, path: &Path) -> Value {
-    let asked = Asked::of(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
+    let asked = CliRun::at(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
     asked.expect(0).json()
 }
 
 /// Restores the lost directory of `region`, which must be stopped.
-fn restore(region: &Region, backup: &Path) -> Asked {
+fn restore(region: &Region, backup: &Path) -> CliRun {
     let [backup, settings] = [backup, &region.settings_file].map(|path| path.to_str().unwrap());
-    Asked::nobody(&["restore", "--from", backup, "--config", settings, "-o", "json"])
+    CliRun::standalone(&["restore", "--from", backup, "--config", settings, "-o", "json"])
 }
 
 fn lose(cluster: &mut Cluster, name: &str) {
@@ -37,11 +39,11 @@ fn lose(cluster: &mut Cluster, name: &str) {
 }
 
 fn incarnation(region: &Region) -> Value {
-    region.about()["incarnation"].clone()
+    region.describe()["incarnation"].clone()
 }
 
 #[test]
-fn a_region_that_lost_everything_goes_on_from_a_backup_and_is_given_what_came_after() {
+fn a_restored_region_receives_the_writes_since_its_backup() {
     let (mut cluster, root) = cluster_with_backups();
     Load::prepare(&cluster);
     let mut tally = Tally::default();
@@ -52,9 +54,9 @@ fn a_region_that_lost_everything_goes_on_from_a_backup_and_is_given_what_came_af
     let path = root.path().join("b/first");
     let backup = back_up(cluster.at("b"), &path);
     load.end(&mut tally);
-    let level = cluster.level();
+    let summary = cluster.converge();
     let vector: BTreeMap<String, u64> = serde_json::from_value(backup["vector"].clone()).unwrap();
-    assert!(vector.iter().all(|(replica, seq)| level.vector[replica] >= *seq), "{backup}");
+    assert!(vector.iter().all(|(replica, seq)| summary.vector[replica] >= *seq), "{backup}");
 
     lose(&mut cluster, "b");
     let restored = restore(cluster.at("b"), &path).expect(0).json();
@@ -62,11 +64,11 @@ fn a_region_that_lost_everything_goes_on_from_a_backup_and_is_given_what_came_af
     for member in ["vector", "digest", "items", "taken_at"] {
         assert_eq!(restored[member], backup[member], "{member}");
     }
-    cluster.at_mut("b").start_anew();
+    cluster.at_mut("b").start_and_catch_up();
     assert_ne!(incarnation(cluster.at("b")), before);
     assert_eq!(incarnation(cluster.at("b")), restored["incarnation"]);
     cluster.at("b").increment("hits", "after", 1);
-    assert_eq!(cluster.level().replicas("b").len(), 2);
+    assert_eq!(cluster.converge().replicas("b").len(), 2);
     tally.check(&cluster);
     check(&cluster, 1);
 }
@@ -96,16 +98,16 @@ fn check(cluster: &Cluster, rounds: i64) {
 
 /// A write survives if any backup holds it.
 #[test]
-fn a_cluster_that_lost_everything_goes_on_from_backups_of_different_moments() {
+fn a_cluster_is_restored_from_backups_of_different_ages() {
     let (mut cluster, root) = cluster_with_backups();
     Load::prepare(&cluster);
     let path = |name: &str| -> PathBuf { root.path().join(name) };
-    let mut level = cluster.level();
+    let mut summary = cluster.converge();
     for (round, name) in (1..).zip(["a", "b", "c"]) {
         write(&cluster, round);
-        level = cluster.level();
+        summary = cluster.converge();
         let backup = back_up(cluster.at(name), &path(name));
-        assert_eq!(backup["digest"], json!(level.digest));
+        assert_eq!(backup["digest"], json!(summary.digest));
     }
     for name in ["a", "b", "c"] {
         lose(&mut cluster, name);
@@ -119,29 +121,29 @@ fn a_cluster_that_lost_everything_goes_on_from_backups_of_different_moments() {
     }
     // No journal has the changes, so regions use state transfer. Wait for it before reading.
     for region in cluster.all() {
-        eventually("it is ready", || region.ask("GET", "/readyz", None).status == 200);
-        assert_eq!(region.about()["version_vector"], json!(level.vector));
+        eventually("it is ready", || region.call("GET", "/readyz", None).status == 200);
+        assert_eq!(region.describe()["version_vector"], json!(summary.vector));
     }
-    assert_eq!(cluster.level(), level);
+    assert_eq!(cluster.converge(), summary);
     check(&cluster, 3);
     // All regions still accept writes.
     write(&cluster, 4);
-    cluster.level();
+    cluster.converge();
     check(&cluster, 4);
 }
 
 #[test]
-fn what_cannot_be_restored_is_refused_with_an_exit_code_and_leaves_nothing() {
+fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     let (mut cluster, root) = cluster_with_backups();
     cluster.at("a").define("notes", "register");
     cluster.at("b").put("notes", "k", 1);
     let path = root.path().join("b");
-    let shown = Asked::of(cluster.at("b"), &["backup", path.to_str().unwrap()]).expect(0);
+    let shown = CliRun::at(cluster.at("b"), &["backup", path.to_str().unwrap()]).expect(0);
     assert_eq!(shown.lines().len(), 2);
     assert!(shown.out.contains("ITEMS") && shown.out.contains(path.to_str().unwrap()), "{shown:?}");
     let outside = cluster.folder().join("elsewhere");
     for refused in [path.to_str().unwrap(), outside.to_str().unwrap(), "relative"] {
-        Asked::of(cluster.at("b"), &["backup", refused]).expect(4);
+        CliRun::at(cluster.at("b"), &["backup", refused]).expect(4);
     }
     assert!(!outside.exists());
 
@@ -150,7 +152,7 @@ fn what_cannot_be_restored_is_refused_with_an_exit_code_and_leaves_nothing() {
     cluster.at_mut("b").stop();
     restore(cluster.at("b"), &path).expect(4);
     cluster.at_mut("b").start();
-    assert_eq!(cluster.level().replicas("b").len(), 1);
+    assert_eq!(cluster.converge().replicas("b").len(), 1);
 
     lose(&mut cluster, "b");
     restore(cluster.at("b"), &outside).expect(3);
@@ -158,12 +160,12 @@ fn what_cannot_be_restored_is_refused_with_an_exit_code_and_leaves_nothing() {
     let of_c = [("--from", path.as_path()), ("--config", &cluster.at("c").settings_file)];
     let of_c = of_c.map(|(name, path)| [name, path.to_str().unwrap()]).concat();
     let of_c = [&["restore"], &of_c[..], &["--to", to.to_str().unwrap()]].concat();
-    let foreign = Asked::nobody(&of_c).expect(4);
+    let foreign = CliRun::standalone(&of_c).expect(4);
     assert!(foreign.errors.contains("is of b of cluster tombolo, not of c"), "{foreign:?}");
-    Asked::nobody(&[&of_c[..], &["--foreign"]].concat()).expect(0);
+    CliRun::standalone(&[&of_c[..], &["--foreign"]].concat()).expect(0);
     let (from, file) = (path.to_str().unwrap(), path.join("state.redb/to"));
     let below_a_file = ["restore", "--from", from, "--to", file.to_str().unwrap()];
-    let refused = Asked::nobody(&below_a_file).expect(1);
+    let refused = CliRun::standalone(&below_a_file).expect(1);
     assert!(refused.errors.contains("cannot be opened: Not a directory"), "{refused:?}");
 
     let file = path.join("state.redb");
@@ -186,6 +188,6 @@ fn what_cannot_be_restored_is_refused_with_an_exit_code_and_leaves_nothing() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("is half restored"), "{output:?}");
     fs::remove_file(mark).unwrap();
     cluster.at_mut("b").start();
-    assert_eq!(cluster.level().items, 1);
-    assert_eq!(Level::of(cluster.at("b")).replicas("b").len(), 1);
+    assert_eq!(cluster.converge().items, 1);
+    assert_eq!(DataSummary::of(cluster.at("b")).replicas("b").len(), 1);
 }

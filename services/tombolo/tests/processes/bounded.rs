@@ -9,10 +9,10 @@ use crate::support::{Cluster, Distance, Region, Reply, eventually, item};
 
 const ONE_WAY: Duration = Duration::from_millis(40);
 
-fn apart() -> Cluster {
+fn delayed_cluster() -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(LinkShape::with_delay(ONE_WAY)), &|_| {});
     cluster.at("a").define("notes", "register");
-    assert_eq!(cluster.at("a").ask("PUT", &item("notes", "k"), Some(&json!(0))).status, 201);
+    assert_eq!(cluster.at("a").call("PUT", &item("notes", "k"), Some(&json!(0))).status, 201);
     for region in cluster.all() {
         eventually("nothing is missing", || read(region, "max_staleness_ms=2000").status == 200);
     }
@@ -20,7 +20,7 @@ fn apart() -> Cluster {
 }
 
 fn read(region: &Region, parameters: &str) -> Reply {
-    region.ask("GET", &format!("{}?consistency=bounded&{parameters}", item("notes", "k")), None)
+    region.call("GET", &format!("{}?consistency=bounded&{parameters}", item("notes", "k")), None)
 }
 
 /// Returns true if region `name` served the read successfully.
@@ -29,14 +29,14 @@ fn is_served_by(reply: &Reply, name: &str) -> bool {
 }
 
 #[test]
-fn nothing_is_missing_that_was_acknowledged_longer_ago() {
-    let cluster = apart();
+fn a_bounded_read_sees_all_writes_older_than_its_bound() {
+    let cluster = delayed_cluster();
     let [a, b, _] = cluster.all();
     let bound = Duration::from_millis(400);
     let (began, mut acknowledged) = (Instant::now(), Vec::new());
     while began.elapsed() < 3 * bound {
         let value = acknowledged.len() + 1;
-        a.ask("PUT", &item("notes", "k"), Some(&json!(value)));
+        a.call("PUT", &item("notes", "k"), Some(&json!(value)));
         acknowledged.push((Instant::now(), value));
         let asked_at = Instant::now();
         let reply = read(b, "max_staleness_ms=400&wait_ms=5000");
@@ -51,10 +51,10 @@ fn nothing_is_missing_that_was_acknowledged_longer_ago() {
 }
 
 #[test]
-fn a_region_that_is_cut_off_has_another_answer_and_refuses_once_there_is_none() {
-    let cluster = apart();
+fn a_cut_off_region_forwards_bounded_reads_or_refuses_them() {
+    let cluster = delayed_cluster();
     let [a, b, c] = cluster.all();
-    b.steer("a", "pause");
+    b.control_link("a", "pause");
     eventually("a knows", || a.link("b")["state"] == "paused");
     // Writes of a still reach b by way of c, but b cannot tell whether any are missing.
     eventually("c answers for b", || {
@@ -62,15 +62,15 @@ fn a_region_that_is_cut_off_has_another_answer_and_refuses_once_there_is_none() 
     });
     assert!(is_served_by(&read(b, "max_staleness_ms=600000"), "b"));
 
-    c.steer("a", "pause");
+    c.control_link("a", "pause");
     eventually("nobody answers for a", || {
         let refused = read(b, "max_staleness_ms=1000&wait_ms=0");
         let names_a =
             refused.body["detail"].as_str().is_some_and(|detail| detail.contains("what a has"));
         refused.status == 503 && refused.body["code"] == "stale_replica" && names_a
     });
-    assert_eq!(b.ask("GET", &item("notes", "k"), None).status, 200);
+    assert_eq!(b.call("GET", &item("notes", "k"), None).status, 200);
 
-    b.steer("a", "resume");
+    b.control_link("a", "resume");
     eventually("b answers again", || read(b, "max_staleness_ms=1000").status == 200);
 }

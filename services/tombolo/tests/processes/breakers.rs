@@ -6,7 +6,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{Asked, Cluster, Distance, PATIENCE, Region, eventually, item, until};
+use crate::support::{CliRun, Cluster, Distance, Region, WAIT_TIMEOUT, eventually, item, until};
 
 /// The deadline for opening the breakers towards a stopped region.
 const OPEN_WITHIN: Duration = Duration::from_secs(2);
@@ -34,14 +34,14 @@ fn define_tables(a: &Region) {
         ("orders", json!({"mode": "leader_follower", "home": "b", "acks": "async"})),
     ] {
         let definition = json!({"type": "register", "strategy": strategy});
-        a.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
         a.put(table, "k", 0);
     }
 }
 
 /// A write for `b` is refused without being sent, and a quorum does without `b`.
 fn assert_b_is_avoided(a: &Region) {
-    let refused = a.ask("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
+    let refused = a.call("PUT", &item("orders", "k?wait_ms=0"), Some(&json!(1))).expect(503);
     assert_eq!([&refused["code"], &refused["outcome"]], ["home_unavailable", "not_applied"]);
     a.put("carts", "k", 1);
     assert_eq!(a.value("carts", "k"), 1);
@@ -53,7 +53,7 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     define_tables(a);
-    wait_for(PATIENCE, &[a, c], CLOSED);
+    wait_for(WAIT_TIMEOUT, &[a, c], CLOSED);
 
     b.process().signal(Signal::STOP);
     for breaker in wait_for(OPEN_WITHIN, &[a, c], [Some("silence"); 3]) {
@@ -70,39 +70,39 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
     eventually("the metric shows it", || {
         a.metric(r#"tombolo_breaker_state{peer="b",path="quorum",state="open"}"#) > 0.0
     });
-    until(PATIENCE, "the command shows it", || {
-        let links = Asked::of(a, &["links"]).expect(0).out;
+    until(WAIT_TIMEOUT, "the command shows it", || {
+        let links = CliRun::at(a, &["links"]).expect(0).out;
         let is_shown = links.contains("too long; replication, forwarding, quorum open since 20");
         is_shown.then_some(()).ok_or(links)
     });
-    let shown = Asked::of(a, &["links", "breakers"]).expect(0);
+    let shown = CliRun::at(a, &["links", "breakers"]).expect(0);
     assert!(
         shown.lines()[1..4].iter().all(|line| line.ends_with("silent for too long")),
         "{shown:?}"
     );
 
     b.process().signal(Signal::CONT);
-    for breaker in wait_for(PATIENCE, &[a, c], CLOSED) {
+    for breaker in wait_for(WAIT_TIMEOUT, &[a, c], CLOSED) {
         assert_eq!(breaker["history"][0]["at"], breaker["since"]);
         assert_eq!(breaker["history"][1]["state"], "open");
     }
     a.put("orders", "k", 2);
-    let history = Asked::of(a, &["links", "history"]).expect(0).out;
+    let history = CliRun::at(a, &["links", "history"]).expect(0).out;
     assert!(history.matches("it was silent for too long").count() >= 3, "{history}");
 }
 
 #[test]
-fn a_pause_and_a_crash_are_told_from_silence() {
+fn a_pause_and_a_crash_are_distinguished_from_silence() {
     let mut cluster = Cluster::start();
-    let (b, others) = cluster.one_of("b");
-    others[0].steer("b", "pause");
-    b.steer("c", "pause");
-    wait_for(PATIENCE, &others, [Some("paused"); 3]);
-    others[0].steer("b", "resume");
-    b.steer("c", "resume");
-    wait_for(PATIENCE, &others, CLOSED);
+    let (b, others) = cluster.split_mut("b");
+    others[0].control_link("b", "pause");
+    b.control_link("c", "pause");
+    wait_for(WAIT_TIMEOUT, &others, [Some("paused"); 3]);
+    others[0].control_link("b", "resume");
+    b.control_link("c", "resume");
+    wait_for(WAIT_TIMEOUT, &others, CLOSED);
     b.kill();
-    wait_for(PATIENCE, &others, [Some("errors"); 3]);
+    wait_for(WAIT_TIMEOUT, &others, [Some("errors"); 3]);
 }
 
 #[test]
@@ -121,9 +121,9 @@ fn a_slow_region_is_avoided_while_its_replication_goes_on() {
     }
     // The quorum does not wait for the probe to `b`, but the breaker still measures it.
     assert_eq!(a.value("carts", "k"), 0);
-    wait_for(PATIENCE, &[a], [None, Some("slowness"), Some("slowness")]);
+    wait_for(WAIT_TIMEOUT, &[a], [None, Some("slowness"), Some("slowness")]);
     assert_b_is_avoided(a);
     cluster.wan().slow("a", "b", delayed(1)).unwrap();
-    wait_for(PATIENCE, &[a], CLOSED);
+    wait_for(WAIT_TIMEOUT, &[a], CLOSED);
     a.put("orders", "k", 2);
 }

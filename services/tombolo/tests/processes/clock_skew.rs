@@ -7,7 +7,7 @@ use tombolo_wan::LinkShape;
 use crate::support::{Cluster, Distance, eventually};
 
 #[test]
-fn the_way_between_two_regions_is_not_taken_for_a_difference_of_their_clocks() {
+fn link_latency_is_not_mistaken_for_clock_skew() {
     let delay = LinkShape::with_delay(Duration::from_millis(150));
     let cluster = Cluster::start_with(Distance::Relay(delay), &|_| {});
     let a = cluster.at("a");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use tombolo_topology::Settings;
 
-use crate::catch_up;
+use crate::state_transfer;
 use crate::support::{Cluster, Distance, Region, eventually, item};
 
 const HALF_AN_HOUR_MS: i64 = 1_800_000;
@@ -33,12 +33,12 @@ fn shifted(offset_ms: i64) -> impl Fn(&mut Settings) {
 }
 
 fn written_at(region: &Region, key: &str) -> String {
-    let shown = region.ask("GET", &item("notes", key), None).expect(200);
+    let shown = region.call("GET", &item("notes", key), None).expect(200);
     shown["written_at"].as_str().unwrap().to_owned()
 }
 
 /// Waits until `value` is visible in `region`.
-fn shows(region: &Region, key: &str, value: &str) {
+fn wait_visible(region: &Region, key: &str, value: &str) {
     eventually("it shows what was written elsewhere", || region.value("notes", key) == value);
 }
 
@@ -50,31 +50,31 @@ fn last_write_wins_loses_nothing_where_clocks_are_an_hour_apart() {
     });
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
-    cluster.level();
+    cluster.converge();
     // A write is ordered after the writes that its region has applied, regardless of clocks.
     a.put("notes", "seen", "first");
-    shows(b, "seen", "first");
+    wait_visible(b, "seen", "first");
     let first = written_at(b, "seen");
     b.put("notes", "seen", "second");
     assert!(written_at(b, "seen") >= first);
-    shows(c, "seen", "second");
+    wait_visible(c, "seen", "second");
     c.put("notes", "seen", "third");
     assert!(written_at(c, "seen") >= first);
     for region in [a, b] {
-        shows(region, "seen", "third");
+        wait_visible(region, "seen", "third");
     }
     // The concurrent write with the later clock wins, and the other is kept as a conflict.
     for peer in ["b", "c"] {
-        a.steer(peer, "pause");
+        a.control_link(peer, "pause");
     }
     a.put("notes", "unseen", "ahead");
     b.put("notes", "unseen", "behind");
     for peer in ["b", "c"] {
-        a.steer(peer, "resume");
+        a.control_link(peer, "resume");
     }
-    cluster.level();
+    cluster.converge();
     for region in cluster.all() {
-        let listed = region.ask("GET", "/v1/conflicts?table=notes", None).expect(200);
+        let listed = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);
         let conflicts = listed["conflicts"].as_array().unwrap();
         assert_eq!(conflicts.len(), 1, "{listed}");
         assert_eq!(conflicts[0]["lost"]["value"], "behind");
@@ -98,7 +98,7 @@ fn stamps_do_not_go_back_when_a_clock_is_set_back() {
     let after = put(&cluster, "set back");
     // The stamp's counter advances within one millisecond, so the later write wins.
     assert!(after >= before, "{before} {after}");
-    cluster.level();
+    cluster.converge();
     assert_eq!(cluster.at("c").value("notes", "k"), "set back");
     assert!(cluster.at("a").metric("tombolo_clock_ahead_seconds") > 1_000.0);
 }
@@ -109,13 +109,13 @@ fn stamps_do_not_go_back_when_a_clock_is_set_back() {
 fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
-    cluster.level();
+    cluster.converge();
     set_clock(&mut cluster, "a", MONTH_MS);
     {
         let [a, b, c] = cluster.all();
         a.put("notes", "k", "ahead");
         for region in [b, c] {
-            shows(region, "k", "ahead");
+            wait_visible(region, "k", "ahead");
             eventually("it is known whose clock is wrong", || {
                 region.link("a")["wrong_clock"] == json!(["a"])
             });
@@ -130,7 +130,7 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
         b.put("notes", "k", "on top");
         assert!(written_at(b, "k") >= written_at(c, "k"));
         for region in [a, c] {
-            shows(region, "k", "on top");
+            wait_visible(region, "k", "on top");
         }
     }
     set_clock(&mut cluster, "a", 0);
@@ -138,23 +138,23 @@ fn a_clock_that_was_a_month_ahead_holds_nobody_up() {
     a.put("notes", "new", "right again");
     a.put("notes", "k", "last");
     for region in [b, c] {
-        shows(region, "new", "right again");
-        shows(region, "k", "last");
+        wait_visible(region, "new", "right again");
+        wait_visible(region, "k", "last");
         eventually("no clock is wrong", || region.link("a")["wrong_clock"] == json!([]));
     }
-    let started_at = a.about()["started_at"].as_str().unwrap().to_owned();
+    let started_at = a.describe()["started_at"].as_str().unwrap().to_owned();
     assert_eq!(written_at(b, "new")[..7], started_at[..7], "it has the time of today");
-    cluster.level();
+    cluster.converge();
 }
 
 /// The idempotency record is stamped a month ago, but must not expire early.
 #[test]
-fn a_named_request_is_done_once_though_the_clock_was_a_month_behind() {
+fn an_idempotent_request_applies_once_with_a_clock_a_month_behind() {
     let mut cluster = Cluster::start_with(Distance::None, &|settings| {
         settings.requests.idempotency_ttl = Duration::from_hours(1);
     });
     cluster.at("a").define("hits", "counter");
-    cluster.level();
+    cluster.converge();
     let increment = |region: &Region| {
         let key = [("Idempotency-Key", "order-17")];
         let body = br#"{"increment":1}"#;
@@ -163,7 +163,7 @@ fn a_named_request_is_done_once_though_the_clock_was_a_month_behind() {
     };
     set_clock(&mut cluster, "a", -MONTH_MS);
     let first = increment(cluster.at("a"));
-    cluster.level();
+    cluster.converge();
     assert_eq!(increment(cluster.at("b")), first);
     set_clock(&mut cluster, "a", 0);
     for region in cluster.all() {
@@ -175,22 +175,22 @@ fn a_named_request_is_done_once_though_the_clock_was_a_month_behind() {
 /// The future stamp is part of the region's state, so state transfer must accept it too.
 #[test]
 fn a_region_catches_up_with_one_whose_clock_was_a_month_ahead() {
-    let mut cluster = catch_up::cluster_of_short_logs(&|_| {});
+    let mut cluster = state_transfer::cluster_of_short_logs(&|_| {});
     cluster.at("a").define("notes", "register");
-    cluster.level();
+    cluster.converge();
     for peer in ["b", "c"] {
-        cluster.at("a").steer(peer, "pause");
+        cluster.at("a").control_link(peer, "pause");
     }
     set_clock(&mut cluster, "a", MONTH_MS);
     cluster.at("a").put("notes", "k", "ahead");
     set_clock(&mut cluster, "a", 0);
-    catch_up::write_many(cluster.at("a"), 7);
+    state_transfer::write_many(cluster.at("a"), 7);
     for peer in ["b", "c"] {
-        cluster.at("a").steer(peer, "resume");
+        cluster.at("a").control_link(peer, "resume");
     }
     for region in ["b", "c"].map(|name| cluster.at(name)) {
         eventually("it has caught up", || {
-            let reply = region.ask("GET", &item("notes", "k"), None);
+            let reply = region.call("GET", &item("notes", "k"), None);
             reply.status == 200 && reply.body["value"] == "ahead"
         });
         region.put("notes", "of-it", 1);

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use self::facts::Facts;
-use crate::support::{Cluster, Distance, NAMES, PATIENCE, tombolo, until};
+use crate::support::{Cluster, Distance, NAMES, WAIT_TIMEOUT, tombolo, until};
 
 /// This variable names a release to record from `TOMBOLO_BIN`.
 const RECORD: &str = "TOMBOLO_RECORD";
@@ -21,12 +21,12 @@ fn settings_routes_and_metrics_of_every_release_remain() {
         let region = cluster.at("a");
 
         let mut routes = Facts::default();
-        openapi::read("api", &region.ask("GET", "/openapi.json", None).expect(200), &mut routes);
-        openapi::read("admin", &region.ask_admin("GET", "/openapi.json").expect(200), &mut routes);
+        openapi::read("api", &region.call("GET", "/openapi.json", None).expect(200), &mut routes);
+        openapi::read("admin", &region.call_admin("GET", "/openapi.json").expect(200), &mut routes);
         check(&release.join("openapi.txt"), &routes);
 
-        let page = until(PATIENCE, "the link and clock metrics have samples", || {
-            let page = region.ask_admin("GET", "/metrics").text();
+        let page = until(WAIT_TIMEOUT, "the link and clock metrics have samples", || {
+            let page = region.call_admin("GET", "/metrics").text();
             let late = ["wrong_clock_seconds", "link_rtt_seconds", "link_last_heard_seconds"];
             let is_empty = |name: &str| page.contains(name) && !page.contains(&format!("{name}{{"));
             if late.into_iter().any(is_empty) { Err(page) } else { Ok(page) }

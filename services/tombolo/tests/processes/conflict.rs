@@ -7,26 +7,26 @@ use serde_json::{Value, json};
 use crate::support::{Cluster, Distance, Region, eventually};
 
 /// Pauses or resumes (`action`) every link of `c`.
-fn c_alone(cluster: &Cluster, action: &str) {
+fn control_links_of_c(cluster: &Cluster, action: &str) {
     for peer in ["a", "b"] {
-        cluster.at("c").steer(peer, action);
+        cluster.at("c").control_link(peer, action);
     }
 }
 
 fn item(region: &Region, table: &str, key: &str) -> Value {
-    region.ask("GET", &format!("/v1/tables/{table}/items/{key}"), None).expect(200)
+    region.call("GET", &format!("/v1/tables/{table}/items/{key}"), None).expect(200)
 }
 
 #[test]
-fn of_two_names_for_one_user_all_regions_show_the_later_one() {
+fn the_later_concurrent_write_wins_in_all_regions() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("users", "register");
     a.put("users", "1", json!({"username": "alice"}));
     a.put("users", "2", json!({"username": "alice"}));
-    cluster.level();
+    cluster.converge();
 
-    c_alone(&cluster, "pause");
+    control_links_of_c(&cluster, "pause");
     a.put("users", "1", json!({"username": "alice_new"}));
     eventually("a's peer has it", || item(b, "users", "1")["value"]["username"] == "alice_new");
     c.put("users", "1", json!({"username": "alice_updated"}));
@@ -42,8 +42,8 @@ fn of_two_names_for_one_user_all_regions_show_the_later_one() {
         assert_eq!(item(region, "users", "1")["value"]["username"], name);
     }
 
-    c_alone(&cluster, "resume");
-    cluster.level();
+    control_links_of_c(&cluster, "resume");
+    cluster.converge();
     for (key, name, written_in) in [("1", "alice_updated", "c"), ("2", "alice_new", "a")] {
         let shown = cluster.all().map(|region| item(region, "users", key));
         assert_eq!(shown[0]["value"], json!({"username": name}));
@@ -60,22 +60,22 @@ fn of_two_names_for_one_user_all_regions_show_the_later_one() {
 }
 
 #[test]
-fn a_deletion_and_a_later_write_apart_leave_the_write() {
+fn a_later_concurrent_write_wins_over_a_deletion() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("users", "register");
     a.put("users", "kept", 1);
     a.put("users", "gone", 1);
-    cluster.level();
+    cluster.converge();
 
-    c_alone(&cluster, "pause");
-    a.ask("DELETE", "/v1/tables/users/items/kept", None).expect(204);
-    a.ask("DELETE", "/v1/tables/users/items/gone", None).expect(204);
+    control_links_of_c(&cluster, "pause");
+    a.call("DELETE", "/v1/tables/users/items/kept", None).expect(204);
+    a.call("DELETE", "/v1/tables/users/items/gone", None).expect(204);
     c.put("users", "kept", 2);
     eventually("a's peer has deleted it", || b.value("users", "gone").is_null());
     assert_eq!(c.value("users", "gone"), 1);
-    c_alone(&cluster, "resume");
-    assert_eq!(cluster.level().items, 1);
+    control_links_of_c(&cluster, "resume");
+    assert_eq!(cluster.converge().items, 1);
     for region in cluster.all() {
         assert_eq!(region.value("users", "kept"), 2);
         assert_eq!(region.value("users", "gone"), Value::Null);
@@ -88,8 +88,8 @@ fn increments_on_both_sides_add_up() {
     let [a, b, c] = cluster.all();
     a.define("hits", "counter");
     b.increment("hits", "k", 100);
-    cluster.level();
-    c_alone(&cluster, "pause");
+    cluster.converge();
+    control_links_of_c(&cluster, "pause");
     a.increment("hits", "k", 5);
     a.increment("hits", "k", -1);
     b.increment("hits", "k", 20);
@@ -97,8 +97,8 @@ fn increments_on_both_sides_add_up() {
     c.increment("hits", "new", 3);
     a.increment("hits", "new", 4);
     assert_eq!(c.value("hits", "k"), 107);
-    c_alone(&cluster, "resume");
-    cluster.level();
+    control_links_of_c(&cluster, "resume");
+    cluster.converge();
     for region in cluster.all() {
         assert_eq!(region.value("hits", "k"), 131);
         assert_eq!(region.value("hits", "new"), 7);
@@ -110,17 +110,17 @@ fn a_table_is_defined_through_any_region_and_once() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     let define = |region: &Region, data_type: &str| {
-        region.ask("PUT", "/v1/tables/notes", Some(&json!({"type": data_type})))
+        region.call("PUT", "/v1/tables/notes", Some(&json!({"type": data_type})))
     };
     let defined = define(b, "register").expect(201);
     for region in [a, b, c] {
         // All regions hold the table by the time the response arrives.
-        assert_eq!(region.ask("GET", "/v1/tables/notes", None).expect(200), defined);
+        assert_eq!(region.call("GET", "/v1/tables/notes", None).expect(200), defined);
         assert_eq!(define(region, "register").expect(200), defined);
         assert_eq!(define(region, "counter").expect(409)["code"], "table_exists");
     }
     c.put("notes", "k", 1);
-    cluster.level();
+    cluster.converge();
     assert_eq!(a.value("notes", "k"), 1);
 }
 
@@ -131,12 +131,12 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     });
     let [a, b, c] = cluster.all();
     let define = |region: &Region, table: &str| {
-        region.ask("PUT", &format!("/v1/tables/{table}"), Some(&json!({"type": "register"})))
+        region.call("PUT", &format!("/v1/tables/{table}"), Some(&json!({"type": "register"})))
     };
     eventually("every link is up", || {
         [a, b].iter().all(|region| region.link("c")["state"] == "up")
     });
-    c_alone(&cluster, "pause");
+    control_links_of_c(&cluster, "pause");
 
     // Both the sequencer and a forwarding region report that c has not confirmed.
     for (region, table) in [(a, "of_a"), (b, "of_b")] {
@@ -150,17 +150,17 @@ fn a_definition_without_all_regions_names_them_and_is_there_after_healing() {
     assert_eq!(pending["code"], "definition_pending");
     assert_eq!(pending["regions"], json!(["a"]));
 
-    c_alone(&cluster, "resume");
+    control_links_of_c(&cluster, "resume");
     eventually("c has been told of both", || {
         ["of_a", "of_b"]
             .iter()
-            .all(|table| c.ask("GET", &format!("/v1/tables/{table}"), None).status == 200)
+            .all(|table| c.call("GET", &format!("/v1/tables/{table}"), None).status == 200)
     });
     for (region, table) in [(a, "of_a"), (b, "of_b")] {
         eventually("all have confirmed it", || define(region, table).status == 200);
     }
     eventually("c reaches the region that orders", || define(c, "of_c").status == 200);
     c.put("of_c", "k", 1);
-    cluster.level();
+    cluster.converge();
     assert_eq!(b.value("of_c", "k"), 1);
 }

@@ -5,24 +5,24 @@ use serde_json::{Value, json};
 use crate::support::{Cluster, Region, eventually};
 
 /// Pauses or resumes (`action`) every link of `c`.
-fn c_alone(cluster: &Cluster, action: &str) {
+fn control_links_of_c(cluster: &Cluster, action: &str) {
     for peer in ["a", "b"] {
-        cluster.at("c").steer(peer, action);
+        cluster.at("c").control_link(peer, action);
     }
 }
 
 fn define(region: &Region, table: &str, data_type: &str, resolver: &str) {
     let definition = json!({"type": data_type, "resolver": resolver});
-    region.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+    region.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
 }
 
 fn put(region: &Region, table: &str, value: &Value) {
-    let reply = region.ask("PUT", &format!("/v1/tables/{table}/items/k"), Some(value));
+    let reply = region.call("PUT", &format!("/v1/tables/{table}/items/k"), Some(value));
     assert!(matches!(reply.status, 200 | 201), "{reply:?}");
 }
 
 fn patch(region: &Region, table: &str, operations: &Value) {
-    region.ask("PATCH", &format!("/v1/tables/{table}/items/k"), Some(operations)).expect(200);
+    region.call("PATCH", &format!("/v1/tables/{table}/items/k"), Some(operations)).expect(200);
 }
 
 /// The open conflicts of a table, the same in every region.
@@ -33,16 +33,16 @@ fn conflicts(cluster: &Cluster, table: &str) -> Vec<Value> {
 
 #[track_caller]
 fn listed(cluster: &Cluster, path: &str) -> Vec<Value> {
-    let [a, b, c] = cluster.all().map(|region| region.ask("GET", path, None).expect(200));
+    let [a, b, c] = cluster.all().map(|region| region.call("GET", path, None).expect(200));
     assert_eq!((&a, &a), (&b, &c));
-    assert_eq!(cluster.at("a").ask_admin("GET", path).expect(200), a);
+    assert_eq!(cluster.at("a").call_admin("GET", path).expect(200), a);
     a["conflicts"].as_array().unwrap().clone()
 }
 
 #[track_caller]
 fn settle(region: &Region, record: &Value, action: &str) -> Value {
     let id = record["id"].as_str().unwrap();
-    region.ask("POST", &format!("/v1/conflicts/{id}/{action}"), None).expect(200)
+    region.call("POST", &format!("/v1/conflicts/{id}/{action}"), None).expect(200)
 }
 
 /// Settles a conflict with an idempotent request, which applies once across all regions.
@@ -57,12 +57,12 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     define(a, "notes", "register", "last_write_wins");
-    cluster.level();
-    c_alone(&cluster, "pause");
+    cluster.converge();
+    control_links_of_c(&cluster, "pause");
     put(a, "notes", &json!("one"));
     put(c, "notes", &json!("other"));
-    c_alone(&cluster, "resume");
-    cluster.level();
+    control_links_of_c(&cluster, "resume");
+    cluster.converge();
 
     let open = conflicts(&cluster, "notes");
     let [record] = &*open else { panic!("{open:?}") };
@@ -72,13 +72,13 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
 
     // The conflict survives a write by a client that saw only the winning value.
     put(b, "notes", &json!("third"));
-    cluster.level();
+    cluster.converge();
     let open = conflicts(&cluster, "notes");
     assert_eq!((&open[0]["id"], &open[0]["kept"]["value"]), (&record["id"], &json!("third")));
 
     let restored = settle_once(c, record, "restore");
     assert_eq!((&restored["state"], &restored["kept"]["value"]), (&json!("restored"), lost));
-    cluster.level();
+    cluster.converge();
     assert_eq!(conflicts(&cluster, "notes"), Vec::<Value>::new());
     for region in cluster.all() {
         assert_eq!(region.value("notes", "k"), *lost);
@@ -88,14 +88,14 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
     assert_eq!(settle_once(b, record, "restore"), restored);
     assert_eq!(listed(&cluster, "/v1/conflicts?table=notes"), [restored]);
     let replaced =
-        || a.ask("GET", "/v1/tables/notes/items/k/history", None).expect(200)["replaced"].clone();
+        || a.call("GET", "/v1/tables/notes/items/k/history", None).expect(200)["replaced"].clone();
     let mut comes_back = open[0]["kept"].clone();
     comes_back["conflict"] = record["id"].clone();
     assert_eq!(replaced(), json!([comes_back]));
     let undone = settle(a, record, "undo");
     assert_eq!(replaced(), Value::Null);
     assert_eq!(undone, open[0], "as it was before it was restored");
-    cluster.level();
+    cluster.converge();
     assert_eq!(conflicts(&cluster, "notes"), open);
     for region in cluster.all() {
         assert_eq!(region.value("notes", "k"), json!("third"));
@@ -117,9 +117,9 @@ fn sets_and_flags_show_the_winning_side_and_log_the_other() {
     for table in ["tags", "bans"] {
         put(a, table, &json!(["x", "y"]));
     }
-    cluster.level();
+    cluster.converge();
 
-    c_alone(&cluster, "pause");
+    control_links_of_c(&cluster, "pause");
     for table in ["tags", "bans"] {
         patch(a, table, &json!({"add": ["x", "z"]}));
         patch(c, table, &json!({"remove": ["x"], "add": ["w"]}));
@@ -128,8 +128,8 @@ fn sets_and_flags_show_the_winning_side_and_log_the_other() {
         patch(a, table, &json!({"enable": true}));
         patch(c, table, &json!({"disable": true}));
     }
-    c_alone(&cluster, "resume");
-    cluster.level();
+    control_links_of_c(&cluster, "resume");
+    cluster.converge();
     for region in [a, b, c] {
         assert_eq!(region.value("tags", "k"), json!(["w", "x", "y", "z"]));
         assert_eq!(region.value("bans", "k"), json!(["w", "y", "z"]));
@@ -147,7 +147,7 @@ fn sets_and_flags_show_the_winning_side_and_log_the_other() {
         assert_eq!((&record["path"], &record["lost"]["value"]), (&json!(path), &lost), "{table}");
         settle(b, record, "dismiss");
     }
-    cluster.level();
+    cluster.converge();
     for table in ["tags", "bans", "lit", "dark"] {
         assert_eq!(conflicts(&cluster, table), Vec::<Value>::new());
     }
@@ -161,17 +161,17 @@ fn siblings_are_shown_until_they_are_replaced_and_extremes_hold_everywhere() {
     for resolver in ["siblings", "max", "first_write_wins"] {
         define(a, resolver, "register", resolver);
     }
-    cluster.level();
-    c_alone(&cluster, "pause");
+    cluster.converge();
+    control_links_of_c(&cluster, "pause");
     for table in ["siblings", "max", "first_write_wins"] {
         put(a, table, &json!(7));
         put(c, table, &json!(3));
     }
-    c_alone(&cluster, "resume");
-    cluster.level();
+    control_links_of_c(&cluster, "resume");
+    cluster.converge();
 
     let shown = |region: &Region, table: &str| {
-        region.ask("GET", &format!("/v1/tables/{table}/items/k"), None).expect(200)
+        region.call("GET", &format!("/v1/tables/{table}/items/k"), None).expect(200)
     };
     for table in ["siblings", "max", "first_write_wins"] {
         let [a, b, c] = cluster.all().map(|region| shown(region, table));
@@ -191,7 +191,7 @@ fn siblings_are_shown_until_they_are_replaced_and_extremes_hold_everywhere() {
     cluster.at_mut("b").kill();
     cluster.at_mut("b").spawn();
     cluster.at_mut("b").wait_ready();
-    cluster.level();
+    cluster.converge();
     assert_eq!(["max", "first_write_wins"].map(|table| conflicts(&cluster, table)), logs);
 
     put(cluster.at("b"), "siblings", &json!(10));

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::support::{Client, Demo, Turn, base_port, eventually, is_gone, tombolo};
+use crate::support::{Client, Demo, TestPermit, base_port, eventually, is_gone, tombolo};
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
@@ -31,7 +31,7 @@ fn write(client: &mut Client) {
 
 #[test]
 fn it_is_ready_in_five_seconds_and_has_the_same_data_when_started_again() {
-    let _turn = Turn::take();
+    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
     let started = Instant::now();
@@ -43,7 +43,7 @@ fn it_is_ready_in_five_seconds_and_has_the_same_data_when_started_again() {
     });
 
     demo.process.signal(Signal::TERM);
-    assert!(demo.process.ended().success(), "{}", demo.process.log());
+    assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
     assert!(demo.pids.iter().all(|pid| is_gone(*pid)));
 
     let started = Instant::now();
@@ -56,7 +56,7 @@ fn it_is_ready_in_five_seconds_and_has_the_same_data_when_started_again() {
 
 #[test]
 fn its_regions_end_when_it_is_killed_and_lose_nothing() {
-    let _turn = Turn::take();
+    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &["--wan", "none"]);
@@ -72,7 +72,7 @@ fn its_regions_end_when_it_is_killed_and_lose_nothing() {
 
 #[test]
 fn a_region_that_dies_stays_away() {
-    let _turn = Turn::take();
+    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
     write(&mut demo.client(0));
@@ -83,13 +83,13 @@ fn a_region_that_dies_stays_away() {
     assert!(demo.client(1).call("GET", "/livez", None).is_err());
 
     demo.process.signal(Signal::TERM);
-    assert!(demo.process.ended().success(), "{}", demo.process.log());
-    assert_eq!(demo.process.rest(), [] as [String; 0]);
+    assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
+    assert_eq!(demo.process.remaining_lines(), [] as [String; 0]);
 }
 
 #[test]
-fn a_region_that_dies_is_started_again_where_that_is_asked_for() {
-    let _turn = Turn::take();
+fn the_restart_flag_restarts_a_dead_region() {
+    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let arguments = ["--wan", "none", "--restart"];
     let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &arguments);
@@ -117,7 +117,7 @@ fn failing(arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn what_cannot_be_meant_is_refused_as_a_wrong_usage() {
+fn invalid_demo_arguments_are_usage_errors() {
     let cases: [(&[&str], &str); 6] = [
         (&["--regions", "us-east,mars"], "mars is none of the known places"),
         (&["--regions", "us-east,Mars"], "made of a-z, 0-9 and -"),
@@ -127,25 +127,25 @@ fn what_cannot_be_meant_is_refused_as_a_wrong_usage() {
         (&["--base-port", "65536"], "65536 is not in 0..=65535"),
     ];
     for (arguments, reason) in cases {
-        let (code, said) = failing(arguments);
-        assert!(said.contains(reason), "{said}");
-        assert_eq!(code, Some(2), "{arguments:?}: {said}");
+        let (code, stderr) = failing(arguments);
+        assert!(stderr.contains(reason), "{stderr}");
+        assert_eq!(code, Some(2), "{arguments:?}: {stderr}");
     }
 }
 
 #[test]
 fn a_port_that_is_taken_is_named() {
-    let _turn = Turn::take();
+    let _permit = TestPermit::acquire();
     let base = base_port(2);
     for listener in [1, 2, 3, 11, 12, 13] {
         let port = base + listener;
         let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
         let base = base.to_string();
         let arguments = ["--regions", "us-east,eu-west", "--wan", "none", "--base-port", &base];
-        let (code, said) = failing(&arguments);
-        assert!(said.contains(&format!("127.0.0.1:{port}")), "{said}");
+        let (code, stderr) = failing(&arguments);
+        assert!(stderr.contains(&format!("127.0.0.1:{port}")), "{stderr}");
         let region = if listener < 10 { "us-east" } else { "eu-west" };
-        assert!(said.contains(&format!("{region} did not start")), "{said}");
-        assert_eq!(code, Some(1), "{said}");
+        assert!(stderr.contains(&format!("{region} did not start")), "{stderr}");
+        assert_eq!(code, Some(1), "{stderr}");
     }
 }

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, Distance, PATIENCE, Region, SmallDisk, eventually, item};
+use crate::support::{Cluster, Distance, Region, SmallDisk, WAIT_TIMEOUT, eventually, item};
 
 /// Returns the status of a write, and its code if it was refused.
 fn put(region: &Region, value: &Value) -> (u16, Value) {
-    let reply = region.ask("PUT", &item("notes", "written"), Some(value));
+    let reply = region.call("PUT", &item("notes", "written"), Some(value));
     (reply.status, reply.body["code"].clone())
 }
 
@@ -32,7 +32,7 @@ fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
     }
     cluster.at("a").define("notes", "register");
     cluster.at("b").put("notes", "before", 1);
-    cluster.level();
+    cluster.converge();
     // With a peer down, the region begins a new incarnation, which also needs space.
     for is_peer_away in [false, true] {
         if is_peer_away {
@@ -50,22 +50,22 @@ fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
     disk.free();
     eventually("writes are taken", || put(cluster.at("b"), &json!(1)) == (200, Value::Null));
     cluster.at_mut("c").start();
-    assert_eq!(cluster.level().items, 2);
+    assert_eq!(cluster.converge().items, 2);
 }
 
 #[test]
-fn a_region_that_is_restarted_on_a_full_disk_is_read_and_written_once_there_is_room() {
+fn a_region_restarts_on_a_full_disk_and_writes_once_space_is_freed() {
     fill_and_restart(SmallDisk::mount);
 }
 
 #[test]
-fn so_is_one_on_btrfs() {
+fn a_region_restarts_on_a_full_btrfs_disk() {
     fill_and_restart(SmallDisk::mount_btrfs);
 }
 
 /// The state exceeds its cache, and is materialized while the disk is full.
 #[test]
-fn a_region_on_a_full_disk_is_read_and_ends_when_it_is_told_to() {
+fn a_region_on_a_full_disk_serves_reads_and_stops_cleanly() {
     let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
         settings.state.cache_bytes = 1 << 20;
         settings.overlay.seal_bytes = 1 << 20;
@@ -82,7 +82,7 @@ fn a_region_on_a_full_disk_is_read_and_ends_when_it_is_told_to() {
     let b = cluster.at("b");
     let keys: Vec<_> = (0..500).map(|key| key.to_string()).collect();
     let large = json!("v".repeat(10_000));
-    let write = |key: &String| b.ask("PUT", &item("notes", key), Some(&large)).status;
+    let write = |key: &String| b.call("PUT", &item("notes", key), Some(&large)).status;
     for key in &keys {
         eventually("it is written", || write(key) == 200);
     }
@@ -96,11 +96,11 @@ fn a_region_on_a_full_disk_is_read_and_ends_when_it_is_told_to() {
 
 /// Two regions lose their directories while the third keeps the data.
 #[test]
-fn a_region_that_begins_empty_is_not_read_before_it_has_what_the_others_have() {
+fn an_empty_region_refuses_reads_until_it_has_caught_up() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "k", 1);
-    cluster.level();
+    cluster.converge();
     for name in ["b", "c"] {
         cluster.at_mut(name).kill();
         std::fs::remove_dir_all(&cluster.at(name).data_dir).unwrap();
@@ -124,18 +124,18 @@ fn a_region_that_begins_empty_is_not_read_before_it_has_what_the_others_have() {
         });
         cluster.at_mut(name).wait_ready();
     }
-    assert_eq!(cluster.level().items, 1);
+    assert_eq!(cluster.converge().items, 1);
 }
 
 /// Simulates a power cut that destroys one disk. The other regions start a moment later.
 #[test]
 fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
     let mut cluster = Cluster::start_with(Distance::None, &|settings| {
-        settings.replication.identity_check = PATIENCE;
+        settings.replication.identity_check = WAIT_TIMEOUT;
     });
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "k", 1);
-    cluster.level();
+    cluster.converge();
     for name in ["a", "b", "c"] {
         cluster.at_mut(name).kill();
     }
@@ -156,5 +156,5 @@ fn a_region_that_begins_empty_waits_for_others_that_are_just_starting() {
     for name in ["a", "b", "c"] {
         cluster.at_mut(name).wait_ready();
     }
-    assert_eq!(cluster.level().items, 1);
+    assert_eq!(cluster.converge().items, 1);
 }

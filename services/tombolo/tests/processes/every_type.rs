@@ -6,7 +6,7 @@
 
 mod cell;
 mod item;
-mod settling;
+mod settlement;
 mod tables;
 mod world;
 
@@ -18,17 +18,17 @@ use crate::support::Seed;
 const MERGING: [&str; 2] = ["siblings", "counter"];
 
 #[test]
-fn what_is_written_apart_is_shown_and_discarded_alike_everywhere() {
-    let test = "what_is_written_apart_is_shown_and_discarded_alike_everywhere";
+fn concurrent_writes_resolve_identically_in_all_regions() {
+    let test = "concurrent_writes_resolve_identically_in_all_regions";
     let seed = Seed::of(test, 1);
     let mut world = World::new(seed.get());
     for _ in 0..3 {
-        world.apart("pause");
-        world.write_apart(6);
-        world.apart("resume");
+        world.control_links("pause");
+        world.write_partitioned(6);
+        world.control_links("resume");
         world.compare();
         // Overwrite contested items from regions that have applied all earlier writes.
-        world.write_in_turn();
+        world.write_sequentially();
         world.compare();
     }
     for table in TABLES {
@@ -38,14 +38,14 @@ fn what_is_written_apart_is_shown_and_discarded_alike_everywhere() {
 }
 
 #[test]
-fn what_is_settled_anywhere_is_settled_alike_everywhere() {
-    let test = "what_is_settled_anywhere_is_settled_alike_everywhere";
+fn settlements_apply_identically_in_all_regions() {
+    let test = "settlements_apply_identically_in_all_regions";
     let seed = Seed::of(test, 2);
     let mut world = World::new(seed.get());
     for _ in 0..3 {
-        world.apart("pause");
-        world.write_apart(4);
-        world.apart("resume");
+        world.control_links("pause");
+        world.write_partitioned(4);
+        world.control_links("resume");
         world.compare();
         // Settle one conflict at a time in a random region, and converge after each.
         for _ in 0..6 {
@@ -53,11 +53,11 @@ fn what_is_settled_anywhere_is_settled_alike_everywhere() {
             world.compare();
         }
         // Settle the same conflicts concurrently in several regions, in different ways.
-        world.apart("pause");
+        world.control_links("pause");
         world.settle(30);
-        world.write_apart(1);
+        world.write_partitioned(1);
         world.settle(30);
-        world.apart("resume");
+        world.control_links("resume");
         world.compare();
     }
     for what in ["restored", "dismissed", "open", "already_written", "would_lose_again"] {

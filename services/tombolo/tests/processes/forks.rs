@@ -6,11 +6,11 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::identity::{copy_directory, refused, serve};
-use crate::members::{add, eventually_ready, newcomer};
-use crate::support::{Asked, Cluster, Region, eventually, item, level};
+use crate::members::{add, eventually_ready, joining_region};
+use crate::support::{CliRun, Cluster, Region, converge, eventually, item};
 
 fn add_element(region: &Region, element: &str) {
-    region.ask("PATCH", &item("tags", "all"), Some(&json!({"add": [element]}))).expect(200);
+    region.call("PATCH", &item("tags", "all"), Some(&json!({"add": [element]}))).expect(200);
 }
 
 /// Writes the seven changes of one history.
@@ -28,22 +28,22 @@ fn write(region: &Region, history: &str, by: i64) {
 /// paused. Its peers hold other changes under the same dots, written on an older copy.
 fn fork(region: &mut Region, peers: &[&Region], unshipped: &str) {
     let (name, directory) = (region.name.clone(), region.data_dir.clone());
-    let steer = |action| {
+    let control_links = |action| {
         for peer in peers {
-            peer.steer(&name, action);
+            peer.control_link(&name, action);
         }
     };
     let [copy, later] = ["copy", "later"].map(|name| directory.with_extension(name));
-    steer("pause");
+    control_links("pause");
     write(region, unshipped, 10);
     region.kill();
-    steer("resume");
+    control_links("resume");
     fs::rename(&directory, &later).unwrap();
     fs::rename(&copy, &directory).unwrap();
     region.start();
     write(region, "original", 1);
     region.put("notes", "longer", 1);
-    level(&peers.iter().copied().chain([&*region]).collect::<Vec<_>>());
+    converge(&peers.iter().copied().chain([&*region]).collect::<Vec<_>>());
     region.kill();
     fs::remove_dir_all(&directory).unwrap();
     fs::rename(&later, &directory).unwrap();
@@ -67,27 +67,27 @@ fn cluster_with_tables() -> Cluster {
         region.increment("hits", "both", 100);
         add_element(region, "common");
     }
-    cluster.level();
+    cluster.converge();
     cluster
 }
 
 /// A cluster whose `b` is stopped on a history that its peers do not know.
 fn forked() -> Cluster {
     let mut cluster = cluster_with_tables();
-    let (b, others) = cluster.one_of("b");
+    let (b, others) = cluster.split_mut("b");
     copy(b);
     fork(b, &others, "copy");
     cluster
 }
 
-fn recover(region: &Region, more: &[&str]) -> Asked {
+fn recover(region: &Region, more: &[&str]) -> CliRun {
     let settings = region.settings_file.to_str().unwrap();
-    Asked::nobody(&[&["recover-fork", "--config", settings, "-o", "json"], more].concat())
+    CliRun::standalone(&[&["recover-fork", "--config", settings, "-o", "json"], more].concat())
 }
 
 /// Asserts that all regions hold the writes of both histories exactly once.
-fn have_both(regions: &[&Region]) {
-    level(regions);
+fn assert_both_histories(regions: &[&Region]) {
+    converge(regions);
     for region in regions {
         assert_eq!(region.value("hits", "both"), 300 + 3 + 30, "{}", region.name);
         assert_eq!(
@@ -99,7 +99,7 @@ fn have_both(regions: &[&Region]) {
         }
         assert_eq!(region.value("tags", "all"), json!(["common", "copy", "original"]));
         // One of the concurrent writes wins, and the other is kept as a conflict.
-        let conflicts = region.ask("GET", "/v1/conflicts?table=notes", None).expect(200);
+        let conflicts = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);
         let lost = conflicts["conflicts"].as_array().unwrap();
         assert_eq!((lost.len(), &lost[0]["state"]), (1, &json!("open")), "{conflicts}");
         let mut values = [&region.value("notes", "both"), &lost[0]["lost"]["value"]];
@@ -123,25 +123,25 @@ fn a_region_does_not_start_while_a_peer_knows_another_history_of_it() {
         (&json!(3), &json!(7))
     );
     assert_eq!((&recovered["carried_changes"], &recovered["left_over"]), (&json!(0), &json!([])));
-    let set_aside = recovered["set_aside"].as_str().unwrap();
-    assert!(fs::metadata(set_aside).unwrap().is_dir(), "{set_aside}");
+    let old_directory = recovered["set_aside"].as_str().unwrap();
+    assert!(fs::metadata(old_directory).unwrap().is_dir(), "{old_directory}");
     cluster.at_mut("b").start();
     let heir = recovered["heir"].as_str().unwrap();
     eventually("everybody has what the copy wrote", || {
-        cluster.all().iter().all(|region| region.about()["version_vector"][heir] == 7)
+        cluster.all().iter().all(|region| region.describe()["version_vector"][heir] == 7)
     });
-    have_both(&cluster.all());
+    assert_both_histories(&cluster.all());
     // The region continues under its own incarnation, and a restart imports nothing twice.
     cluster.at("b").increment("hits", "again", 1);
     cluster.at_mut("b").stop();
     let refused = recover(cluster.at("b"), &[]).expect(4);
     assert!(refused.errors.contains("no peer knows another history"), "{refused:?}");
     cluster.at_mut("b").start();
-    have_both(&cluster.all());
+    assert_both_histories(&cluster.all());
 }
 
 #[test]
-fn peers_that_come_later_refuse_another_history_also_of_an_earlier_life() {
+fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
     let mut cluster = forked();
     for peer in ["a", "c"] {
         cluster.at_mut(peer).stop();
@@ -170,11 +170,11 @@ fn peers_that_come_later_refuse_another_history_also_of_an_earlier_life() {
     assert_eq!(cluster.at("b").value("notes", "original"), Value::Null);
     // Verification is refused too: joining two changes with one dot would count twice.
     for [asker, other] in [["a", "b"], ["b", "a"], ["b", "c"]] {
-        let answer = cluster.at(asker).ask_admin("POST", "/v1/verify").expect(200);
-        let mut told = answer["regions"].as_array().unwrap().iter();
-        let told = told.find(|told| told["region"] == other).unwrap();
-        let is_refused = told["reason"].to_string().contains("another history");
-        assert!(is_refused && told["repaired_items"] == 0, "{asker}: {told}");
+        let answer = cluster.at(asker).call_admin("POST", "/v1/verify").expect(200);
+        let mut report = answer["regions"].as_array().unwrap().iter();
+        let report = report.find(|report| report["region"] == other).unwrap();
+        let is_refused = report["reason"].to_string().contains("another history");
+        assert!(is_refused && report["repaired_items"] == 0, "{asker}: {report}");
     }
     let refused_by = recover(cluster.at("b"), &[]).expect(4);
     assert!(refused_by.errors.contains("in use by another process"), "{refused_by:?}");
@@ -191,11 +191,11 @@ fn peers_that_come_later_refuse_another_history_also_of_an_earlier_life() {
     eventually("everybody has what was written later", || {
         cluster.all().iter().all(|region| region.value("notes", "later") == 1)
     });
-    have_both(&cluster.all());
+    assert_both_histories(&cluster.all());
 }
 
 #[test]
-fn nothing_is_decided_while_a_peer_is_away_unless_it_is_gone_for_good() {
+fn fork_recovery_needs_every_peer_that_is_not_excluded() {
     let mut cluster = forked();
     cluster.at_mut("c").stop();
     assert!(recover(cluster.at("b"), &[]).expect(5).errors.contains("c does not say"));
@@ -205,7 +205,7 @@ fn nothing_is_decided_while_a_peer_is_away_unless_it_is_gone_for_good() {
     assert!(stranger.errors.contains("d is no other member"), "{stranger:?}");
     let settings = cluster.at("b").settings_file.to_str().unwrap().to_owned();
     let without = ["recover-fork", "--config", &settings, "--without", "c"];
-    let shown = Asked::nobody(&without).expect(0);
+    let shown = CliRun::standalone(&without).expect(0);
     assert!(shown.out.contains("IN COMMON UP TO"), "{shown:?}");
     for name in ["b", "c"] {
         cluster.at_mut(name).start();
@@ -213,13 +213,13 @@ fn nothing_is_decided_while_a_peer_is_away_unless_it_is_gone_for_good() {
     eventually("everybody has what the copy wrote", || {
         cluster.all().iter().all(|region| region.value("notes", "copy") == "of one")
     });
-    have_both(&cluster.all());
+    assert_both_histories(&cluster.all());
 }
 
 #[test]
 fn a_region_that_was_added_later_recovers_like_any_other() {
     let cluster = cluster_with_tables();
-    let mut d = newcomer(&cluster, "d");
+    let mut d = joining_region(&cluster, "d");
     d.start();
     add(cluster.at("a"), &d).expect(201);
     eventually_ready(&d);
@@ -234,5 +234,5 @@ fn a_region_that_was_added_later_recovers_like_any_other() {
     eventually("everybody has what the copy wrote", || {
         [a, b, c, &d].iter().all(|region| region.value("notes", "copy") == "of one")
     });
-    have_both(&[a, b, c, &d]);
+    assert_both_histories(&[a, b, c, &d]);
 }

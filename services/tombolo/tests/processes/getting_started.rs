@@ -4,7 +4,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::support::{Asked, Demo, Turn, base_port, eventually, is_gone, tombolo};
+use crate::support::{CliRun, Demo, TestPermit, base_port, eventually, is_gone, tombolo};
 
 const PAGE: &str = include_str!("../../../../docs/getting-started.md");
 
@@ -33,7 +33,7 @@ fn run(demo: &Demo, command: &str) -> String {
         return String::new();
     }
     let line = format!("{} --url {}", command.strip_prefix("tombolo ").unwrap(), url(demo));
-    Asked::nobody(&line.split(' ').collect::<Vec<_>>()).expect(0).out
+    CliRun::standalone(&line.split(' ').collect::<Vec<_>>()).expect(0).out
 }
 
 /// Runs a step and compares its output. An ellipsis stands for the rest of a line.
@@ -49,7 +49,7 @@ fn check(demo: &Demo, (command, expected): &(&str, Vec<&str>)) {
 
 #[test]
 fn the_page_and_the_demo_walk_through_a_failover() {
-    let _turn = Turn::take();
+    let _permit = TestPermit::acquire();
     let (folder, port, steps) = (tempfile::tempdir().unwrap(), base_port(3), steps());
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
     for (command, _) in &steps[..3] {
@@ -67,7 +67,7 @@ fn the_page_and_the_demo_walk_through_a_failover() {
         check(&demo, step);
     }
     demo.process.signal(Signal::INT);
-    assert!(demo.process.ended().success(), "{}", demo.process.log());
+    assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
 
     let demo = Demo::start(folder.path(), port, &REGIONS, &[]);
     eventually("eu-west follows", || !run(&demo, "tombolo failover orders").contains("eu-west"));

@@ -2,7 +2,7 @@
 
 mod garbage;
 mod impostor;
-mod set_aside;
+mod quarantine;
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::support::{Cluster, Distance, Level, PATIENCE, Region, eventually};
+use crate::support::{Cluster, DataSummary, Distance, Region, WAIT_TIMEOUT, eventually};
 
 /// The number of simultaneous connections.
-const CROWD: usize = 1_000;
+const CONNECTIONS: usize = 1_000;
 /// The connect timeout, which allows two attempts. No further connection is tried after it expires.
-const AT_THE_DOOR: Duration = Duration::from_millis(2_500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// The memory growth allowed in one round of nine floods: under 1 KiB per connection.
 const RESIDENT_BYTES_SLACK: u64 = 8 << 20;
 
@@ -29,7 +29,7 @@ fn cluster() -> Cluster {
     cluster.at("a").define("notes", "register");
     cluster.at("a").put("notes", "k", 1);
     eventually_up(&cluster);
-    cluster.level();
+    cluster.converge();
     cluster
 }
 
@@ -40,9 +40,9 @@ fn eventually_up(cluster: &Cluster) {
 }
 
 /// Connects, sends these bytes, and reads until the other side has closed the connection.
-fn thrown_at(address: SocketAddr, bytes: &[u8]) -> Vec<u8> {
+fn send_raw(address: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     // The region may close the connection before it has read everything.
     stream.write_all(bytes).ok();
     read_to_the_end(&mut stream)
@@ -68,12 +68,12 @@ fn assert_refused(what: &str, answer: &[u8]) {
 }
 
 /// Asserts that the cluster still works and its data is unchanged.
-fn assert_well(cluster: &Cluster, before: &Level) {
+fn assert_healthy(cluster: &Cluster, before: &DataSummary) {
     assert_eq!(cluster.at("a").value("notes", "k"), 1);
     eventually_up(cluster);
-    assert_eq!(cluster.level(), *before);
+    assert_eq!(cluster.converge(), *before);
     cluster.at("a").put("notes", "well", 1);
-    cluster.at("a").ask("DELETE", "/v1/tables/notes/items/well", None).expect(204);
+    cluster.at("a").call("DELETE", "/v1/tables/notes/items/well", None).expect(204);
 }
 
 fn links_lost(region: &Region) -> usize {
@@ -81,60 +81,59 @@ fn links_lost(region: &Region) -> usize {
 }
 
 /// Sends all inputs to one listener concurrently.
-fn throw_all(address: SocketAddr, all: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
-    let throw = |(what, bytes): (String, Vec<u8>)| {
-        thread::spawn(move || (what, thrown_at(address, &bytes)))
-    };
-    let thrown: Vec<_> = all.into_iter().map(throw).collect();
-    thrown.into_iter().map(|thread| thread.join().unwrap()).collect()
+fn send_all(address: SocketAddr, all: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
+    let send =
+        |(what, bytes): (String, Vec<u8>)| thread::spawn(move || (what, send_raw(address, &bytes)));
+    let threads: Vec<_> = all.into_iter().map(send).collect();
+    threads.into_iter().map(|thread| thread.join().unwrap()).collect()
 }
 
 #[test]
 fn garbage_on_any_port_is_refused_and_nobody_else_notices() {
     let cluster = cluster();
-    let before = cluster.level();
+    let before = cluster.converge();
     let a = cluster.at("a");
     let lost_before = cluster.all().map(links_lost);
     for address in [a.api, a.admin] {
-        for (what, answer) in throw_all(address, garbage::for_http()) {
+        for (what, answer) in send_all(address, garbage::for_http()) {
             assert_refused(&what, &answer);
         }
     }
-    for (_, answer) in throw_all(a.replication, garbage::for_replication()) {
+    for (_, answer) in send_all(a.replication, garbage::for_replication()) {
         assert!(answer.is_empty(), "a stranger is told nothing");
     }
     assert_eq!(cluster.all().map(links_lost), lost_before);
-    assert_well(&cluster, &before);
+    assert_healthy(&cluster, &before);
 }
 
 /// Opens connections until one fails or the limit is reached, and sends `word` on each.
-fn crowd(address: SocketAddr, word: &[u8]) -> Vec<TcpStream> {
+fn open_connections(address: SocketAddr, word: &[u8]) -> Vec<TcpStream> {
     let connect = |_| {
-        let mut stream = TcpStream::connect_timeout(&address, AT_THE_DOOR).ok()?;
+        let mut stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).ok()?;
         // A full listener may have closed the connection already.
         stream.write_all(word).ok();
         Some(stream)
     };
-    (0..CROWD).map_while(connect).collect()
+    (0..CONNECTIONS).map_while(connect).collect()
 }
 
-fn allow_a_crowd() {
+fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum }).unwrap();
 }
 
 #[test]
-fn crowds_that_say_nothing_or_half_a_word_leave_nothing_behind() {
-    allow_a_crowd();
+fn idle_and_partial_connections_leak_nothing() {
+    raise_file_limit();
     let cluster = cluster();
-    let before = cluster.level();
+    let before = cluster.converge();
     let a = cluster.at("a");
     let lost_before = cluster.all().map(links_lost);
     let descriptors = a.process().descriptors_beside_journal();
     let round = || {
         for word in [&b""[..], b"G", b"PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\n"] {
             for address in [a.api, a.admin, a.replication] {
-                let crowd = crowd(address, word);
+                let crowd = open_connections(address, word);
                 assert_eq!(a.value("notes", "k"), 1, "the others are answered");
                 assert!(crowd.len() > 250, "{} were let in", crowd.len());
                 for stream in crowd.iter().step_by(2) {
@@ -157,11 +156,11 @@ fn crowds_that_say_nothing_or_half_a_word_leave_nothing_behind() {
         resident_bytes.push(round());
     }
     assert_eq!(cluster.all().map(links_lost), lost_before);
-    assert_well(&cluster, &before);
+    assert_healthy(&cluster, &before);
 }
 
 #[test]
-fn whoever_is_too_slow_is_sent_away() {
+fn slow_clients_are_disconnected() {
     let cluster = Cluster::start_with(Distance::None, &|settings| {
         settings.replication.hello_timeout = Duration::from_millis(300);
         settings.http.body_timeout = Duration::from_millis(300);
@@ -190,7 +189,7 @@ fn whoever_is_too_slow_is_sent_away() {
     ];
     let trickle = |(address, bytes): (SocketAddr, &[u8])| {
         let bytes = bytes.to_vec();
-        thread::spawn(move || thrown_at(address, &bytes))
+        thread::spawn(move || send_raw(address, &bytes))
     };
     let answers: Vec<_> = trickles.map(trickle).into_iter().map(|t| t.join().unwrap()).collect();
     for ((_, bytes), answer) in trickles.iter().zip(&answers) {

@@ -22,9 +22,9 @@ pub(crate) fn serve(settings_file: &Path, environment: &[(&str, &str)]) -> Outpu
 pub(crate) fn refused(output: &Output) -> &str {
     assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(1), &b""[..]), "{output:?}");
     // Exiting threads may log before and after the error.
-    let said = str::from_utf8(&output.stderr).unwrap();
-    let mut errors = said.lines().filter(|line| line.starts_with("tombolo: "));
-    let error = errors.next().unwrap_or_else(|| panic!("no error: {said}"));
+    let stderr = str::from_utf8(&output.stderr).unwrap();
+    let mut errors = stderr.lines().filter(|line| line.starts_with("tombolo: "));
+    let error = errors.next().unwrap_or_else(|| panic!("no error: {stderr}"));
     assert_eq!(errors.next(), None);
     error
 }
@@ -43,12 +43,12 @@ fn cluster_with_notes() -> Cluster {
     for region in cluster.all() {
         region.put("notes", &region.name, 1);
     }
-    cluster.level();
+    cluster.converge();
     cluster
 }
 
 fn incarnation(region: &Region) -> String {
-    region.about()["incarnation"].as_str().unwrap().to_owned()
+    region.describe()["incarnation"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -59,25 +59,25 @@ fn a_second_process_on_the_same_directory_is_refused() {
     let reason = format!("the data directory {} is in use by another", b.data_dir.display());
     assert!(refused(&output).contains(&reason), "{output:?}");
     b.put("notes", "b", 2);
-    assert_eq!(cluster.level().replicas("b").len(), 1);
+    assert_eq!(cluster.converge().replicas("b").len(), 1);
 }
 
 #[test]
-fn who_finds_a_directory_damaged_is_told_which_and_what_to_do() {
+fn a_damaged_directory_is_reported_with_advice() {
     let mut cluster = cluster_with_notes();
     cluster.at_mut("b").stop();
     let b = cluster.at("b");
     fs::write(b.data_dir.join("identity"), "=").unwrap();
     let output = serve(&b.settings_file, &[]);
-    let told = refused(&output);
+    let reason = refused(&output);
     let what = format!("cannot go on from the data directory {}", b.data_dir.display());
-    assert!(told.contains(&what) && told.contains("keep it"), "{told}");
-    assert!(told.contains("docs/disks.md") && !told.contains("away"), "{told}");
+    assert!(reason.contains(&what) && reason.contains("keep it"), "{reason}");
+    assert!(reason.contains("docs/disks.md") && !reason.contains("away"), "{reason}");
 
     fs::write(b.data_dir.join("identity"), "format = 1000").unwrap();
     let output = serve(&b.settings_file, &[]);
-    let told = refused(&output);
-    assert!(told.contains("a newer release wrote it") && !told.contains("restore"), "{told}");
+    let reason = refused(&output);
+    assert!(reason.contains("a newer release wrote it") && !reason.contains("restore"), "{reason}");
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn a_second_process_on_a_copy_of_the_directory_is_refused_while_the_first_runs()
         fs::remove_dir_all(&copy).unwrap();
     }
     cluster.at("b").put("notes", "b", 3);
-    assert_eq!(cluster.level().replicas("b").len(), 1);
+    assert_eq!(cluster.converge().replicas("b").len(), 1);
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn a_second_process_on_an_empty_directory_is_refused_while_the_first_runs() {
     let reason = refused(&output);
     assert!(reason.contains("another process of this region is connected to"), "{reason}");
     cluster.at("b").put("notes", "b", 2);
-    assert_eq!(cluster.level().replicas("b").len(), 1);
+    assert_eq!(cluster.converge().replicas("b").len(), 1);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_port_that_is_taken_is_named_with_its_setting() {
         assert!(reason.contains(setting) && reason.contains(&address.to_string()), "{reason}");
     }
     b.start();
-    cluster.level();
+    cluster.converge();
 }
 
 #[test]
@@ -161,8 +161,8 @@ fn a_directory_that_has_lost_a_part_is_refused_and_says_how_to_recover() {
     }
     // With all parts back, the region starts unchanged.
     cluster.at_mut("b").start();
-    let level = cluster.level();
-    assert_eq!((level.items, level.replicas("b").len()), (3, 1));
+    let summary = cluster.converge();
+    assert_eq!((summary.items, summary.replicas("b").len()), (3, 1));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn the_directory_of_another_region_or_cluster_is_refused() {
         assert!(refused(&output).contains(&reason), "{output:?}");
     }
     cluster.at_mut("b").start();
-    assert_eq!(cluster.level().replicas("b").len(), 1);
+    assert_eq!(cluster.converge().replicas("b").len(), 1);
 }
 
 /// Kills the region if `nth` is even, and stops it gracefully otherwise.
@@ -190,7 +190,7 @@ fn end(region: &mut Region, nth: usize) {
 }
 
 #[test]
-fn a_restart_keeps_the_incarnation_where_every_peer_confirms_it() {
+fn a_restart_keeps_the_incarnation_if_every_peer_confirms_it() {
     let mut cluster = cluster_with_notes();
     let before = incarnation(cluster.at("b"));
     for nth in 0..4 {
@@ -200,7 +200,7 @@ fn a_restart_keeps_the_incarnation_where_every_peer_confirms_it() {
         assert_eq!(incarnation(cluster.at("b")), before);
         assert_eq!(cluster.at("b").value("notes", "b"), nth);
     }
-    assert_eq!(cluster.level().replicas("b").len(), 1);
+    assert_eq!(cluster.converge().replicas("b").len(), 1);
 }
 
 #[test]
@@ -217,12 +217,12 @@ fn a_restart_while_a_peer_is_away_begins_a_new_incarnation_and_loses_nothing() {
         assert_eq!(b.value("notes", "unseen"), 1);
         b.put("notes", "after", 1);
         cluster.at_mut("c").start();
-        let level = cluster.level();
-        assert_eq!(level.items, 5);
-        let lives = [&before, &incarnation(cluster.at("b"))];
-        let mut replicas = lives.map(|life| format!("b:{life}:0"));
+        let summary = cluster.converge();
+        assert_eq!(summary.items, 5);
+        let incarnations = [&before, &incarnation(cluster.at("b"))];
+        let mut replicas = incarnations.map(|id| format!("b:{id}:0"));
         replicas.sort_unstable();
-        assert_eq!(level.replicas("b"), replicas);
+        assert_eq!(summary.replicas("b"), replicas);
     }
 }
 
@@ -247,7 +247,7 @@ fn regions_that_start_at_the_same_time_confirm_each_other() {
 
 /// The original files return, as with a snapshot of the whole disk.
 #[test]
-fn what_is_written_on_a_snapshot_while_the_peers_are_away_stands_beside_what_they_have() {
+fn writes_on_an_isolated_snapshot_merge_with_the_peers_data() {
     let mut cluster = cluster_with_notes();
     let (directory, snapshot) = (cluster.at("b").data_dir.clone(), cluster.folder().join("then"));
     cluster.at_mut("b").stop();
@@ -255,7 +255,7 @@ fn what_is_written_on_a_snapshot_while_the_peers_are_away_stands_beside_what_the
     copy_directory(&snapshot, &directory);
     cluster.at_mut("b").start();
     cluster.at("b").put("notes", "original", 1);
-    cluster.level();
+    cluster.converge();
     for name in ["b", "a", "c"] {
         cluster.at_mut(name).stop();
     }
@@ -264,39 +264,39 @@ fn what_is_written_on_a_snapshot_while_the_peers_are_away_stands_beside_what_the
     cluster.at_mut("b").start();
     cluster.at("b").put("notes", "copy", 2);
     cluster.start_together(&["a", "c"]);
-    assert_eq!(cluster.level().items, 5);
+    assert_eq!(cluster.converge().items, 5);
     for region in cluster.all() {
         assert_eq!([region.value("notes", "original"), region.value("notes", "copy")], [1, 2]);
     }
 }
 
 #[test]
-fn a_region_that_has_lost_its_directory_begins_anew_and_is_given_what_it_had() {
+fn a_wiped_region_gets_a_new_incarnation_and_its_data_back() {
     let mut cluster = cluster_with_notes();
     let before = incarnation(cluster.at("b"));
     cluster.at_mut("b").kill();
     fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
-    cluster.at_mut("b").start_anew();
+    cluster.at_mut("b").start_and_catch_up();
     assert_ne!(incarnation(cluster.at("b")), before);
-    assert_eq!(cluster.level().items, 3);
+    assert_eq!(cluster.converge().items, 3);
     cluster.at("b").put("notes", "after", 1);
-    let level = cluster.level();
-    assert_eq!((level.items, level.replicas("b").len()), (4, 2));
+    let summary = cluster.converge();
+    assert_eq!((summary.items, summary.replicas("b").len()), (4, 2));
 }
 
 #[test]
-fn who_orders_and_has_lost_its_directory_orders_nothing_before_it_knows_what_it_did() {
+fn a_wiped_sequencer_orders_nothing_until_it_has_caught_up() {
     let mut cluster = Cluster::start_with(Distance::None, &|settings| {
         settings.replication.definition_timeout = Duration::from_millis(300);
     });
     let defined = |region: &Region, data_type: &str| {
-        region.ask("PUT", "/v1/tables/notes", Some(&json!({"type": data_type})))
+        region.call("PUT", "/v1/tables/notes", Some(&json!({"type": data_type})))
     };
     eventually("the table is defined", || {
         matches!(defined(cluster.at("a"), "register").status, 200 | 201)
     });
     cluster.at("b").put("notes", "k", 7);
-    cluster.level();
+    cluster.converge();
     for name in ["b", "c"] {
         cluster.at_mut(name).stop();
     }
@@ -311,7 +311,7 @@ fn who_orders_and_has_lost_its_directory_orders_nothing_before_it_knows_what_it_
     // The region to remove must be consulted too, unless it is declared lost.
     for (gone, unheard) in [("c", json!(["b", "c"])), ("c?lost=true", json!(["b"]))] {
         let path = format!("/v1/members/{gone}");
-        let removed = cluster.at("a").ask_admin("DELETE", &path).expect(503);
+        let removed = cluster.at("a").call_admin("DELETE", &path).expect(503);
         assert_eq!(
             (&removed["code"], &removed["regions"]),
             (&json!("membership_pending"), &unheard)
@@ -319,7 +319,7 @@ fn who_orders_and_has_lost_its_directory_orders_nothing_before_it_knows_what_it_
     }
 
     cluster.start_together(&["b", "c"]);
-    cluster.level();
+    cluster.converge();
     eventually("the name is known to be taken", || {
         let reply = defined(cluster.at("a"), "counter");
         assert!(matches!(reply.status, 409 | 503), "{reply:?}");
@@ -338,7 +338,7 @@ fn put_back_an_old_copy(cluster: &mut Cluster) {
     for nth in 0..5 {
         cluster.at("b").put("notes", &format!("after_copy{nth}"), nth);
     }
-    cluster.level();
+    cluster.converge();
     cluster.at_mut("b").stop();
     fs::remove_dir_all(&directory).unwrap();
     fs::rename(&copy, &directory).unwrap();
@@ -358,14 +358,14 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) {
 }
 
 #[test]
-fn an_old_copy_put_back_is_noticed_and_given_what_it_lost() {
+fn a_rolled_back_directory_is_detected_and_catches_up() {
     let mut cluster = cluster_with_notes();
     let before = incarnation(cluster.at("b"));
     put_back_an_old_copy(&mut cluster);
     assert_ne!(incarnation(cluster.at("b")), before);
     cluster.at("b").put("notes", "after", 1);
-    let level = cluster.level();
-    assert_eq!((level.items, level.replicas("b").len()), (9, 2));
+    let summary = cluster.converge();
+    assert_eq!((summary.items, summary.replicas("b").len()), (9, 2));
     eventually("every link is up", || {
         ["a", "c"].iter().all(|peer| cluster.at("b").link(peer)["state"] == "up")
     });

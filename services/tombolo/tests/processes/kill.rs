@@ -8,7 +8,7 @@ use crate::support::{Cluster, Load, Region, Tally, eventually, noise};
 
 /// Counts the changes that this region's replicas have written.
 fn written(region: &Region) -> u64 {
-    let about = region.about();
+    let about = region.describe();
     let own = |(replica, _): &(&String, &Value)| replica.split(':').next() == Some(&region.name);
     let vector = about["version_vector"].as_object().unwrap();
     vector.iter().filter(own).map(|(_, seq)| seq.as_u64().unwrap()).sum()
@@ -46,7 +46,7 @@ fn round(cluster: &mut Cluster, random: &mut Random, victims: &[&str], tally: &m
     }
     eventually("enough is written", || written_by_all(cluster) > before + 400);
     load.end(tally);
-    cluster.level();
+    cluster.converge();
 }
 
 fn rounds(seed: u64, victims: &[&[&str]]) {
@@ -94,7 +94,7 @@ fn a_region_that_was_away_fetches_what_it_missed_and_no_more() {
         cluster.at("a").put("notes", &format!("k{nth}"), noise(&mut random, 1_024));
     };
     (0..VALUES).for_each(|nth| put(&cluster, nth));
-    cluster.level();
+    cluster.converge();
     let whole = cluster.at("a").link_number("b", "bytes_sent");
     assert!(whole > VALUES * 512, "{whole} bytes");
 
@@ -102,8 +102,8 @@ fn a_region_that_was_away_fetches_what_it_missed_and_no_more() {
     (VALUES..VALUES + MISSED).for_each(|nth| put(&cluster, nth));
     let before = to_b(&cluster);
     cluster.at_mut("b").start();
-    let level = cluster.level();
-    assert_eq!(level.items, VALUES + MISSED);
+    let summary = cluster.converge();
+    assert_eq!(summary.items, VALUES + MISSED);
 
     let received: u64 =
         ["a", "c"].iter().map(|peer| cluster.at("b").link_number(peer, "bytes_received")).sum();

@@ -24,12 +24,12 @@ fn cluster(acks: &str) -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(near), &|_| {});
     let strategy = json!({"mode": "leader_follower", "home": "a", "acks": acks});
     let definition = json!({"type": "register", "strategy": strategy});
-    cluster.at("a").ask("PUT", &format!("/v1/tables/{TABLE}"), Some(&definition)).expect(201);
+    cluster.at("a").call("PUT", &format!("/v1/tables/{TABLE}"), Some(&definition)).expect(201);
     cluster
 }
 
 fn reign(region: &Region) -> Value {
-    region.ask_admin("GET", &format!("/v1/tables/{TABLE}/home")).expect(200)
+    region.call_admin("GET", &format!("/v1/tables/{TABLE}/home")).expect(200)
 }
 
 #[test]
@@ -43,13 +43,13 @@ fn planned_switchovers_are_linearizable_and_fail_no_request() {
             let (path, order) =
                 (format!("/v1/tables/{TABLE}/home"), json!({"region": to, "kind": "planned"}));
             assert_eq!(
-                cluster.at("b").tell_admin("POST", &path, Some(&order)).expect(200)["home"],
+                cluster.at("b").send_admin("POST", &path, Some(&order)).expect(200)["home"],
                 to
             );
             clients.wait_for_writes(WRITES);
         }
         assert_eq!(clients.assert_linearizable(cluster.at("c")), [""; 0], "{acks}");
-        cluster.level();
+        cluster.converge();
     }
 }
 
@@ -69,7 +69,7 @@ fn a_home_that_is_cut_off_link_by_link_and_returns_is_linearizable() {
     eventually("the former home follows", || reign(cluster.at("b"))["deposed"] == json!([]));
     clients.wait_for_writes(WRITES);
     clients.assert_linearizable(cluster.at("a"));
-    cluster.level();
+    cluster.converge();
 }
 
 #[test]
@@ -108,10 +108,10 @@ fn a_repetition_never_confirms_a_stranded_write_that_lost() {
     eventually("the new home writes", || put(b, "later").status == 200);
     wan.heal("a", "b").unwrap();
     wan.heal("a", "c").unwrap();
-    cluster.level();
+    cluster.converge();
     let (path, order) =
         (format!("/v1/tables/{TABLE}/home"), json!({"region": "a", "kind": "planned"}));
-    eventually("the home moves back", || a.tell_admin("POST", &path, Some(&order)).status == 200);
+    eventually("the home moves back", || a.send_admin("POST", &path, Some(&order)).status == 200);
     assert_eq!(put(a, "stranded").expect(504)["outcome"], "unknown");
     for name in ["again", "last", "again"] {
         put(a, name).expect(200);
@@ -125,12 +125,12 @@ fn a_region_that_lost_its_disk_completes_no_quorum_that_misses_a_write() {
     let mut cluster = cluster("semi_sync");
     let definition =
         json!({"type": "register", "strategy": {"mode": "quorum", "preset": "balanced"}});
-    cluster.at("a").ask("PUT", "/v1/tables/votes", Some(&definition)).expect(201);
+    cluster.at("a").call("PUT", "/v1/tables/votes", Some(&definition)).expect(201);
     cluster.wan().cut("a", "c").unwrap();
     cluster.wan().cut("b", "c").unwrap();
     let path = item("votes", "k");
     eventually("a and b hold it", || {
-        cluster.at("a").ask("PUT", &path, Some(&json!(1))).status < 300
+        cluster.at("a").call("PUT", &path, Some(&json!(1))).status < 300
     });
     cluster.at_mut("b").kill();
     cluster.at_mut("c").kill();
@@ -139,8 +139,8 @@ fn a_region_that_lost_its_disk_completes_no_quorum_that_misses_a_write() {
     cluster.wan().sever("b", "c").unwrap();
     cluster.wan().heal("b", "c").unwrap();
     cluster.at_mut("c").start();
-    cluster.at_mut("b").start_anew();
-    let read = || cluster.at("c").ask("GET", &path, None);
+    cluster.at_mut("b").start_and_catch_up();
+    let read = || cluster.at("c").call("GET", &path, None);
     eventually("b answers, and does not count", || {
         read().expect(503).to_string().contains("directory is new")
     });

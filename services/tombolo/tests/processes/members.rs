@@ -1,35 +1,40 @@
 //! Adds and removes regions under load. No acknowledged write is lost, and a removed region's stranded writes
 //! never enter the cluster.
 
+mod command;
+mod join;
 mod lost;
-mod newcomers;
 
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_causality::RegionId;
 use tombolo_topology::Settings;
-use tombolo_topology::settings::Member;
+use tombolo_topology::settings::MemberSettings;
 use tombolo_wan::LinkShape;
 
 use crate::kill::{advance, written_by_all};
 use crate::support::{
-    Asked, Cluster, Distance, Level, Load, PATIENCE, Region, Reply, Tally, eventually, free_ports,
-    item, level, until,
+    Cluster, DataSummary, Distance, Load, Region, Reply, Tally, WAIT_TIMEOUT, converge, eventually,
+    free_ports, item, until,
 };
 
 /// Configures a joining region whose settings name itself and `a`.
-pub(crate) fn newcomer(cluster: &Cluster, name: &str) -> Region {
-    newcomer_of(cluster, "a", name)
+pub(crate) fn joining_region(cluster: &Cluster, name: &str) -> Region {
+    joining_region_via(cluster, "a", name)
 }
 
 /// Configures a joining region whose settings name itself and `known`.
-fn newcomer_of(cluster: &Cluster, known: &str, name: &str) -> Region {
-    newcomer_by(cluster, (known, cluster.at(known).replication), name)
+fn joining_region_via(cluster: &Cluster, known: &str, name: &str) -> Region {
+    joining_region_via_address(cluster, (known, cluster.at(known).replication), name)
 }
 
 /// Configures a joining region with the name and address of any member.
-fn newcomer_by(cluster: &Cluster, known: (&str, std::net::SocketAddr), name: &str) -> Region {
+fn joining_region_via_address(
+    cluster: &Cluster,
+    known: (&str, std::net::SocketAddr),
+    name: &str,
+) -> Region {
     let [api, admin, replication] = free_ports();
     let address = |port: u16| ([127, 0, 0, 1], port).into();
     let mut settings =
@@ -39,7 +44,7 @@ fn newcomer_by(cluster: &Cluster, known: (&str, std::net::SocketAddr), name: &st
     settings.listen.replication = address(replication);
     settings.http.workers = 1;
     let known = [known, (name, address(replication))];
-    let member = |(name, replication): (&str, std::net::SocketAddr)| Member {
+    let member = |(name, replication): (&str, std::net::SocketAddr)| MemberSettings {
         name: RegionId::new(name).unwrap(),
         replication: replication.into(),
     };
@@ -52,17 +57,17 @@ fn newcomer_by(cluster: &Cluster, known: (&str, std::net::SocketAddr), name: &st
 #[track_caller]
 pub(crate) fn add(asked: &Region, region: &Region) -> Reply {
     let body = json!({"region": region.name, "replication": region.replication.to_string()});
-    asked.tell_admin("POST", "/v1/members", Some(&body))
+    asked.send_admin("POST", "/v1/members", Some(&body))
 }
 
 /// Sends `asked` a request to remove the region `name`.
 #[track_caller]
 fn remove(asked: &Region, name: &str) -> Reply {
-    asked.ask_admin("DELETE", &format!("/v1/members/{name}"))
+    asked.call_admin("DELETE", &format!("/v1/members/{name}"))
 }
 
 fn members(region: &Region) -> Value {
-    region.ask_admin("GET", "/v1/members").expect(200)
+    region.call_admin("GET", "/v1/members").expect(200)
 }
 
 /// The names of the members, as `region` shows them.
@@ -73,7 +78,7 @@ fn names(region: &Region) -> Vec<String> {
 }
 
 pub(crate) fn eventually_ready(region: &Region) {
-    eventually("it is ready", || region.ask("GET", "/readyz", None).status == 200);
+    eventually("it is ready", || region.call("GET", "/readyz", None).status == 200);
 }
 
 /// Shortens the wait for a dead member.
@@ -82,7 +87,7 @@ fn short_timeout(settings: &mut Settings) {
 }
 
 /// Waits for 50 more writes in `region`.
-fn goes_on(region: &Region) {
+fn wait_for_writes(region: &Region) {
     advance(region, 50);
 }
 
@@ -92,19 +97,19 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     let [a, b, c] = cluster.all();
     Load::prepare(&cluster);
     let load = Load::begin(&cluster, 1);
-    goes_on(a);
+    wait_for_writes(a);
 
     // A region may start before it is added. It refuses requests and keeps connecting.
-    let mut d = newcomer(&cluster, "d");
+    let mut d = joining_region(&cluster, "d");
     d.start();
-    let waiting = d.ask("GET", &item("hits", "everyone"), None);
+    let waiting = d.call("GET", &item("hits", "everyone"), None);
     assert_eq!((waiting.status, &waiting.body["code"]), (503, &json!("catching_up")));
-    assert_eq!(d.ask("PUT", &item("marks", "d"), Some(&json!(1))).body["code"], "catching_up");
-    assert_eq!(d.ask("GET", "/readyz", None).status, 503);
+    assert_eq!(d.call("PUT", &item("marks", "d"), Some(&json!(1))).body["code"], "catching_up");
+    assert_eq!(d.call("GET", "/readyz", None).status, 503);
     eventually("it is told why", || {
         d.link("a")["reason"].as_str().is_some_and(|reason| reason.contains("not a member"))
     });
-    goes_on(a);
+    wait_for_writes(a);
 
     assert_eq!(add(b, &d).expect(201)["region"], "d");
     for region in [a, b, c] {
@@ -117,27 +122,27 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     // Adding is idempotent.
     add(a, &d).expect(200);
     eventually_ready(&d);
-    goes_on(c);
+    wait_for_writes(c);
     eventually("enough is written", || written_by_all(&cluster) > 400);
     let mut tally = Tally::default();
     load.end(&mut tally);
     let all = [a, b, c, &d];
-    level(&all);
+    converge(&all);
     tally.check_in(&all);
     assert!(tally.registers() > 100, "{}", tally.registers());
     assert_eq!(names(&d), ["a", "b", "c", "d"]);
 
     // The new member counts for write concerns, definitions and digests.
-    let held = a.ask("PUT", "/v1/tables/marks/items/all?w=4", Some(&json!(1)));
+    let held = a.call("PUT", "/v1/tables/marks/items/all?w=4", Some(&json!(1)));
     assert_eq!(held.status, 201, "{held:?}");
-    let too_many = a.ask("PUT", "/v1/tables/marks/items/all?w=5", Some(&json!(1)));
+    let too_many = a.call("PUT", "/v1/tables/marks/items/all?w=5", Some(&json!(1)));
     assert_eq!(too_many.body["code"], "write_concern_too_large");
     d.define("late", "register");
     d.put("late", "of_d", 1);
-    let level = level(&all);
-    assert_eq!(level.replicas("d").len(), 1);
-    let compared = until(PATIENCE, "the comparison after its catch-up has ended", || {
-        let reply = d.ask_admin("POST", "/v1/verify");
+    let summary = converge(&all);
+    assert_eq!(summary.replicas("d").len(), 1);
+    let compared = until(WAIT_TIMEOUT, "the comparison after its catch-up has ended", || {
+        let reply = d.call_admin("POST", "/v1/verify");
         if reply.body["code"] == "verify_running" {
             Err(reply.text())
         } else {
@@ -154,17 +159,17 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
 
 /// Counts the changes of region `name` that `region` has applied.
 fn applied_of(region: &Region, name: &str) -> u64 {
-    let level = Level::of(region);
-    level.replicas(name).iter().map(|replica| level.vector[*replica]).sum()
+    let summary = DataSummary::of(region);
+    summary.replicas(name).iter().map(|replica| summary.vector[*replica]).sum()
 }
 
 #[test]
-fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut() {
+fn members_converge_on_a_removed_regions_writes_around_a_cut() {
     let near = LinkShape::with_delay(Duration::from_millis(1));
     let cluster = Cluster::start_with(Distance::Relay(near), &|_| {});
     let [a, b, c] = cluster.all();
     Load::prepare(&cluster);
-    cluster.level();
+    cluster.converge();
     // From now on, c's writes reach a only through b.
     cluster.wan().cut("a", "c").unwrap();
     let load = Load::begin_in(&[a, b], 2);
@@ -174,10 +179,10 @@ fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut()
     eventually("b has what c wrote", || applied_of(b, "c") == 50);
     remove(b, "c").expect(204);
     remove(a, "c").expect(204);
-    goes_on(a);
+    wait_for_writes(a);
     let mut tally = Tally::default();
     load.end(&mut tally);
-    level(&[a, b]);
+    converge(&[a, b]);
     tally.check_in(&[a, b]);
     for region in [a, b] {
         assert_eq!(applied_of(region, "c"), 50);
@@ -190,34 +195,34 @@ fn a_region_is_removed_under_load_and_the_others_level_to_its_end_around_a_cut()
         let last: Vec<_> = left["last"].as_object().unwrap().values().collect();
         assert_eq!(last, [50]);
         eventually("one link is left", || {
-            let links = region.ask_admin("GET", "/v1/links").expect(200);
+            let links = region.call_admin("GET", "/v1/links").expect(200);
             links["links"].as_array().unwrap().len() == 1
         });
     }
     // No request waits for c any more.
     a.define("late", "register");
-    assert_eq!(a.ask("PUT", &item("late", "k"), Some(&json!(1))).status, 201);
-    let held = a.ask("PUT", "/v1/tables/late/items/k?w=2", Some(&json!(2)));
+    assert_eq!(a.call("PUT", &item("late", "k"), Some(&json!(1))).status, 201);
+    let held = a.call("PUT", "/v1/tables/late/items/k?w=2", Some(&json!(2)));
     assert_eq!(held.status, 200, "{held:?}");
-    let too_many = a.ask("PUT", "/v1/tables/late/items/k?w=3", Some(&json!(1)));
+    let too_many = a.call("PUT", "/v1/tables/late/items/k?w=3", Some(&json!(1)));
     assert_eq!(too_many.body["code"], "write_concern_too_large");
 
     // c learns of its removal, still serves reads, and refuses writes.
-    eventually("c knows", || c.about()["is_member"] == false);
-    let refused = c.ask("PUT", &item("marks", "k"), Some(&json!(1)));
+    eventually("c knows", || c.describe()["is_member"] == false);
+    let refused = c.call("PUT", &item("marks", "k"), Some(&json!(1)));
     assert_eq!((refused.status, &refused.body["code"]), (409, &json!("not_a_member")));
     assert_eq!(c.value("marks", "of_c49"), 49);
-    assert_eq!(c.ask("GET", "/readyz", None).status, 503);
+    assert_eq!(c.call("GET", "/readyz", None).status, 503);
 }
 
 #[test]
-fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_readable() {
+fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("c").put("notes", "shipped", 1);
-    cluster.level();
+    cluster.converge();
     for peer in ["a", "b"] {
-        cluster.at("c").steer(peer, "pause");
+        cluster.at("c").control_link(peer, "pause");
     }
     cluster.at("c").put("notes", "stranded", 1);
     let stranded = applied_of(cluster.at("c"), "c");
@@ -229,25 +234,25 @@ fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_r
         if woken == 0 {
             // c paused its links, so it learns of its removal only after resuming them.
             for peer in ["a", "b"] {
-                cluster.at("c").steer(peer, "resume");
+                cluster.at("c").control_link(peer, "resume");
             }
         }
         let c = cluster.at("c");
-        eventually("c is told", || c.about()["is_member"] == false);
-        let refused = c.ask("PUT", &item("notes", "k"), Some(&json!(1)));
+        eventually("c is told", || c.describe()["is_member"] == false);
+        let refused = c.call("PUT", &item("notes", "k"), Some(&json!(1)));
         assert_eq!((refused.status, &refused.body["code"]), (409, &json!("not_a_member")));
         assert_eq!(refused.body["outcome"], "not_applied");
         assert_eq!(c.value("notes", "stranded"), 1);
         // c keeps its incarnation.
         assert_eq!(applied_of(c, "c"), stranded);
-        assert_eq!(Level::of(c).replicas("c").len(), 1);
+        assert_eq!(DataSummary::of(c).replicas("c").len(), 1);
         cluster.at_mut("c").kill();
     }
 
     // If c is added again with its old directory, its peers refuse it and its data.
     let address = cluster.at("c").replication.to_string();
     let body = json!({"region": "c", "replication": address});
-    cluster.at("b").tell_admin("POST", "/v1/members", Some(&body)).expect(201);
+    cluster.at("b").send_admin("POST", "/v1/members", Some(&body)).expect(201);
     cluster.at_mut("c").start();
     let [a, b, c] = cluster.all();
     for region in [a, b] {
@@ -258,7 +263,7 @@ fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_r
         assert_eq!(region.value("notes", "stranded"), Value::Null);
         assert_eq!(applied_of(region, "c"), 1);
     }
-    assert_eq!(c.about()["is_member"], false);
+    assert_eq!(c.describe()["is_member"], false);
 
     // With an empty directory it joins normally.
     cluster.at_mut("c").kill();
@@ -266,42 +271,42 @@ fn what_a_removed_region_had_not_shipped_is_refused_when_it_wakes_up_and_stays_r
     cluster.at_mut("c").start();
     eventually_ready(cluster.at("c"));
     cluster.at("c").put("notes", "anew", 2);
-    let level = cluster.level();
-    assert_eq!(level.replicas("c").len(), 2);
+    let summary = cluster.converge();
+    assert_eq!(summary.replicas("c").len(), 2);
     assert_eq!(cluster.at("a").value("notes", "anew"), 2);
 }
 
 #[test]
-fn a_region_is_removed_and_added_again_under_load_and_the_totals_stand() {
+fn removing_and_adding_a_region_under_load_preserves_totals() {
     let mut cluster = Cluster::start();
     Load::prepare(&cluster);
     let mut tally = Tally::default();
     let everywhere = Load::begin(&cluster, 3);
-    goes_on(cluster.at("c"));
+    wait_for_writes(cluster.at("c"));
     everywhere.end(&mut tally);
-    cluster.level();
+    cluster.converge();
     let load = Load::begin_in(&[cluster.at("a"), cluster.at("b")], 4);
     for round in 1..=2 {
         remove(cluster.at("b"), "c").expect(204);
-        goes_on(cluster.at("a"));
+        wait_for_writes(cluster.at("a"));
         cluster.at_mut("c").kill();
         std::fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
         cluster.at_mut("c").start();
         add(cluster.at("b"), cluster.at("c")).expect(201);
         eventually_ready(cluster.at("c"));
-        goes_on(cluster.at("b"));
+        wait_for_writes(cluster.at("b"));
         assert_eq!(members(cluster.at("c"))["epoch"], 2 * round);
     }
     load.end(&mut tally);
-    cluster.level();
+    cluster.converge();
     tally.check(&cluster);
 }
 
 #[test]
-fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is() {
+fn restarted_members_learn_the_current_membership() {
     let mut cluster = Cluster::start();
     Load::prepare(&cluster);
-    let mut d = newcomer(&cluster, "d");
+    let mut d = joining_region(&cluster, "d");
     d.start();
     cluster.at_mut("b").kill();
     // The error names b, which has not confirmed. The request is repeated once b is back.
@@ -333,7 +338,7 @@ fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is
     cluster.at_mut("a").start();
     let [a, b, c] = cluster.all();
     let all = [a, b, c, &d];
-    assert_eq!(level(&all).items, 1);
+    assert_eq!(converge(&all).items, 1);
     for region in all {
         assert_eq!(names(region), ["a", "b", "c", "d"], "{}", region.name);
     }
@@ -342,26 +347,26 @@ fn members_that_are_killed_while_the_list_changes_come_back_to_the_list_as_it_is
 /// The region may have lost changes that it shipped only to the new member, which its directory does not
 /// list.
 #[test]
-fn who_was_away_while_a_member_came_begins_a_new_incarnation() {
+fn a_region_that_missed_a_join_begins_a_new_incarnation() {
     let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     Load::prepare(&cluster);
     cluster.at("b").increment("hits", "b", 1);
-    cluster.level();
-    let life = |region: &Region| region.about()["incarnation"].clone();
-    let before = life(cluster.at("b"));
+    cluster.converge();
+    let incarnation = |region: &Region| region.describe()["incarnation"].clone();
+    let before = incarnation(cluster.at("b"));
     cluster.at_mut("b").stop();
-    let mut d = newcomer(&cluster, "d");
+    let mut d = joining_region(&cluster, "d");
     d.start();
     add(cluster.at("a"), &d).expect(503);
     eventually_ready(&d);
     cluster.at_mut("b").start();
     let [a, b, c] = cluster.all();
-    assert_ne!(life(b), before);
-    assert_eq!(level(&[a, b, c, &d]).items, 1);
+    assert_ne!(incarnation(b), before);
+    assert_eq!(converge(&[a, b, c, &d]).items, 1);
 }
 
 #[test]
-fn the_region_that_orders_is_removed_and_the_next_orders_from_then_on() {
+fn the_next_member_succeeds_a_removed_sequencer() {
     let mut cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     Load::prepare(&cluster);
@@ -369,21 +374,21 @@ fn the_region_that_orders_is_removed_and_the_next_orders_from_then_on() {
     let refused = remove(a, "a");
     assert_eq!((refused.status, &refused.body["code"]), (409, &json!("asked_to_leave")));
     remove(c, "a").expect(204);
-    eventually("a knows", || a.about()["is_member"] == false);
-    assert_eq!(a.ask("PUT", "/v1/tables/x", Some(&json!({"type": "flag"}))).status, 409);
+    eventually("a knows", || a.describe()["is_member"] == false);
+    assert_eq!(a.call("PUT", "/v1/tables/x", Some(&json!({"type": "flag"}))).status, 409);
     for region in [b, c] {
         eventually("b orders", || members(region)["orderer"] == "b");
     }
     c.define("late", "register");
-    let mut d = newcomer_of(&cluster, "b", "d");
+    let mut d = joining_region_via(&cluster, "b", "d");
     add(c, &d).expect(201);
     d.start();
     eventually_ready(&d);
-    goes_on(b);
+    wait_for_writes(b);
     let mut tally = Tally::default();
     load.end(&mut tally);
     let all = [b, c, &d];
-    level(&all);
+    converge(&all);
     tally.check_in(&all);
     remove(b, "d").expect(204);
     remove(b, "c").expect(204);
@@ -398,12 +403,12 @@ fn the_region_that_orders_is_removed_and_the_next_orders_from_then_on() {
 }
 
 #[test]
-fn what_cannot_be_a_change_of_members_is_refused() {
+fn invalid_membership_changes_are_refused() {
     let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     let a = cluster.at("a");
     assert_eq!(members(a)["epoch"], 0);
     let post = |body: Value| {
-        let reply = cluster.at("b").tell_admin("POST", "/v1/members", Some(&body));
+        let reply = cluster.at("b").send_admin("POST", "/v1/members", Some(&body));
         (reply.status, reply.body["code"].as_str().unwrap_or_default().to_owned())
     };
     let refused = |status: u16, code: &str| (status, code.to_owned());
@@ -423,26 +428,4 @@ fn what_cannot_be_a_change_of_members_is_refused() {
     let pending = remove(cluster.at("b"), "c");
     assert_eq!((pending.status, &pending.body["code"]), (503, &json!("membership_pending")));
     assert_eq!(pending.body["outcome"], "unknown");
-}
-
-#[test]
-fn the_command_lists_adds_and_removes_members() {
-    let cluster = Cluster::start();
-    let a = cluster.at("a");
-    let d = newcomer(&cluster, "d");
-    let address = d.replication.to_string();
-    let added = Asked::of(a, &["members", "add", "d", &address]).expect(0);
-    assert_eq!(added.out, "d is a member\n");
-    let listed = Asked::of(a, &["members"]).expect(0).out;
-    let rows: Vec<Vec<_>> = listed.lines().map(|row| row.split_whitespace().collect()).collect();
-    assert_eq!(rows[0], ["REGION", "STATE", "REPLICATION", "NOT", "YET", "CONFIRMED", "BY"]);
-    assert_eq!(rows[1][..2], ["a", "orders"]);
-    assert_eq!(rows[4], ["d", "member", &address]);
-    let removed = Asked::of(a, &["members", "remove", "d", "-o", "json"]).expect(0).json();
-    assert_eq!(removed, json!({"region": "d", "removed": true}));
-    let listed = Asked::of(a, &["members", "list", "-o", "json"]).expect(0).json();
-    assert_eq!((&listed["epoch"], &listed["removed"][0]["region"]), (&json!(2), &json!("d")));
-    Asked::of(a, &["members", "remove", "mars"]).expect(3);
-    Asked::of(a, &["members", "add", "d", "nowhere"]).expect(4);
-    Asked::of(a, &["members", "remove", "a"]).expect(4);
 }

@@ -16,11 +16,13 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 use tombolo_simulation::Random;
-use tombolo_simulation::history::{Asked, History, Outcome};
+use tombolo_simulation::history::{ClientHistory, RecordedOutcome, RecordedRequest};
 
 use self::client::Worker;
 use self::zipf::Zipf;
-use crate::support::{Caller, Cluster, How, NAMES, Recorder, Seed, Tokens, assert_kept};
+use crate::support::{
+    CallOptions, Caller, Cluster, NAMES, Recorder, Seed, Tokens, assert_guarantees,
+};
 
 const OPERATIONS: u64 = 40_000;
 /// Clients of each region.
@@ -44,19 +46,24 @@ const TABLES: [(&str, &str, &str); 6] = [
 fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
     for (table, data_type, resolver) in TABLES {
         let definition = json!({"type": data_type, "resolver": resolver});
-        cluster.at("a").ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        cluster.at("a").call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
     }
     let mut caller = Caller::new(cluster, usize::MAX, Tokens::None, recorder);
     let lines = fs::read_to_string(ROUND_TRIPS).unwrap();
     let items = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let keys = items.map(|item| {
         let (key, value) = (item["key"].as_str().unwrap(), item["value"].to_string());
-        let written = caller.ask("a", ("round_trips", key), Asked::Put(value), How::default());
-        assert!(matches!(written, Outcome::Done(_)), "{written:?}");
+        let written = caller.send(
+            "a",
+            ("round_trips", key),
+            RecordedRequest::Put(value),
+            CallOptions::default(),
+        );
+        assert!(matches!(written, RecordedOutcome::Done(_)), "{written:?}");
         key.to_owned()
     });
     let keys = keys.collect();
-    assert_eq!(cluster.level().items, 210);
+    assert_eq!(cluster.converge().items, 210);
     keys
 }
 
@@ -80,10 +87,10 @@ fn work(cluster: &Cluster, recorder: &Arc<Recorder>, keys: &[String], seed: u64,
 }
 
 /// Counts the refused operations by code.
-fn refused(history: &History) -> BTreeMap<&str, usize> {
+fn refused(history: &ClientHistory) -> BTreeMap<&str, usize> {
     let mut refused = BTreeMap::new();
     for operation in history.operations() {
-        if let Outcome::Refused(code) = &operation.outcome {
+        if let RecordedOutcome::Refused(code) = &operation.outcome {
             *refused.entry(code.as_str()).or_default() += 1;
         }
     }
@@ -91,8 +98,8 @@ fn refused(history: &History) -> BTreeMap<&str, usize> {
 }
 
 /// Counts the open conflicts that the first region lists.
-fn lost(history: &History) -> usize {
-    let lists = history.operations().filter(|o| o.asked == Asked::ReadLost);
+fn lost(history: &ClientHistory) -> usize {
+    let lists = history.operations().filter(|o| o.asked == RecordedRequest::ReadLost);
     let of_one = lists.filter(|o| o.served_by.as_str() == NAMES[0]);
     of_one.filter_map(|list| Some(list.answer()?.shown.as_ref()?.len())).sum()
 }
@@ -104,24 +111,24 @@ fn under_mixed_load_every_acknowledged_write_is_accounted_for_in_every_region() 
     let operations = env::var("TOMBOLO_MIXED_OPERATIONS");
     let operations = operations.map_or(OPERATIONS, |count| count.parse().unwrap());
     let cluster = Cluster::start();
-    let recorder = Arc::new(Recorder::of(&TABLES.map(|(table, _, resolver)| (table, resolver))));
+    let recorder = Arc::new(Recorder::new(&TABLES.map(|(table, _, resolver)| (table, resolver))));
     let keys = prepare(&cluster, &recorder);
 
     let began = Instant::now();
     work(&cluster, &recorder, &keys, seed.get(), operations);
     let took = began.elapsed();
-    cluster.level();
-    let levelled = began.elapsed();
-    let (_, history) = cluster.rest(&recorder);
-    assert_kept(&history);
+    cluster.converge();
+    let converged = began.elapsed();
+    let (_, history) = cluster.final_reads(&recorder);
+    assert_guarantees(&history);
 
     let (lost, refused) = (lost(&history), refused(&history));
-    let told = format!(
-        "{operations} operations in {took:.1?}, level after {levelled:.1?}, checked after {:.1?}; \
+    let report = format!(
+        "{operations} operations in {took:.1?}, level after {converged:.1?}, checked after {:.1?}; \
          {lost} conflicts open; refused: {refused:?}\n",
         began.elapsed()
     );
-    std::io::stderr().write_all(told.as_bytes()).unwrap();
+    std::io::stderr().write_all(report.as_bytes()).unwrap();
     assert!(lost > 0, "nothing was written at the same time");
     let refused: usize = refused.values().sum();
     assert!(refused * 10 < usize::try_from(operations).unwrap(), "too much was refused");

@@ -7,13 +7,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, PATIENCE, Region, eventually, until};
+use crate::support::{Cluster, Distance, Region, WAIT_TIMEOUT, eventually, until};
 
 /// The deadline for both ends to report a pause.
 const PAUSED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Waits until both ends of the link between `a` and `c` show it paused.
-fn both_show_the_pause(cluster: &Cluster) {
+fn wait_paused(cluster: &Cluster) {
     until(PAUSED_WITHIN, "both ends show the pause", || {
         let states = [("a", "c"), ("c", "a")].map(|(one, other)| {
             let link = cluster.at(one).link(other);
@@ -30,13 +30,13 @@ fn eventually_up(cluster: &Cluster) {
 }
 
 #[test]
-fn what_a_paused_link_does_not_carry_arrives_around_it() {
+fn changes_are_relayed_around_a_paused_link() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     eventually_up(&cluster);
-    a.steer("c", "pause");
-    both_show_the_pause(&cluster);
+    a.control_link("c", "pause");
+    wait_paused(&cluster);
     let carried = || {
         [(a, "c"), (c, "a")].map(|(region, peer)| {
             ["bytes_sent", "bytes_received", "batches_sent"]
@@ -56,9 +56,9 @@ fn what_a_paused_link_does_not_carry_arrives_around_it() {
     assert_eq!(carried(), before, "bytes on the paused link");
     assert_eq!(b.link("a")["state"], "up");
     assert_eq!(b.link("c")["state"], "up");
-    cluster.level();
+    cluster.converge();
 
-    a.steer("c", "resume");
+    a.control_link("c", "resume");
     eventually_up(&cluster);
     let before = a.link_number("c", "batches_sent");
     a.put("notes", "of_a", "direct");
@@ -68,11 +68,11 @@ fn what_a_paused_link_does_not_carry_arrives_around_it() {
         a.put("notes", "of_a", "direct");
         a.link_number("c", "batches_sent") > before
     });
-    cluster.level();
+    cluster.converge();
 }
 
 #[test]
-fn a_link_shows_exactly_what_it_is() {
+fn a_link_reports_its_state_accurately() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
     a.define("notes", "register");
@@ -87,9 +87,9 @@ fn a_link_shows_exactly_what_it_is() {
         link["outbound_pending_changes"] == 0 && link["outbound_pending_bytes"] == 0
     });
 
-    let paused = a.steer("c", "pause");
+    let paused = a.control_link("c", "pause");
     assert_eq!((&paused["state"], &paused["reason"]), (&json!("paused"), &json!("paused here")));
-    both_show_the_pause(&cluster);
+    wait_paused(&cluster);
     eventually("the breaker is open", || a.link("c")["breaker"] == "open");
     assert_eq!(c.link("a")["reason"], "paused by a");
     eventually("so is that of c", || c.link("a")["breaker"] != "closed");
@@ -105,15 +105,15 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     cluster.at("a").define("notes", "register");
     eventually_up(&cluster);
     for _ in 0..2 {
-        assert_eq!(cluster.at("a").steer("c", "pause")["state"], "paused");
+        assert_eq!(cluster.at("a").control_link("c", "pause")["state"], "paused");
     }
-    both_show_the_pause(&cluster);
+    wait_paused(&cluster);
 
     // The pause survives a restart or a crash of either side.
     for restarted in ["a", "c"] {
         cluster.at_mut(restarted).stop();
         cluster.at_mut(restarted).start();
-        until(PATIENCE, "the pause outlives a restart", || {
+        until(WAIT_TIMEOUT, "the pause outlives a restart", || {
             let [a, c] = [cluster.at("a").link("c"), cluster.at("c").link("a")];
             let both = a["reason"] == "paused here" && c["reason"] == "paused by a";
             both.then_some(()).ok_or_else(|| format!("{a} {c}"))
@@ -127,21 +127,21 @@ fn a_pause_is_idempotent_and_lasts_until_both_sides_have_ended_it() {
     }
 
     // The side that has not paused it cannot end the pause.
-    cluster.at("c").steer("a", "resume");
-    both_show_the_pause(&cluster);
+    cluster.at("c").control_link("a", "resume");
+    wait_paused(&cluster);
     // If both sides pause the link, both must resume it.
-    assert_eq!(cluster.at("c").steer("a", "pause")["reason"], "paused here");
-    cluster.at("a").steer("c", "resume");
-    both_show_the_pause(&cluster);
+    assert_eq!(cluster.at("c").control_link("a", "pause")["reason"], "paused here");
+    cluster.at("a").control_link("c", "resume");
+    wait_paused(&cluster);
     eventually("a knows whose pause it is", || {
         cluster.at("a").link("c")["reason"] == "paused by c"
     });
     for _ in 0..2 {
-        assert_ne!(cluster.at("c").steer("a", "resume")["reason"], "paused here");
+        assert_ne!(cluster.at("c").control_link("a", "resume")["reason"], "paused here");
     }
     eventually_up(&cluster);
     cluster.at("a").put("notes", "k", 1);
-    cluster.level();
+    cluster.converge();
 }
 
 /// Writes questions in `a` and answers in `b`, and checks that `c` never exposes an answer first.
@@ -154,14 +154,14 @@ fn no_answer_before_its_question(cluster: &Cluster, questions: u64) {
             let path = format!("/v1/tables/talk/items/{what}{nth}");
             client.call("GET", &path, None).unwrap().status == 200
         };
-        let mut looks = 0_u64;
+        let mut polls = 0_u64;
         for nth in 0..questions {
             while !sees("answer", nth) {
-                looks += 1;
+                polls += 1;
             }
             assert!(sees("question", nth), "answer {nth} without its question");
         }
-        looks
+        polls
     });
     for nth in 0..questions {
         a.put("talk", &format!("question{nth}"), nth);
@@ -172,9 +172,9 @@ fn no_answer_before_its_question(cluster: &Cluster, questions: u64) {
         c.value("talk", &format!("answer{}", questions - 1)) == questions - 1
     });
     eventually("everything was observed", || observer.is_finished());
-    let looks = observer.join().unwrap();
-    assert!(looks > questions, "{looks} looks");
-    cluster.level();
+    let polls = observer.join().unwrap();
+    assert!(polls > questions, "{polls} looks");
+    cluster.converge();
 }
 
 const NEAR: LinkShape = LinkShape::with_delay(Duration::from_millis(2));
@@ -193,8 +193,8 @@ fn an_answer_never_shows_before_its_question_while_the_direct_link_is_paused() {
     let cluster = Cluster::start_with(Distance::Relay(NEAR), &|_| {});
     cluster.at("a").define("talk", "register");
     eventually_up(&cluster);
-    cluster.at("c").steer("a", "pause");
-    both_show_the_pause(&cluster);
+    cluster.at("c").control_link("a", "pause");
+    wait_paused(&cluster);
     no_answer_before_its_question(&cluster, 60);
 }
 
@@ -215,6 +215,6 @@ fn a_black_hole_between_two_regions_is_seen_and_bridged() {
     eventually_up(&cluster);
     cluster.wan().sever("a", "c").unwrap();
     a.put("notes", "k", 2);
-    cluster.level();
+    cluster.converge();
     eventually_up(&cluster);
 }

@@ -1,7 +1,7 @@
 //! Clients move between regions with their session tokens while links are paused and resumed. The settings
 //! are the defaults.
 
-mod traveller;
+mod client;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,19 +10,21 @@ use std::thread;
 use std::time::Duration;
 
 use tombolo_simulation::Random;
-use tombolo_simulation::history::{Operation, Outcome, Promise};
+use tombolo_simulation::history::{Operation, Promise, RecordedOutcome};
 use tombolo_wan::LinkShape;
 
-use self::traveller::Traveller;
-use crate::support::{Cluster, Distance, NAMES, Recorder, Seed, Tokens, assert_kept, eventually};
+use self::client::RoamingClient;
+use crate::support::{
+    Cluster, Distance, NAMES, Recorder, Seed, Tokens, assert_guarantees, eventually,
+};
 
 /// The one-way delay between regions.
 const DELAY: Duration = Duration::from_millis(15);
-const TRAVELLERS: usize = 6;
+const CLIENTS: usize = 6;
 const OPERATIONS: usize = 1_500;
 const LINKS: [(&str, &str); 3] = [("a", "b"), ("a", "c"), ("b", "c")];
 
-fn apart() -> Cluster {
+fn delayed_cluster() -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(LinkShape::with_delay(DELAY)), &|_| {});
     cluster.at("a").define("notes", "register");
     for (one, other) in LINKS {
@@ -39,7 +41,7 @@ fn paused(links: [bool; 3]) -> usize {
 
 /// Pauses and resumes links at intervals counted in operations, until enough have ended. Returns the number
 /// of pauses.
-fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize {
+fn toggle_links(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize {
     let (mut is_paused, mut count) = ([false; 3], 0);
     // Timing decides how many pauses and refusals fit in, so the run goes on until there are enough.
     let is_enough = |pauses| {
@@ -53,7 +55,7 @@ fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize 
         let action = if is_paused[nth] { "resume" } else { "pause" };
         // At most one region is isolated.
         if is_paused[nth] || paused(is_paused) < 2 {
-            cluster.at(one).steer(other, action);
+            cluster.at(one).control_link(other, action);
             is_paused[nth] = !is_paused[nth];
             count += usize::from(is_paused[nth]);
         }
@@ -65,7 +67,7 @@ fn unrest(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize 
         recorder.wait_for(recorder.len() + some);
     }
     for (one, other) in LINKS {
-        cluster.at(one).steer(other, "resume");
+        cluster.at(one).control_link(other, "resume");
     }
     count
 }
@@ -75,12 +77,12 @@ fn tally<'a>(history: impl Iterator<Item = &'a Operation>) -> BTreeMap<String, u
     let mut tally = BTreeMap::new();
     for operation in history {
         let what = match &operation.outcome {
-            Outcome::Done(_) if operation.asked.is_read() => "read",
-            Outcome::Done(_) => "written",
-            Outcome::Refused(code) => code,
-            Outcome::Unknown => "unknown",
+            RecordedOutcome::Done(_) if operation.asked.is_read() => "read",
+            RecordedOutcome::Done(_) => "written",
+            RecordedOutcome::Refused(code) => code,
+            RecordedOutcome::Unknown => "unknown",
         };
-        let is_done = matches!(operation.outcome, Outcome::Done(_));
+        let is_done = matches!(operation.outcome, RecordedOutcome::Done(_));
         let took = Duration::from_micros(operation.ended.at_us - operation.began.at_us);
         let waited = (is_done && took > DELAY / 2).then_some("waited");
         let forwarded = (operation.served_by != operation.region).then_some("forwarded");
@@ -92,40 +94,40 @@ fn tally<'a>(history: impl Iterator<Item = &'a Operation>) -> BTreeMap<String, u
 }
 
 #[test]
-fn no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes() {
-    let test = "no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes";
+fn session_guarantees_hold_for_roaming_clients() {
+    let test = "session_guarantees_hold_for_roaming_clients";
     let seed = Seed::of(test, 1);
     let mut random = Random::new(seed.get());
-    let cluster = apart();
-    let recorder = Arc::new(Recorder::of(&[("notes", "last_write_wins")]));
+    let cluster = delayed_cluster();
+    let recorder = Arc::new(Recorder::new(&[("notes", "last_write_wins")]));
     let is_over = Arc::new(AtomicBool::new(false));
-    let travellers: Vec<_> = (0..TRAVELLERS)
+    let clients: Vec<_> = (0..CLIENTS)
         .map(|session| {
-            let mut traveller = Traveller::new(&cluster, session, Tokens::Kept, &recorder);
+            let mut client = RoamingClient::new(&cluster, session, Tokens::Kept, &recorder);
             let mut random = Random::new(random.next_u64());
             let is_over = Arc::clone(&is_over);
             thread::spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
-                    traveller.wander(&mut random);
+                    client.step(&mut random);
                 }
-                traveller
+                client
             })
         })
         .collect();
-    let pauses = unrest(&cluster, &recorder, &mut random);
+    let pauses = toggle_links(&cluster, &recorder, &mut random);
     is_over.store(true, Ordering::Relaxed);
-    let mut travellers: Vec<_> = travellers.into_iter().map(|t| t.join().unwrap()).collect();
-    cluster.level();
-    recorder.level();
+    let mut clients: Vec<_> = clients.into_iter().map(|t| t.join().unwrap()).collect();
+    cluster.converge();
+    recorder.record_convergence();
     // After convergence, every region serves every session.
     let before = recorder.len();
-    for traveller in &mut travellers {
+    for client in &mut clients {
         for region in NAMES {
-            traveller.read_all(region);
+            client.read_all(region);
         }
     }
     let history = recorder.history();
-    assert_kept(&history);
+    assert_guarantees(&history);
 
     let at_rest = tally(history.operations().skip(before));
     assert!(at_rest.keys().all(|what| ["read", "waited"].contains(&&**what)), "{at_rest:?}");
@@ -140,16 +142,16 @@ fn no_session_is_ever_shown_less_than_it_was_promised_wherever_it_goes() {
 }
 
 /// Returns the guarantees that break for two clients without tokens while `c` is isolated.
-fn found_without_tokens(travel: impl Fn(&mut Traveller, &mut Traveller)) -> Vec<Promise> {
-    let cluster = apart();
-    let recorder = Arc::new(Recorder::of(&[("notes", "last_write_wins")]));
+fn found_without_tokens(travel: impl Fn(&mut RoamingClient, &mut RoamingClient)) -> Vec<Promise> {
+    let cluster = delayed_cluster();
+    let recorder = Arc::new(Recorder::new(&[("notes", "last_write_wins")]));
     for peer in ["a", "b"] {
-        cluster.at("c").steer(peer, "pause");
+        cluster.at("c").control_link(peer, "pause");
         eventually("it is paused", || cluster.at(peer).link("c")["state"] == "paused");
     }
-    let traveller = |session| Traveller::new(&cluster, session, Tokens::Forgotten, &recorder);
-    travel(&mut traveller(0), &mut traveller(1));
-    recorder.history().broken().iter().map(|broken| broken.promise).collect()
+    let client = |session| RoamingClient::new(&cluster, session, Tokens::Forgotten, &recorder);
+    travel(&mut client(0), &mut client(1));
+    recorder.history().violations().iter().map(|broken| broken.promise).collect()
 }
 
 #[test]

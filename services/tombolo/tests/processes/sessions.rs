@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
-use crate::support::{Cluster, Distance, PATIENCE, Region, Reply, eventually, item, until};
+use crate::support::{Cluster, Distance, Region, Reply, WAIT_TIMEOUT, eventually, item, until};
 
 const FAR: LinkShape = LinkShape::with_delay(Duration::from_millis(100));
 
 /// Writes an item and returns the session token.
 fn put(region: &Region, key: &str, value: impl Into<Value>) -> String {
-    let reply = region.ask("PUT", &item("notes", key), Some(&value.into()));
+    let reply = region.call("PUT", &item("notes", key), Some(&value.into()));
     assert!(matches!(reply.status, 200 | 201), "{reply:?}");
     token(&reply)
 }
@@ -24,7 +24,7 @@ fn token(reply: &Reply) -> String {
 
 /// Reads an item with a token and a further parameter.
 fn get(region: &Region, key: &str, token: &str, parameter: &str) -> Reply {
-    region.ask("GET", &format!("{}?session={token}&{parameter}", item("notes", key)), None)
+    region.call("GET", &format!("{}?session={token}&{parameter}", item("notes", key)), None)
 }
 
 fn all_up(cluster: &Cluster) {
@@ -33,11 +33,11 @@ fn all_up(cluster: &Cluster) {
     }
 }
 
-fn far_apart() -> Cluster {
-    apart(FAR)
+fn distant_cluster() -> Cluster {
+    cluster_with_links(FAR)
 }
 
-fn apart(shape: LinkShape) -> Cluster {
+fn cluster_with_links(shape: LinkShape) -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
     cluster.at("a").define("notes", "register");
     cluster.at("a").define("hits", "counter");
@@ -46,14 +46,14 @@ fn apart(shape: LinkShape) -> Cluster {
 }
 
 #[track_caller]
-fn served(reply: &Reply, asked: &str, by: &str) {
-    let named = ["tombolo-region", "tombolo-served-by"].map(|name| reply.header(name).unwrap());
-    assert_eq!(named, [asked, by], "{reply:?}");
+fn assert_served(reply: &Reply, asked: &str, by: &str) {
+    let headers = ["tombolo-region", "tombolo-served-by"].map(|name| reply.header(name).unwrap());
+    assert_eq!(headers, [asked, by], "{reply:?}");
 }
 
 #[test]
-fn what_a_session_has_written_is_seen_wherever_it_goes() {
-    let cluster = far_apart();
+fn a_session_reads_its_writes_in_any_region() {
+    let cluster = distant_cluster();
     let [a, _, c] = cluster.all();
     put(a, "k", 0);
     eventually("c shows the first", || c.value("notes", "k") == 0);
@@ -63,20 +63,20 @@ fn what_a_session_has_written_is_seen_wherever_it_goes() {
         behind += u32::from(c.value("notes", "k") != nth);
         let read = get(c, "k", &token, "wait_ms=5000");
         assert_eq!(read.body["value"], nth);
-        served(&read, "c", "c");
+        assert_served(&read, "c", "c");
     }
     assert!(behind > 0, "c was never behind, so nothing was waited for");
 }
 
 #[test]
-fn what_a_session_has_read_is_not_unread_elsewhere() {
-    let cluster = far_apart();
+fn session_reads_are_monotonic_across_regions() {
+    let cluster = distant_cluster();
     let [a, b, c] = cluster.all();
     put(a, "k", 1);
     eventually("b shows it", || b.value("notes", "k") == 1);
-    let read = b.ask("GET", &item("notes", "k"), None);
+    let read = b.call("GET", &item("notes", "k"), None);
     assert_eq!(get(c, "k", &token(&read), "").status, 200);
-    let deleted = a.ask("DELETE", &item("notes", "k"), None);
+    let deleted = a.call("DELETE", &item("notes", "k"), None);
     assert_eq!(deleted.status, 204);
     // A token also waits for a deletion.
     assert_eq!(get(c, "k", &token(&deleted), "").status, 404);
@@ -84,25 +84,25 @@ fn what_a_session_has_read_is_not_unread_elsewhere() {
 
 #[test]
 fn around_a_paused_link_a_session_waits_for_the_relay() {
-    let cluster = far_apart();
+    let cluster = distant_cluster();
     let [a, _, c] = cluster.all();
-    a.steer("c", "pause");
+    a.control_link("c", "pause");
     eventually("c knows", || c.link("a")["state"] == "paused");
     for nth in 0..5 {
         let read = get(c, "k", &put(a, "k", nth), "wait_ms=9000");
         assert_eq!(read.body["value"], nth);
-        served(&read, "c", "c");
+        assert_served(&read, "c", "c");
     }
 }
 
 #[test]
-fn cut_off_from_all_a_region_refuses_and_never_shows_less() {
-    let cluster = far_apart();
+fn an_isolated_region_refuses_a_session_that_is_ahead() {
+    let cluster = distant_cluster();
     let [a, b, c] = cluster.all();
     put(a, "k", 0);
     eventually("c shows the first", || c.value("notes", "k") == 0);
     for peer in ["a", "b"] {
-        c.steer(peer, "pause");
+        c.control_link(peer, "pause");
     }
     eventually("both know", || [a, b].iter().all(|peer| peer.link("c")["state"] == "paused"));
     let token = put(a, "k", 1);
@@ -110,31 +110,31 @@ fn cut_off_from_all_a_region_refuses_and_never_shows_less() {
         let refused = get(c, "k", &token, parameter);
         assert_eq!((refused.status, &refused.body["code"]), (503, &json!("stale_replica")));
         assert!(refused.header("retry-after").is_some());
-        served(&refused, "c", "c");
+        assert_served(&refused, "c", "c");
     }
     let path = format!("{}?session={token}&wait_ms=0", item("notes", "k"));
-    assert_eq!(c.ask("PUT", &path, Some(&json!(2))).status, 503);
+    assert_eq!(c.call("PUT", &path, Some(&json!(2))).status, 503);
     assert_eq!(get(c, "k", &token, "consistency=eventual").body["value"], 0);
 
-    c.steer("a", "resume");
+    c.control_link("a", "resume");
     eventually("c answers again", || get(c, "k", &token, "").status == 200);
     assert_eq!(get(c, "k", &token, "").body["value"], 1);
 }
 
 #[test]
-fn what_went_with_a_lost_directory_is_told_once_and_waited_for_nowhere() {
-    let mut cluster = apart(LinkShape::default());
+fn a_lost_write_is_reported_once_and_blocks_no_session() {
+    let mut cluster = cluster_with_links(LinkShape::default());
     put(cluster.at("a"), "k", 1);
-    cluster.level();
+    cluster.converge();
     let b = cluster.at("b");
     for peer in ["a", "c"] {
-        b.steer(peer, "pause");
+        b.control_link(peer, "pause");
         eventually("the peer knows", || cluster.at(peer).link("b")["state"] == "paused");
     }
     let seen_by_none = put(b, "k", 2);
     cluster.at_mut("b").kill();
     fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
-    cluster.at_mut("b").start_anew();
+    cluster.at_mut("b").start_and_catch_up();
     all_up(&cluster);
     for region in cluster.all() {
         // The read waits until the write is known to be lost.
@@ -153,7 +153,7 @@ fn what_went_with_a_lost_directory_is_told_once_and_waited_for_nowhere() {
 
 /// Repeats a request to `c` until `a` answers it. After a stall `c` has the write and answers itself.
 fn forwarded(mut ask: impl FnMut() -> Reply) -> Reply {
-    until(PATIENCE, "a answers for c", || {
+    until(WAIT_TIMEOUT, "a answers for c", || {
         let reply = ask();
         assert!(reply.status < 500, "{reply:?}");
         if reply.header("tombolo-served-by") == Some("a") {
@@ -165,21 +165,21 @@ fn forwarded(mut ask: impl FnMut() -> Reply) -> Reply {
 }
 
 #[test]
-fn who_does_not_wait_is_answered_by_a_region_that_has_it() {
-    let cluster = far_apart();
+fn a_request_that_cannot_wait_is_forwarded() {
+    let cluster = distant_cluster();
     let [a, _, c] = cluster.all();
     let read = forwarded(|| get(c, "k", &put(a, "k", 1), "wait_ms=0"));
     assert_eq!((read.status, &read.body["value"]), (200, &json!(1)));
-    served(&read, "c", "a");
+    assert_served(&read, "c", "a");
     assert!(read.header("etag").is_some());
 
     let put_elsewhere = |token: &str, value: i64| {
         let path = format!("{}?session={token}&wait_ms=0", item("notes", "k"));
-        c.ask("PUT", &path, Some(&json!(value)))
+        c.call("PUT", &path, Some(&json!(value)))
     };
     let written = forwarded(|| put_elsewhere(&put(a, "other", 1), 2));
     assert_eq!(written.status, 200);
-    served(&written, "c", "a");
+    assert_served(&written, "c", "a");
     assert_eq!(written.header("tombolo-acks"), Some("a"));
     assert_eq!(get(a, "k", &token(&written), "").body["written_in"], "a");
     assert_eq!(get(c, "k", &token(&written), "wait_ms=5000").body["value"], 2);
@@ -192,19 +192,19 @@ fn who_does_not_wait_is_answered_by_a_region_that_has_it() {
             });
             increments += 1;
             let path = format!("{}?session={}&wait_ms=0", item("hits", "n"), put(a, "k", nth));
-            c.ask("PATCH", &path, Some(&json!({"increment": 1})))
+            c.call("PATCH", &path, Some(&json!({"increment": 1})))
         });
         assert_eq!(counted.body["value"], increments, "{counted:?}");
-        served(&counted, "c", "a");
+        assert_served(&counted, "c", "a");
     }
     let absent = forwarded(|| get(c, "never", &put(a, "k", 0), "wait_ms=0"));
     assert_eq!((absent.status, &absent.body["code"]), (404, &json!("no_such_item")));
-    served(&absent, "c", "a");
-    cluster.level();
+    assert_served(&absent, "c", "a");
+    cluster.converge();
 }
 
 #[test]
-fn a_pause_breaks_off_what_is_being_forwarded_and_nobody_claims_to_know_its_fate() {
+fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
     let cluster = Cluster::start_with(Distance::Relay(FAR), &|settings| {
         // Keep other traffic off the link, and prevent timeouts.
         settings.replication.heartbeat = Duration::from_secs(3);
@@ -214,7 +214,7 @@ fn a_pause_breaks_off_what_is_being_forwarded_and_nobody_claims_to_know_its_fate
     });
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
-    b.steer("c", "pause");
+    b.control_link("c", "pause");
     eventually("c knows", || c.link("b")["state"] == "paused");
     eventually("c has asked a", || {
         let read = get(c, "k", &put(a, "k", 1), "wait_ms=0");
@@ -229,23 +229,23 @@ fn a_pause_breaks_off_what_is_being_forwarded_and_nobody_claims_to_know_its_fate
     eventually("it is on its way", || sent() > before + 4_000);
     assert!(!asked.is_finished());
     let paused_at = Instant::now();
-    c.steer("a", "pause");
+    c.control_link("a", "pause");
     let reply = asked.join().unwrap();
     assert!(paused_at.elapsed() < Duration::from_secs(1), "{:?}", paused_at.elapsed());
-    let told = ["code", "outcome", "retryable"].map(|member| &reply.body[member]);
+    let reported = ["code", "outcome", "retryable"].map(|member| &reply.body[member]);
     assert_eq!(reply.status, 504);
-    assert_eq!(told, [&json!("forward_unanswered"), &json!("unknown"), &json!(false)]);
+    assert_eq!(reported, [&json!("forward_unanswered"), &json!("unknown"), &json!(false)]);
 }
 
 /// Writes an item that is to be held by `w` regions.
 fn put_w(region: &Region, w: u64, timeout_ms: u64) -> Reply {
     let path = format!("{}?w={w}&timeout_ms={timeout_ms}", item("notes", "k"));
-    region.ask("PUT", &path, Some(&json!(w)))
+    region.call("PUT", &path, Some(&json!(w)))
 }
 
 #[test]
 fn a_write_waits_for_as_many_regions_as_it_asks_for() {
-    let cluster = far_apart();
+    let cluster = distant_cluster();
     let [a, b, c] = cluster.all();
     let all = put_w(a, 3, 5_000);
     assert!(all.status < 300, "{all:?}");
@@ -253,25 +253,25 @@ fn a_write_waits_for_as_many_regions_as_it_asks_for() {
     assert_eq!([b, c].map(|region| region.value("notes", "k")), [json!(3), json!(3)]);
 
     // A retry reports all regions that hold the write by now.
-    let named = [("Idempotency-Key", "once")];
-    let once = || a.client().send("PUT", &item("notes", "once"), &named, b"1").unwrap();
+    let headers = [("Idempotency-Key", "once")];
+    let once = || a.client().send("PUT", &item("notes", "once"), &headers, b"1").unwrap();
     eventually("all hold it", || once().header("tombolo-acks") == Some("a,b,c"));
 
     // A region counts even if its acknowledgement is relayed.
-    a.steer("c", "pause");
+    a.control_link("c", "pause");
     eventually("c knows", || c.link("a")["state"] == "paused");
     let relayed = put_w(a, 3, 9_000);
     assert_eq!((relayed.status, relayed.header("tombolo-acks")), (200, Some("a,b,c")));
     a.define("more", "register");
 
-    b.steer("c", "pause");
+    b.control_link("c", "pause");
     eventually("b is paused too", || c.link("b")["state"] == "paused");
     let two = put_w(a, 2, 5_000);
     assert_eq!((two.status, two.header("tombolo-acks")), (200, Some("a,b")));
     let unmet = put_w(a, 3, 1_200);
-    let told = ["code", "outcome", "retryable"].map(|member| &unmet.body[member]);
+    let reported = ["code", "outcome", "retryable"].map(|member| &unmet.body[member]);
     assert_eq!(unmet.status, 504);
-    assert_eq!(told, [&json!("write_concern_unmet"), &json!("applied_locally"), &json!(false)]);
+    assert_eq!(reported, [&json!("write_concern_unmet"), &json!("applied_locally"), &json!(false)]);
     assert_eq!(unmet.header("tombolo-acks"), Some("a,b"));
     assert_eq!(a.value("notes", "k"), 3);
     let many = put_w(a, 4, 0);

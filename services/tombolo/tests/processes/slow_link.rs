@@ -35,6 +35,6 @@ fn the_longest_value_crosses_a_slow_link_and_leaves_it_up() {
         eventually("what is long arrives", || region.value("notes", "long") == value);
         eventually("what came after it arrives", || region.value("notes", "short") == 1);
     }
-    cluster.level();
+    cluster.converge();
     assert_eq!(lost(), lost_before);
 }

@@ -19,7 +19,7 @@ fn the_lag_to_a_stopped_region_rises_at_once_while_the_others_go_on() {
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     b.put("notes", "before", 0);
-    cluster.level();
+    cluster.converge();
     let lag = || a.link_number("b", "inbound_lag_ms");
     eventually("nothing is behind", || lag() < LAG_MS);
 
@@ -55,8 +55,8 @@ fn the_lag_to_a_stopped_region_rises_at_once_while_the_others_go_on() {
                 && b.link_number(peer, "inbound_lag_ms") < LAG_MS
         });
     }
-    let level = cluster.level();
-    assert_eq!(level.items, 3);
+    let summary = cluster.converge();
+    assert_eq!(summary.items, 3);
     for [one, other] in [["a", "b"], ["b", "a"], ["b", "c"], ["c", "b"]] {
         eventually("every link is up", || cluster.at(one).link(other)["state"] == "up");
         assert_eq!(cluster.at(one).link(other)["breaker"], "closed");

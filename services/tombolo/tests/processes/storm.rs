@@ -4,9 +4,9 @@
 //! `TOMBOLO_STORM_SECONDS` sets the duration. The default suits a full test run. A disk is filled only if the
 //! test may mount one.
 
-mod accident;
+mod client;
 mod directory;
-mod guest;
+mod fault;
 
 use std::collections::BTreeMap;
 use std::env;
@@ -20,22 +20,22 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use tombolo_causality::{Dot, RegionId};
 use tombolo_simulation::Random;
-use tombolo_simulation::history::{History, Operation, Outcome};
+use tombolo_simulation::history::{ClientHistory, Operation, RecordedOutcome};
 
-use self::accident::{Accident, DELAYS_MS, ON_SMALL_DISK, Trouble, shape};
-use self::guest::{Guest, TABLES};
+use self::client::{StormClient, TABLES};
+use self::fault::{ActiveFault, DELAYS_MS, ON_SMALL_DISK, StormFault, shape};
 use crate::support::{
-    Cluster, Distance, NAMES, Recorder, Region, Seed, SmallDisk, assert_kept, eventually,
+    Cluster, Distance, NAMES, Recorder, Region, Seed, SmallDisk, assert_guarantees, eventually,
 };
 
 const SECONDS: u64 = 25;
 /// In a run this long, regions may collect tombstones.
-const FORGETTING_SECONDS: u64 = 300;
-const GUESTS: usize = 6;
+const COLLECTION_SECONDS: u64 = 300;
+const CLIENTS: usize = 6;
 /// The number of operations before the first directory copy.
 const OPERATIONS_BEFORE: usize = 100;
 /// The most simultaneous faults.
-const TROUBLES_MAX: usize = 4;
+const ACTIVE_FAULTS_MAX: usize = 4;
 /// A generous memory bound for this small load.
 const RESIDENT_BYTES_MAX: u64 = 256 << 20;
 const DESCRIPTORS_MAX: usize = 150;
@@ -58,11 +58,11 @@ struct Storm {
     cluster: Cluster,
     recorder: Arc<Recorder>,
     random: Random,
-    troubles: Vec<Trouble>,
+    active_faults: Vec<ActiveFault>,
     losses: Vec<Loss>,
     /// An older copy of a region's directory.
     copy: Option<(&'static str, PathBuf)>,
-    twins: usize,
+    duplicates: usize,
 }
 
 impl Storm {
@@ -89,20 +89,20 @@ impl Storm {
             let definition = json!({"type": data_type.name(), "resolver": table});
             let path = format!("/v1/tables/{table}");
             eventually("the table is defined", || {
-                let defined = cluster.at("a").ask("PUT", &path, Some(&definition));
+                let defined = cluster.at("a").call("PUT", &path, Some(&definition));
                 matches!(defined.status, 200 | 201)
             });
         }
-        let recorder = Arc::new(Recorder::of(&TABLES.map(|(table, _)| (table, table))));
+        let recorder = Arc::new(Recorder::new(&TABLES.map(|(table, _)| (table, table))));
         Self {
             small_disk,
             cluster,
             recorder,
             random: Random::new(seed),
-            troubles: Vec::new(),
+            active_faults: Vec::new(),
             losses: Vec::new(),
             copy: None,
-            twins: 0,
+            duplicates: 0,
         }
     }
 
@@ -110,64 +110,63 @@ impl Storm {
         usize::try_from(self.random.below(bound as u64)).unwrap()
     }
 
-    fn welcome(&mut self, is_over: &Arc<AtomicBool>) -> Vec<JoinHandle<()>> {
-        let guests = (0..GUESTS).map(|nth| {
+    fn start_clients(&mut self, is_over: &Arc<AtomicBool>) -> Vec<JoinHandle<()>> {
+        let clients = (0..CLIENTS).map(|nth| {
             let random = Random::new(self.random.next_u64());
-            let mut guest = Guest::new(&self.cluster, nth, random, &self.recorder);
+            let mut client = StormClient::new(&self.cluster, nth, random, &self.recorder);
             let is_over = Arc::clone(is_over);
             thread::spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
-                    guest.step();
+                    client.step();
                 }
             })
         });
-        guests.collect()
+        clients.collect()
     }
 
     /// Injects and heals faults at intervals counted in operations. Runs for at least `within`, and until
     /// every possible fault has occurred. Returns the count of each.
-    fn rage(&mut self, within: Duration) -> BTreeMap<Accident, usize> {
+    fn run_faults(&mut self, within: Duration) -> BTreeMap<StormFault, usize> {
         let began = Instant::now();
-        let mut struck: BTreeMap<_, _> = Accident::ALL.map(|accident| (accident, 0)).into();
+        let mut injected: BTreeMap<_, _> = StormFault::ALL.map(|fault| (fault, 0)).into();
         if self.small_disk.is_none() {
-            struck.remove(&Accident::DiskFull);
+            injected.remove(&StormFault::DiskFull);
         }
         self.recorder.wait_for(OPERATIONS_BEFORE);
         self.copy_one();
-        while began.elapsed() < within || struck.values().any(|count| *count == 0) {
+        while began.elapsed() < within || injected.values().any(|count| *count == 0) {
             let some = 5 + self.below(40);
             self.recorder.wait_for(self.recorder.len() + some);
-            if self.troubles.len() >= TROUBLES_MAX
-                || (!self.troubles.is_empty() && self.random.one_in(3))
+            if self.active_faults.len() >= ACTIVE_FAULTS_MAX
+                || (!self.active_faults.is_empty() && self.random.one_in(3))
             {
-                let nth = self.below(self.troubles.len());
-                self.mend(nth);
+                let nth = self.below(self.active_faults.len());
+                self.heal(nth);
                 continue;
             }
             // Prefer the faults that have occurred least.
-            let mut all: Vec<_> =
-                struck.iter().map(|(accident, count)| (*count, *accident)).collect();
+            let mut all: Vec<_> = injected.iter().map(|(fault, count)| (*count, *fault)).collect();
             all.sort_unstable();
             let nth = self.below(all.len());
-            let accident = all[if self.random.one_in(2) { nth } else { nth / 3 }].1;
-            if self.strike(accident) {
-                *struck.entry(accident).or_default() += 1;
+            let fault = all[if self.random.one_in(2) { nth } else { nth / 3 }].1;
+            if self.inject(fault) {
+                *injected.entry(fault).or_default() += 1;
             }
         }
-        struck
+        injected
     }
 
     /// Records that a killed region will restart on an older directory and lose its unshipped writes.
-    fn forgets(&mut self, name: &str) {
+    fn record_loss(&mut self, name: &str) {
         let region = RegionId::new(name).unwrap();
         let mut left = BTreeMap::new();
         for peer in self.cluster.all().into_iter().filter(|peer| peer.name != name) {
-            for (replica, seq) in peer.about()["version_vector"].as_object().unwrap() {
+            for (replica, seq) in peer.describe()["version_vector"].as_object().unwrap() {
                 let known: &mut u64 = left.entry(replica.clone()).or_default();
                 *known = seq.as_u64().unwrap().max(*known);
             }
         }
-        let at = self.recorder.forgot(region);
+        let at = self.recorder.record_rollback(region);
         self.losses.push(Loss { at, region, left });
     }
 
@@ -187,45 +186,45 @@ fn assert_small(region: &Region) {
     assert!(descriptors < DESCRIPTORS_MAX, "{}: {descriptors} descriptors", region.name);
 }
 
-fn count(history: &History, is_counted: impl Fn(&Outcome) -> bool) -> usize {
+fn count(history: &ClientHistory, is_counted: impl Fn(&RecordedOutcome) -> bool) -> usize {
     history.operations().filter(|operation| is_counted(&operation.outcome)).count()
 }
 
 #[test]
-fn in_a_storm_of_everything_at_once_no_promise_is_broken_to_anybody() {
-    let test = "in_a_storm_of_everything_at_once_no_promise_is_broken_to_anybody";
+fn all_guarantees_hold_in_a_storm_of_faults() {
+    let test = "all_guarantees_hold_in_a_storm_of_faults";
     let seed = Seed::of(test, 1);
     let seconds = env::var("TOMBOLO_STORM_SECONDS");
     let seconds = seconds.map_or(SECONDS, |seconds| seconds.parse().unwrap());
     let mut storm = Storm::new(seed.get());
     let is_over = Arc::new(AtomicBool::new(false));
-    let guests = storm.welcome(&is_over);
-    let struck = storm.rage(Duration::from_secs(seconds));
-    while !storm.troubles.is_empty() {
-        storm.mend(0);
+    let clients = storm.start_clients(&is_over);
+    let injected = storm.run_faults(Duration::from_secs(seconds));
+    while !storm.active_faults.is_empty() {
+        storm.heal(0);
     }
     is_over.store(true, Ordering::Relaxed);
-    for guest in guests {
-        guest.join().unwrap();
+    for client in clients {
+        client.join().unwrap();
     }
 
     let healed = Instant::now();
-    let (_, mut history) = storm.cluster.rest(&storm.recorder);
-    let levelled = healed.elapsed();
-    history.lose(|operation, dot| storm.is_lost(operation, dot));
-    if seconds >= FORGETTING_SECONDS {
+    let (_, mut history) = storm.cluster.final_reads(&storm.recorder);
+    let converged = healed.elapsed();
+    history.mark_lost(|operation, dot| storm.is_lost(operation, dot));
+    if seconds >= COLLECTION_SECONDS {
         history.without_deleted();
     }
-    assert_kept(&history);
+    assert_guarantees(&history);
     storm.cluster.all().into_iter().for_each(assert_small);
 
-    let done = count(&history, |outcome| matches!(outcome, Outcome::Done(_)));
-    let unknown = count(&history, |outcome| *outcome == Outcome::Unknown);
+    let done = count(&history, |outcome| matches!(outcome, RecordedOutcome::Done(_)));
+    let unknown = count(&history, |outcome| *outcome == RecordedOutcome::Unknown);
     let disk =
         if storm.small_disk.is_some() { "" } else { "; no disk was filled: none may be mounted" };
-    let told = format!(
+    let report = format!(
         "{done} operations done, {unknown} not answered or lost, level and read after \
-         {levelled:.1?}; {struck:?}{disk}\n"
+         {converged:.1?}; {injected:?}{disk}\n"
     );
-    std::io::stderr().write_all(told.as_bytes()).unwrap();
+    std::io::stderr().write_all(report.as_bytes()).unwrap();
 }

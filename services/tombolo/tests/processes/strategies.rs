@@ -12,7 +12,7 @@ use crate::support::{Cluster, Region, Reply, eventually, item};
 #[track_caller]
 fn define(region: &Region, table: &str, data_type: &str, strategy: &Value) -> Value {
     let definition = json!({"type": data_type, "strategy": strategy});
-    region.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201)
+    region.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201)
 }
 
 /// A strategy whose home moves only when an operator says so.
@@ -29,7 +29,7 @@ fn put(region: &Region, table: &str, target: &str, headers: &[(&str, &str)], val
 }
 
 fn get(region: &Region, table: &str, target: &str) -> Reply {
-    region.ask("GET", &item(table, target), None)
+    region.call("GET", &item(table, target), None)
 }
 
 #[track_caller]
@@ -39,17 +39,17 @@ fn assert_refused(reply: &Reply, status: u16, code: &str, outcome: &str) {
 }
 
 fn isolate(cluster: &Cluster, name: &str) {
-    steer(cluster, name, "pause", "paused");
+    control_links(cluster, name, "pause", "paused");
 }
 
 fn reconnect(cluster: &Cluster, name: &str) {
-    steer(cluster, name, "resume", "up");
+    control_links(cluster, name, "resume", "up");
 }
 
-fn steer(cluster: &Cluster, name: &str, action: &str, state: &str) {
+fn control_links(cluster: &Cluster, name: &str, action: &str, state: &str) {
     let region = cluster.at(name);
     for other in cluster.all().into_iter().filter(|other| other.name != name) {
-        region.steer(&other.name, action);
+        region.control_link(&other.name, action);
         eventually(state, || {
             other.link(name)["state"] == state && region.link(&other.name)["state"] == state
         });

@@ -12,7 +12,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
 use serde_json::json;
 
-use crate::support::{Cluster, Distance, NAMES, PATIENCE, Region, eventually, item, until};
+use crate::support::{Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, until};
 
 const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
 const CLIENT_SPAN: u64 = 0xb7ad_6b71_6920_3331;
@@ -46,7 +46,7 @@ impl Collector {
 
     /// Waits for the only span of `region` with this name that `is_wanted`.
     fn find(&mut self, region: &str, name: &str, is_wanted: impl Fn(&Span) -> bool) -> Span {
-        until(PATIENCE, &format!("{region} sends one {name}"), || {
+        until(WAIT_TIMEOUT, &format!("{region} sends one {name}"), || {
             self.received.extend(self.incoming.try_iter().flatten());
             let found = self.received.iter().filter(|Received { resource, span, .. }| {
                 text(resource, "service.instance.id") == region
@@ -128,13 +128,13 @@ fn a_write_is_traced_to_both_other_regions_once_its_links_resume() {
     let cluster = cluster(&collector);
     let a = cluster.at("a");
     a.define("t", "register");
-    a.steer("b", "pause");
-    a.steer("c", "pause");
+    a.control_link("b", "pause");
+    a.control_link("c", "pause");
     put_traced(a);
     collector.find("a", PUT, |_| true);
     assert!(collector.received.iter().all(|received| received.span.name != "ship"));
-    a.steer("b", "resume");
-    a.steer("c", "resume");
+    a.control_link("b", "resume");
+    a.control_link("c", "resume");
     collector.follow("a", &CLIENT_SPAN.to_be_bytes());
 }
 
@@ -145,7 +145,7 @@ fn a_forwarded_write_continues_its_trace_at_the_home() {
     let a = cluster.at("a");
     let strategy = json!({"mode": "leader_follower", "home": "b", "acks": "async"});
     let definition = json!({"type": "register", "strategy": strategy});
-    a.ask("PUT", "/v1/tables/t", Some(&definition)).expect(201);
+    a.call("PUT", "/v1/tables/t", Some(&definition)).expect(201);
     put_traced(a);
     let asked = collector.find("a", PUT, |span| is_below(span, &CLIENT_SPAN.to_be_bytes()));
     collector.follow("b", &asked.span_id);

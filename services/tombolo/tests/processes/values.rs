@@ -24,11 +24,11 @@ fn send(region: &Region, method: &str, path: &str, body: &[u8]) -> Reply {
 }
 
 #[track_caller]
-fn refused(region: &Region, method: &str, path: &str, body: &[u8], told: (u16, &str)) {
+fn refused(region: &Region, method: &str, path: &str, body: &[u8], expected: (u16, &str)) {
     let reply = send(region, method, path, body);
     let code = reply.body["code"].as_str().unwrap_or_default();
     let excerpt = String::from_utf8_lossy(body.get(..100).unwrap_or(body));
-    assert_eq!((reply.status, code), told, "{method} {path} {excerpt}");
+    assert_eq!((reply.status, code), expected, "{method} {path} {excerpt}");
     assert_eq!(reply.body["outcome"], "not_applied", "{method} {path} {excerpt}");
 }
 

@@ -9,36 +9,35 @@ use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
 use self::damage::{
-    Damage, damage, forgotten, set_aside, with_another_value, with_nothing_settled,
-    without_what_is_hidden,
+    Damage, damage, erased, quarantine, with_another_value, with_nothing_settled, without_context,
 };
 use crate::support::{
-    Asked, Cluster, Distance, Level, Load, NAMES, Region, Tally, dot, eventually,
+    CliRun, Cluster, DataSummary, Distance, Load, NAMES, Region, Tally, dot, eventually,
 };
 
 /// Runs a verification in `region` and returns its result for each peer.
 #[track_caller]
 fn verify(region: &Region) -> Vec<Value> {
-    let answer = region.ask_admin("POST", "/v1/verify").expect(200);
+    let answer = region.call_admin("POST", "/v1/verify").expect(200);
     answer["regions"].as_array().unwrap().clone()
 }
 
 /// Returns each peer's name, whether it was identical, and the number of repaired items.
 #[track_caller]
-fn told(regions: &[Value]) -> Vec<(&str, bool, u64)> {
-    let told = regions.iter().map(|region| {
+fn summary(regions: &[Value]) -> Vec<(&str, bool, u64)> {
+    let summary = regions.iter().map(|region| {
         assert_eq!(region["reason"], Value::Null, "{region}");
         assert_eq!(region["unrepaired_items"], 0, "{region}");
         let repaired = region["repaired_items"].as_u64().unwrap();
         (region["region"].as_str().unwrap(), region["identical"].as_bool().unwrap(), repaired)
     });
-    told.collect()
+    summary.collect()
 }
 
 /// Returns the number of items that `region` has repaired locally.
 #[track_caller]
 fn repaired(region: &Region) -> u64 {
-    let page = region.ask_admin("GET", "/metrics").text();
+    let page = region.call_admin("GET", "/metrics").text();
     let mut lines = page.lines();
     let line = lines.find_map(|line| line.strip_prefix("tombolo_items_repaired_total "));
     line.unwrap().parse().unwrap()
@@ -55,28 +54,28 @@ fn cluster_with_items() -> Cluster {
         region.put("notes", &format!("of_{}", region.name), nth);
         region.increment("hits", "home", 1);
     }
-    cluster.level();
+    cluster.converge();
     a.put("notes", "note", 1);
-    cluster.level();
+    cluster.converge();
     b.put("notes", "note", 2);
-    cluster.level();
+    cluster.converge();
     cluster
 }
 
 #[test]
 fn regions_that_hold_the_same_are_identical_as_of_their_vector() {
     let cluster = cluster_with_items();
-    let level = cluster.level();
+    let converged = cluster.converge();
     let regions = verify(cluster.at("a"));
-    assert_eq!(told(&regions), [("b", true, 0), ("c", true, 0)]);
+    assert_eq!(summary(&regions), [("b", true, 0), ("c", true, 0)]);
     for region in &regions {
-        assert_eq!(region["vector"], json!(level.vector));
+        assert_eq!(region["vector"], json!(converged.vector));
         assert_eq!((&region["compared_items"], &region["in_flight_items"]), (&json!(5), &json!(0)));
     }
     assert_eq!(repaired(cluster.at("a")), 0);
     assert!(cluster.at("a").metric("tombolo_verify_spans_compared_total") >= 4.0);
 
-    let asked = Asked::of(cluster.at("a"), &["verify"]).expect(0);
+    let asked = CliRun::at(cluster.at("a"), &["verify"]).expect(0);
     assert!(asked.lines()[1].starts_with("b       yes        5         0"), "{asked:?}");
 }
 
@@ -84,7 +83,7 @@ fn regions_that_hold_the_same_are_identical_as_of_their_vector() {
 fn commands_report_verifications_counts_and_settings() {
     let cluster = cluster_with_items();
     let has_row = |command, cells: &[&str]| {
-        Asked::of(cluster.at("a"), &[command]).expect(0).lines().iter().any(|line| {
+        CliRun::at(cluster.at("a"), &[command]).expect(0).lines().iter().any(|line| {
             let row: Vec<_> = line.split_whitespace().collect();
             row.windows(cells.len()).any(|window| window == cells)
         })
@@ -108,48 +107,48 @@ fn alter_b(cluster: &mut Cluster, alter: impl FnOnce(&Path)) {
 /// Damages items of `b`, which then has the same vector but another digest.
 fn damage_b(cluster: &mut Cluster, items: &[(&str, Damage)]) {
     alter_b(cluster, |directory| damage(directory, "notes", items));
-    let [of_a, of_b] = ["a", "b"].map(|name| Level::of(cluster.at(name)));
+    let [of_a, of_b] = ["a", "b"].map(|name| DataSummary::of(cluster.at(name)));
     assert_eq!(of_a.vector, of_b.vector);
 }
 
 #[test]
-fn an_item_that_was_lost_or_half_forgotten_is_found_and_repaired_whoever_asks() {
+fn a_lost_or_incomplete_item_is_repaired_from_either_side() {
     let mut cluster = cluster_with_items();
-    let before = cluster.level();
+    let before = cluster.converge();
     for (key, damage, asker, other) in [
-        ("of_b", forgotten as Damage, "a", "b"),
-        ("note", forgotten, "b", "a"),
-        ("note", without_what_is_hidden, "a", "b"),
+        ("of_b", erased as Damage, "a", "b"),
+        ("note", erased, "b", "a"),
+        ("note", without_context, "a", "b"),
     ] {
         damage_b(&mut cluster, &[(key, damage)]);
         let regions = verify(cluster.at(asker));
-        assert!(told(&regions).contains(&(other, false, 1)), "{key}: {regions:?}");
-        assert_eq!(cluster.level(), before, "{key}");
+        assert!(summary(&regions).contains(&(other, false, 1)), "{key}: {regions:?}");
+        assert_eq!(cluster.converge(), before, "{key}");
         for name in NAMES {
             let regions = verify(cluster.at(name));
-            assert!(told(&regions).iter().all(|(_, same, _)| *same), "{key}: {regions:?}");
+            assert!(summary(&regions).iter().all(|(_, same, _)| *same), "{key}: {regions:?}");
         }
     }
 }
 
 /// Two agreeing regions outvote a third, even the author. Between only two regions, the author wins.
 #[test]
-fn a_value_that_nobody_has_written_gives_way_to_what_its_author_says() {
+fn a_corrupt_value_is_repaired_by_the_majority_or_the_author() {
     let mut cluster = cluster_with_items();
-    let before = cluster.level();
+    let before = cluster.converge();
     for key in ["of_a", "of_c"] {
         damage_b(&mut cluster, &[(key, with_another_value)]);
         assert_eq!(cluster.at("b").value("notes", key), "zzz");
         let regions = verify(cluster.at("a"));
-        assert_eq!(told(&regions), [("b", false, 1), ("c", true, 0)], "{key}");
-        assert_eq!(cluster.level(), before, "{key}");
+        assert_eq!(summary(&regions), [("b", false, 1), ("c", true, 0)], "{key}");
+        assert_eq!(cluster.converge(), before, "{key}");
     }
     damage_b(&mut cluster, &[("of_b", with_another_value)]);
     // The outvoted region neither spreads its value nor drops it before the other two have agreed.
     let regions = verify(cluster.at("b"));
     assert!(regions.iter().all(|region| region["unrepaired_items"] == 1), "{regions:?}");
-    assert_eq!(told(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
-    assert_eq!(cluster.level(), before);
+    assert_eq!(summary(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
+    assert_eq!(cluster.converge(), before);
 
     // If the author is unreachable, the difference is reported but not repaired.
     damage_b(&mut cluster, &[("of_c", with_another_value)]);
@@ -160,23 +159,23 @@ fn a_value_that_nobody_has_written_gives_way_to_what_its_author_says() {
         assert_eq!(regions[0]["repaired_items"], 0, "{regions:?}");
     }
     cluster.at_mut("c").start();
-    assert_eq!(told(&verify(cluster.at("c"))), [("a", true, 0), ("b", false, 1)]);
-    cluster.level();
+    assert_eq!(summary(&verify(cluster.at("c"))), [("a", true, 0), ("b", false, 1)]);
+    cluster.converge();
 }
 
 /// Returns the conflicts of `notes` in `region`.
 #[track_caller]
 fn conflicts(region: &Region) -> Value {
-    let answer = region.ask("GET", "/v1/conflicts?table=notes", None).expect(200);
+    let answer = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);
     answer["conflicts"].clone()
 }
 
 #[test]
-fn what_was_decided_about_a_conflict_is_repaired_as_what_was_written_is() {
+fn settlements_are_repaired_like_writes() {
     let mut cluster = cluster_with_items();
     for action in ["pause", "resume"] {
         for peer in ["a", "b"] {
-            cluster.at("c").steer(peer, action);
+            cluster.at("c").control_link(peer, action);
         }
         if action == "pause" {
             for name in ["a", "c"] {
@@ -184,26 +183,26 @@ fn what_was_decided_about_a_conflict_is_repaired_as_what_was_written_is() {
             }
         }
     }
-    cluster.level();
+    cluster.converge();
     let id = conflicts(cluster.at("a"))[0]["id"].as_str().unwrap().to_owned();
     let settle = |cluster: &Cluster, name, verb| {
-        cluster.at(name).ask("POST", &format!("/v1/conflicts/{id}/{verb}"), None).expect(200)
+        cluster.at(name).call("POST", &format!("/v1/conflicts/{id}/{verb}"), None).expect(200)
     };
     let open = conflicts(cluster.at("a"));
     settle(&cluster, "a", "restore");
-    let before = cluster.level();
+    let before = cluster.converge();
     let settled = conflicts(cluster.at("a"));
     assert_eq!(settled[0]["state"], "restored");
-    for damage in [forgotten as Damage, with_nothing_settled] {
+    for damage in [erased as Damage, with_nothing_settled] {
         damage_b(&mut cluster, &[("note", damage)]);
         assert_ne!(conflicts(cluster.at("b")), settled);
-        assert_eq!(told(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
-        assert_eq!(cluster.level(), before);
+        assert_eq!(summary(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
+        assert_eq!(cluster.converge(), before);
         assert_eq!(conflicts(cluster.at("b")), settled);
     }
     // A repaired settlement can be undone, and keeps its value.
     settle(&cluster, "b", "undo");
-    cluster.level();
+    cluster.converge();
     for name in NAMES {
         assert_eq!(conflicts(cluster.at(name)), open, "{name}");
     }
@@ -211,41 +210,47 @@ fn what_was_decided_about_a_conflict_is_repaired_as_what_was_written_is() {
 
 /// `b` has quarantined the last write of `a`, and lacks the item that it created.
 #[test]
-fn what_one_has_set_aside_is_a_difference_that_no_repair_brings_back() {
+fn a_quarantined_change_is_reported_but_not_repaired() {
     let mut cluster = cluster_with_items();
     cluster.at("a").put("notes", "aside", 1);
-    let level = cluster.level();
-    let [a] = level.replicas("a")[..] else { panic!("{level:?}") };
-    let dot = dot(&format!("{a}:{}", level.vector[a]));
+    let converged = cluster.converge();
+    let [a] = converged.replicas("a")[..] else { panic!("{converged:?}") };
+    let dot = dot(&format!("{a}:{}", converged.vector[a]));
     alter_b(&mut cluster, |directory| {
-        damage(directory, "notes", &[("aside", forgotten)]);
-        set_aside(directory, dot);
+        damage(directory, "notes", &[("aside", erased)]);
+        quarantine(directory, dot);
     });
     for (asker, other) in [("a", "b"), ("b", "a"), ("b", "c")] {
         let regions = verify(cluster.at(asker));
-        let told = regions.iter().find(|region| region["region"] == other).unwrap();
-        assert_eq!((&told["identical"], &told["differing_exceptions"]), (&json!(false), &json!(1)));
-        assert_eq!((&told["repaired_items"], &told["unrepaired_items"]), (&json!(0), &json!(1)));
-        assert_eq!(told["reason"], "changes that one has set aside the other has not");
+        let summary = regions.iter().find(|region| region["region"] == other).unwrap();
+        assert_eq!(
+            (&summary["identical"], &summary["differing_exceptions"]),
+            (&json!(false), &json!(1))
+        );
+        assert_eq!(
+            (&summary["repaired_items"], &summary["unrepaired_items"]),
+            (&json!(0), &json!(1))
+        );
+        assert_eq!(summary["reason"], "changes that one has set aside the other has not");
         assert_eq!(cluster.at("b").value("notes", "aside"), Value::Null);
         assert_eq!(cluster.at("a").value("notes", "aside"), 1);
     }
     assert_eq!(repaired(cluster.at("b")), 0);
     // Earlier writes are still repaired.
-    alter_b(&mut cluster, |directory| damage(directory, "notes", &[("of_c", forgotten)]));
+    alter_b(&mut cluster, |directory| damage(directory, "notes", &[("of_c", erased)]));
     verify(cluster.at("a"));
     assert_eq!(cluster.at("b").value("notes", "of_c"), 2);
-    Asked::of(cluster.at("a"), &["verify"]).expect(4);
+    CliRun::at(cluster.at("a"), &["verify"]).expect(4);
 }
 
 #[test]
 fn a_link_that_is_compared_by_hand_is_repaired_in_the_background() {
     let mut cluster = cluster_with_items();
-    let before = cluster.level();
-    damage_b(&mut cluster, &[("note", forgotten)]);
-    let asked = Asked::of(cluster.at("a"), &["links", "resync", "b"]).expect(0);
+    let before = cluster.converge();
+    damage_b(&mut cluster, &[("note", erased)]);
+    let asked = CliRun::at(cluster.at("a"), &["links", "resync", "b"]).expect(0);
     assert!(asked.lines()[1].starts_with('b'), "{asked:?}");
-    eventually("b is repaired", || Level::of(cluster.at("b")) == before);
+    eventually("b is repaired", || DataSummary::of(cluster.at("b")) == before);
     assert_eq!((repaired(cluster.at("a")), repaired(cluster.at("b"))), (0, 1));
 }
 
@@ -256,35 +261,35 @@ fn many_lost_items_are_repaired_and_stay_repaired_over_a_crash() {
     for nth in 0..700 {
         a.put("notes", &format!("many{nth:03}"), nth);
     }
-    let before = cluster.level();
+    let before = cluster.converge();
     let keys: Vec<_> = (0..700).map(|nth| format!("many{nth:03}")).collect();
-    let lost: Vec<_> = keys.iter().map(|key| (&**key, forgotten as Damage)).collect();
+    let lost: Vec<_> = keys.iter().map(|key| (&**key, erased as Damage)).collect();
     damage_b(&mut cluster, &lost);
-    assert_eq!(Level::of(cluster.at("b")).items, before.items - 700);
+    assert_eq!(DataSummary::of(cluster.at("b")).items, before.items - 700);
 
-    let asked = Asked::of(cluster.at("a"), &["verify"]).expect(4);
+    let asked = CliRun::at(cluster.at("a"), &["verify"]).expect(4);
     assert_eq!(asked.errors, "tombolo: not all regions held the same\n");
     assert_eq!(repaired(cluster.at("b")), 700);
-    assert_eq!(cluster.level(), before);
+    assert_eq!(cluster.converge(), before);
     cluster.at_mut("b").kill();
     cluster.at_mut("b").start();
-    assert_eq!(cluster.level().digest, before.digest);
+    assert_eq!(cluster.converge().digest, before.digest);
     eventually("a reaches b", || cluster.at("a").link("b")["state"] == "up");
-    assert_eq!(told(&verify(cluster.at("a"))), [("b", true, 0), ("c", true, 0)]);
+    assert_eq!(summary(&verify(cluster.at("a"))), [("b", true, 0), ("c", true, 0)]);
 }
 
 #[test]
-fn what_is_being_written_everywhere_is_no_difference() {
+fn writes_in_flight_are_not_differences() {
     let shape = LinkShape::with_delay(Duration::from_millis(20));
     let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
     Load::prepare(&cluster);
     let load = Load::begin(&cluster, 1);
     // Items in flight are not compared, so all regions need a hundred besides the counters.
-    eventually("all write", || Level::of(cluster.at("c")).items > 110);
-    let written = Level::of(cluster.at("c")).vector;
+    eventually("all write", || DataSummary::of(cluster.at("c")).items > 110);
+    let written = DataSummary::of(cluster.at("c")).vector;
     for region in cluster.all() {
         eventually("it has those items", || {
-            let shown = &region.about()["version_vector"];
+            let shown = &region.describe()["version_vector"];
             written.iter().all(|(replica, seq)| shown[replica].as_u64() >= Some(*seq))
         });
     }
@@ -296,21 +301,21 @@ fn what_is_being_written_everywhere_is_no_difference() {
     }
     let mut tally = Tally::default();
     load.end(&mut tally);
-    cluster.level();
+    cluster.converge();
     tally.check(&cluster);
-    assert_eq!(told(&verify(cluster.at("a"))), [("b", true, 0), ("c", true, 0)]);
+    assert_eq!(summary(&verify(cluster.at("a"))), [("b", true, 0), ("c", true, 0)]);
 }
 
 #[test]
 fn a_region_that_cannot_be_asked_is_not_called_identical() {
     let mut cluster = cluster_with_items();
     cluster.at_mut("b").kill();
-    cluster.at("a").steer("c", "pause");
+    cluster.at("a").control_link("c", "pause");
     let regions = verify(cluster.at("a"));
     for (region, because) in regions.iter().zip(["connection", "paused"]) {
         assert_eq!(region["identical"], false, "{region}");
         assert!(region["reason"].as_str().unwrap().contains(because), "{region}");
     }
-    let asked = Asked::of(cluster.at("a"), &["verify"]).expect(1);
+    let asked = CliRun::at(cluster.at("a"), &["verify"]).expect(1);
     assert_eq!(asked.errors, "tombolo: not all regions could be compared with\n");
 }

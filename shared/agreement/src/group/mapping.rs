@@ -6,34 +6,37 @@ use core::num::NonZeroU64;
 
 use raft::eraftpb::{self as pb, ConfState, EntryType, MessageType};
 
-use crate::Fault;
+use crate::AgreementError;
 use crate::packet::{Message, MessageKind};
-use crate::state::{Command, Entry, Role, Snapshot, VoterId};
+use crate::state::{RaftCommand, RaftEntry, RaftSnapshot, Role, VoterId};
 
 pub(super) fn voter(id: u64) -> Option<VoterId> {
     NonZeroU64::new(id).map(VoterId)
 }
 
-pub(super) fn raft_entry(index: u64, entry: &Entry) -> Result<pb::Entry, Fault> {
+pub(super) fn raft_entry(index: u64, entry: &RaftEntry) -> Result<pb::Entry, AgreementError> {
     let entry_type = match entry.command {
-        Command::Seat(..) => EntryType::EntryConfChange,
-        Command::Nothing | Command::Change(_) => EntryType::EntryNormal,
+        RaftCommand::Seat(..) => EntryType::EntryConfChange,
+        RaftCommand::Noop | RaftCommand::Change(_) => EntryType::EntryNormal,
     };
     let context = postcard::to_stdvec(&entry.command)?.into();
     Ok(pb::Entry { entry_type, term: entry.term, index, context, ..pb::Entry::default() })
 }
 
-pub(super) fn raft_entries(after: u64, entries: &[Entry]) -> Result<Vec<pb::Entry>, Fault> {
+pub(super) fn raft_entries(
+    after: u64,
+    entries: &[RaftEntry],
+) -> Result<Vec<pb::Entry>, AgreementError> {
     (after + 1..).zip(entries).map(|(index, entry)| raft_entry(index, entry)).collect()
 }
 
-pub(super) fn entry(entry: &pb::Entry) -> Result<Entry, Fault> {
+pub(super) fn entry(entry: &pb::Entry) -> Result<RaftEntry, AgreementError> {
     let bytes = &entry.context;
-    let command = if bytes.is_empty() { Command::Nothing } else { postcard::from_bytes(bytes)? };
-    Ok(Entry { term: entry.term, command })
+    let command = if bytes.is_empty() { RaftCommand::Noop } else { postcard::from_bytes(bytes)? };
+    Ok(RaftEntry { term: entry.term, command })
 }
 
-pub(super) fn conf_state(snapshot: &Snapshot) -> ConfState {
+pub(super) fn conf_state(snapshot: &RaftSnapshot) -> ConfState {
     let with = |role| {
         let seats = snapshot.seats.iter().filter(move |(_, seat)| seat.role == role);
         seats.map(|(id, _)| id.0.get())
@@ -41,7 +44,7 @@ pub(super) fn conf_state(snapshot: &Snapshot) -> ConfState {
     ConfState::from((with(Role::Voter), with(Role::Learner)))
 }
 
-pub(super) fn raft_snapshot(snapshot: &Snapshot) -> postcard::Result<pb::Snapshot> {
+pub(super) fn raft_snapshot(snapshot: &RaftSnapshot) -> postcard::Result<pb::Snapshot> {
     let data = postcard::to_stdvec(snapshot)?.into();
     let mut mapped = pb::Snapshot { data, ..pb::Snapshot::default() };
     let metadata = mapped.mut_metadata();
@@ -50,7 +53,7 @@ pub(super) fn raft_snapshot(snapshot: &Snapshot) -> postcard::Result<pb::Snapsho
     Ok(mapped)
 }
 
-pub(super) fn raft_message(from: VoterId, message: Message) -> Result<pb::Message, Fault> {
+pub(super) fn raft_message(from: VoterId, message: Message) -> Result<pb::Message, AgreementError> {
     let mut mapped = pb::Message {
         from: from.0.get(),
         to: message.to.0.get(),
@@ -64,7 +67,7 @@ pub(super) fn raft_message(from: VoterId, message: Message) -> Result<pb::Messag
         context: message.context.into(),
         ..pb::Message::default()
     };
-    if matches!(message.kind, MessageKind::ReadIndex | MessageKind::ReadIndexed) {
+    if matches!(message.kind, MessageKind::ReadIndex | MessageKind::ReadIndexResponse) {
         let data = mapped.take_context();
         mapped.entries.push(pb::Entry { data, ..pb::Entry::default() });
     }
@@ -77,22 +80,22 @@ pub(super) fn raft_message(from: VoterId, message: Message) -> Result<pb::Messag
             mapped.set_snapshot(raft_snapshot(&snapshot)?);
             MessageType::MsgSnapshot
         }
-        MessageKind::Appended => MessageType::MsgAppendResponse,
+        MessageKind::AppendResponse => MessageType::MsgAppendResponse,
         MessageKind::PreVote => MessageType::MsgRequestPreVote,
-        MessageKind::PreVoted => MessageType::MsgRequestPreVoteResponse,
+        MessageKind::PreVoteResponse => MessageType::MsgRequestPreVoteResponse,
         MessageKind::Vote => MessageType::MsgRequestVote,
-        MessageKind::Voted => MessageType::MsgRequestVoteResponse,
+        MessageKind::VoteResponse => MessageType::MsgRequestVoteResponse,
         MessageKind::Heartbeat => MessageType::MsgHeartbeat,
-        MessageKind::Heard => MessageType::MsgHeartbeatResponse,
+        MessageKind::HeartbeatResponse => MessageType::MsgHeartbeatResponse,
         MessageKind::TimeoutNow => MessageType::MsgTimeoutNow,
         MessageKind::ReadIndex => MessageType::MsgReadIndex,
-        MessageKind::ReadIndexed => MessageType::MsgReadIndexResp,
+        MessageKind::ReadIndexResponse => MessageType::MsgReadIndexResp,
     };
     Ok(mapped)
 }
 
 /// Converts an outgoing message. Returns `None` for kinds that never leave a node.
-pub(super) fn message(message: &pb::Message) -> Result<Option<Message>, Fault> {
+pub(super) fn message(message: &pb::Message) -> Result<Option<Message>, AgreementError> {
     let kind = match message.msg_type {
         MessageType::MsgAppend => {
             MessageKind::Append(message.entries.iter().map(entry).collect::<Result<_, _>>()?)
@@ -100,20 +103,20 @@ pub(super) fn message(message: &pb::Message) -> Result<Option<Message>, Fault> {
         MessageType::MsgSnapshot => {
             MessageKind::Snapshot(Box::new(postcard::from_bytes(&message.get_snapshot().data)?))
         }
-        MessageType::MsgAppendResponse => MessageKind::Appended,
+        MessageType::MsgAppendResponse => MessageKind::AppendResponse,
         MessageType::MsgRequestPreVote => MessageKind::PreVote,
-        MessageType::MsgRequestPreVoteResponse => MessageKind::PreVoted,
+        MessageType::MsgRequestPreVoteResponse => MessageKind::PreVoteResponse,
         MessageType::MsgRequestVote => MessageKind::Vote,
-        MessageType::MsgRequestVoteResponse => MessageKind::Voted,
+        MessageType::MsgRequestVoteResponse => MessageKind::VoteResponse,
         MessageType::MsgHeartbeat => MessageKind::Heartbeat,
-        MessageType::MsgHeartbeatResponse => MessageKind::Heard,
+        MessageType::MsgHeartbeatResponse => MessageKind::HeartbeatResponse,
         MessageType::MsgTimeoutNow => MessageKind::TimeoutNow,
         MessageType::MsgReadIndex => MessageKind::ReadIndex,
-        MessageType::MsgReadIndexResp => MessageKind::ReadIndexed,
+        MessageType::MsgReadIndexResp => MessageKind::ReadIndexResponse,
         _ => return Ok(None),
     };
     let context = match (&kind, message.entries.first()) {
-        (MessageKind::ReadIndex | MessageKind::ReadIndexed, Some(entry)) => &entry.data,
+        (MessageKind::ReadIndex | MessageKind::ReadIndexResponse, Some(entry)) => &entry.data,
         _ => &message.context,
     };
     Ok(voter(message.to).map(|to| Message {

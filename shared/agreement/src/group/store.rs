@@ -9,17 +9,17 @@ use raft::eraftpb::{self as pb, HardState};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use super::mapping::{conf_state, raft_snapshot};
-use crate::state::Snapshot;
+use crate::state::RaftSnapshot;
 
 /// The applied state and the unapplied entries.
-pub(super) struct Store {
+pub(super) struct RaftStore {
     /// The term, vote and commit index at startup.
     pub(super) initial: HardState,
-    pub(super) snapshot: Arc<Snapshot>,
+    pub(super) snapshot: Arc<RaftSnapshot>,
     pub(super) entries: Vec<pb::Entry>,
 }
 
-impl Store {
+impl RaftStore {
     /// Appends entries, overwriting any conflicting suffix.
     pub(super) fn append(&mut self, entries: Vec<pb::Entry>) {
         if let Some(first) = entries.first() {
@@ -29,7 +29,7 @@ impl Store {
     }
 }
 
-impl Storage for Store {
+impl Storage for RaftStore {
     fn initial_state(&self) -> raft::Result<RaftState> {
         Ok(RaftState::new(self.initial.clone(), conf_state(&self.snapshot)))
     }

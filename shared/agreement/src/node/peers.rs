@@ -3,14 +3,14 @@
 use tombolo_causality::RegionId;
 
 use super::Node;
-use crate::packet::{Report, Sender};
+use crate::packet::{NodeReport, PacketOrigin};
 use crate::state::VoterId;
 
 /// The last known state of another node.
 #[derive(Debug)]
-pub(super) struct Peer {
-    pub(super) sender: Sender,
-    pub(super) report: Option<Report>,
+pub(super) struct PeerNode {
+    pub(super) sender: PacketOrigin,
+    pub(super) report: Option<NodeReport>,
     pub(super) heard_at_tick: usize,
     /// A process of this peer that started from a stale record.
     pub(super) outdated: Option<u64>,
@@ -57,18 +57,18 @@ impl Node {
         })
     }
 
-    pub(super) fn fresh_report(&self, region: RegionId) -> Option<&Report> {
+    pub(super) fn fresh_report(&self, region: RegionId) -> Option<&NodeReport> {
         let peer = self.peers.get(&region)?;
         let is_fresh = self.ticks - peer.heard_at_tick <= self.options.election_ticks;
         peer.report.as_ref().filter(|_| is_fresh)
     }
 
     /// Returns the report of a currently reachable peer.
-    pub(super) fn report_of(&self, region: RegionId) -> Option<&Report> {
+    pub(super) fn report_of(&self, region: RegionId) -> Option<&NodeReport> {
         self.fresh_report(region).filter(|_| self.route(region).is_some())
     }
 
-    pub(super) fn reports(&self) -> impl Iterator<Item = &Report> {
+    pub(super) fn reports(&self) -> impl Iterator<Item = &NodeReport> {
         self.peers.keys().filter_map(|region| self.report_of(*region))
     }
 
@@ -80,12 +80,12 @@ impl Node {
         self.report_of(region).and(self.peers.get(&region)).map(|peer| peer.sender.id)
     }
 
-    pub(super) fn hears(&self, region: RegionId) -> bool {
+    pub(super) fn is_reachable(&self, region: RegionId) -> bool {
         self.id_of(region).is_some()
     }
 
     pub(super) fn is_lost(&self, region: RegionId) -> bool {
-        !self.hears(region)
+        !self.is_reachable(region)
             && (self.lost.contains(&region) || self.reports().any(|it| it.lost.contains(&region)))
     }
 

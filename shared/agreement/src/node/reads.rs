@@ -4,23 +4,23 @@
 //! context, so a late response cannot confirm a later read.
 
 use super::Node;
-use crate::status::{Confirmed, Leadership};
+use crate::status::{ConfirmedRead, Leadership};
 
 /// The progress of read confirmation.
 #[derive(Debug, Default)]
-pub(super) struct Reads {
+pub(super) struct ReadTracker {
     wanted: u64,
     /// The read, the leader and the applied term of the last round.
     requested: Option<(u64, Leadership, u64)>,
     rounds: u64,
     /// A confirmed read that waits until the log is applied up to an index.
     unapplied: Option<(u64, Leadership, u64)>,
-    pub(super) confirmed: Option<Confirmed>,
+    pub(super) confirmed: Option<ConfirmedRead>,
 }
 
-impl Reads {
+impl ReadTracker {
     /// Schedules a new round, because the last one may be lost.
-    pub(super) fn repeat(&mut self) {
+    pub(super) fn retry(&mut self) {
         self.requested = None;
     }
 
@@ -29,7 +29,7 @@ impl Reads {
         (self.requested, self.unapplied) = (None, None);
     }
 
-    fn is_open(&self, read: u64) -> bool {
+    fn is_unconfirmed(&self, read: u64) -> bool {
         read > self.confirmed.as_ref().map_or(0, |confirmed| confirmed.read)
     }
 }
@@ -45,7 +45,7 @@ impl Node {
         let reads = &mut self.reads;
         // A leader drops reads until it has committed in its term, so retry when the applied term changes.
         let round = Some((reads.wanted, leadership, group.snapshot().term));
-        if reads.is_open(reads.wanted) && reads.requested != round {
+        if reads.is_unconfirmed(reads.wanted) && reads.requested != round {
             reads.requested = round;
             reads.rounds += 1;
             let context = [self.own.process, reads.wanted, reads.rounds];
@@ -60,16 +60,18 @@ impl Node {
                 && let Some(leadership) = self.leadership()
             {
                 let read = u64::from_le_bytes(*read);
-                if self.reads.is_open(read) && read <= self.reads.wanted {
+                if self.reads.is_unconfirmed(read) && read <= self.reads.wanted {
                     self.reads.unapplied = Some((read, leadership, index));
                 }
             }
         }
-        let Some(applied) = self.group.as_ref().map(crate::group::Group::snapshot) else { return };
+        let Some(applied) = self.group.as_ref().map(crate::group::RaftGroup::snapshot) else {
+            return;
+        };
         let done = self.reads.unapplied.take_if(|(_, _, index)| *index <= applied.index);
         if let Some((read, leadership, _)) = done {
             let frontier = applied.frontier.clone();
-            self.reads.confirmed = Some(Confirmed { read, leadership, frontier });
+            self.reads.confirmed = Some(ConfirmedRead { read, leadership, frontier });
         }
     }
 }

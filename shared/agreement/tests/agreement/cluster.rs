@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use tombolo_agreement::{Facts, GroupId, Node, Options, Packet, Proposal, Status, Step, Stored};
+use tombolo_agreement::{
+    GroupId, Node, NodeStep, Options, Packet, Proposal, RegionFacts, Status, VoterRecord,
+};
 use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, VersionVector};
 
 pub(crate) const ELECTION_TICKS: usize = 10;
@@ -18,8 +20,8 @@ fn place(region: RegionId) -> usize {
 #[derive(Default)]
 pub(crate) struct Region {
     pub(crate) node: Option<Node>,
-    pub(crate) disk: Stored,
-    pub(crate) shown: VersionVector,
+    pub(crate) disk: VoterRecord,
+    pub(crate) applied: VersionVector,
     pub(crate) status: Status,
     /// True if the disk completes no sync.
     pub(crate) is_stalled: bool,
@@ -32,7 +34,7 @@ pub(crate) struct Cluster {
     witnesses: Vec<usize>,
     pub(crate) cuts: BTreeSet<(usize, usize)>,
     /// Packets with their sender and recipient.
-    pub(crate) under_way: VecDeque<(usize, usize, Packet)>,
+    pub(crate) in_flight: VecDeque<(usize, usize, Packet)>,
     nonces: u64,
     /// The call id of each agreed change, by group and change number.
     history: BTreeMap<(GroupId, u64), u64>,
@@ -50,7 +52,7 @@ impl Cluster {
             ..Self::default()
         };
         (0..all).for_each(|at| cluster.start(at));
-        cluster.settle();
+        cluster.deliver_all();
         cluster
     }
 
@@ -92,11 +94,12 @@ impl Cluster {
 
     /// Feeds an input to a running node and performs the resulting steps.
     pub(crate) fn with(&mut self, at: usize, input: impl FnOnce(&mut Node)) {
-        let mut facts = Facts { connected: self.peers(at).map(name).collect(), ..Facts::default() };
+        let mut facts =
+            RegionFacts { connected: self.peers(at).map(name).collect(), ..RegionFacts::default() };
         let region = &mut self.regions[at];
         if !self.witnesses.contains(&at) {
             facts.members = self.members.iter().map(|it| (name(*it), None)).collect();
-            (facts.shown, facts.catalog) = (region.shown.clone(), region.shown.clone());
+            (facts.applied, facts.catalog) = (region.applied.clone(), region.applied.clone());
             facts.is_ready = self.members.contains(&at);
         }
         let Some(node) = &mut region.node else { return };
@@ -104,17 +107,17 @@ impl Cluster {
         input(node);
         loop {
             match node.poll().unwrap() {
-                Step::Persist(_) if region.is_stalled => return,
-                Step::Persist(stored) => {
+                NodeStep::Persist(_) if region.is_stalled => return,
+                NodeStep::Persist(stored) => {
                     assert!(stored.is_valid(), "{stored:?}");
                     region.disk = *stored;
                     node.synced();
                 }
-                Step::Proceed(packets, status) => {
+                NodeStep::Proceed(packets, status) => {
                     region.status = *status;
                     for (via, packet) in packets {
                         assert!(packet.is_valid(), "{packet:?}");
-                        self.under_way.push_back((at, place(via), packet));
+                        self.in_flight.push_back((at, place(via), packet));
                     }
                     return self.check(at);
                 }
@@ -123,7 +126,7 @@ impl Cluster {
     }
 
     fn check(&mut self, at: usize) {
-        let Region { status, shown, .. } = &mut self.regions[at];
+        let Region { status, applied, .. } = &mut self.regions[at];
         if let Some(it) = status.leadership {
             assert_eq!(*self.leaders.entry(it.term).or_insert(it.leader), it.leader, "two leaders");
         }
@@ -132,8 +135,8 @@ impl Cluster {
             let first = self.history.entry((snapshot.group, number)).or_insert(agreed.call);
             assert_eq!(*first, agreed.call, "two histories");
         }
-        if let Some(due) = &status.due {
-            shown.learn(due.dot);
+        if let Some(due) = &status.next_to_apply {
+            applied.learn(due.dot);
             self.with(at, |_| {});
         }
     }
@@ -145,10 +148,10 @@ impl Cluster {
     }
 
     /// Delivers all packets without advancing time.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn deliver_all(&mut self) {
         (0..self.regions.len()).for_each(|at| self.with(at, |_| {}));
         for _ in 0..100_000 {
-            let Some(next) = self.under_way.pop_front() else { return };
+            let Some(next) = self.in_flight.pop_front() else { return };
             self.deliver(next);
         }
         unreachable!("the nodes never fall silent");
@@ -159,8 +162,8 @@ impl Cluster {
         for at in 0..self.regions.len() {
             if self.members.contains(&at) && self.regions[at].node.is_some() {
                 for peer in self.peers(at).collect::<Vec<_>>() {
-                    let theirs = self.regions[peer].shown.clone();
-                    self.regions[at].shown.join(&theirs);
+                    let theirs = self.regions[peer].applied.clone();
+                    self.regions[at].applied.join(&theirs);
                 }
             }
             self.with(at, Node::tick);
@@ -171,13 +174,13 @@ impl Cluster {
     pub(crate) fn run(&mut self, timeouts: usize) {
         for _ in 0..timeouts * ELECTION_TICKS {
             self.tick();
-            self.settle();
+            self.deliver_all();
         }
     }
 
     /// Proposes a change if the region knows a leader. Returns the call id.
     pub(crate) fn propose(&mut self, at: usize) -> u64 {
-        let (call, basis) = (self.nonce(), self.regions[at].shown.clone());
+        let (call, basis) = (self.nonce(), self.regions[at].applied.clone());
         if let Some(stream) = self.regions[at].status.stream {
             let dot = Dot::new(stream, basis.get(&stream) + 1);
             let proposal = Proposal { call, dot, basis, hash_before: [0; 16], change: vec![1] };
@@ -193,7 +196,7 @@ impl Cluster {
 
     pub(crate) fn agrees(&mut self, at: usize) -> bool {
         let call = self.propose(at);
-        self.settle();
+        self.deliver_all();
         self.knows(at, call)
     }
 

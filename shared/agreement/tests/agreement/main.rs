@@ -3,10 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
 mod cluster;
-mod mistakes;
-mod storms;
+mod faults;
+mod safety;
 
-use tombolo_agreement::{Packet, Stored};
+use tombolo_agreement::{Packet, VoterRecord};
 use tombolo_causality::VersionVector;
 
 use self::cluster::{Cluster, name};
@@ -21,10 +21,10 @@ fn a_new_cluster_agrees_before_any_tick_and_its_first_member_leads() {
 }
 
 #[test]
-fn of_two_changes_on_one_catalog_only_the_first_counts() {
+fn only_the_first_of_two_concurrent_proposals_is_agreed() {
     let mut cluster = Cluster::new(3, 0);
     let calls = [cluster.propose(1), cluster.propose(2)];
-    cluster.settle();
+    cluster.deliver_all();
     assert_eq!(calls.map(|call| cluster.knows(0, call)), [true, false]);
 }
 
@@ -50,7 +50,7 @@ fn packets_are_relayed_around_a_cut_without_an_election() {
 }
 
 #[test]
-fn a_witness_that_wins_hands_on_its_changes_and_the_lead() {
+fn an_elected_witness_hands_over_its_changes_and_leadership() {
     let mut cluster = Cluster::new(2, 1);
     cluster.isolate(1);
     assert!(cluster.agrees(0) && cluster.agrees(0));
@@ -58,7 +58,7 @@ fn a_witness_that_wins_hands_on_its_changes_and_the_lead() {
     cluster.cuts.clear();
     cluster.run(4);
     assert_eq!(cluster.leader(1), Some(1), "{:?}", cluster.regions[2].status);
-    assert_eq!(cluster.regions[1].shown, cluster.regions[0].shown);
+    assert_eq!(cluster.regions[1].applied, cluster.regions[0].applied);
     assert!(cluster.agrees(1));
 }
 
@@ -67,7 +67,7 @@ fn a_removed_leader_hands_over_and_one_voter_always_stays() {
     let mut cluster = Cluster::new(4, 0);
     for voters in [vec![1, 2, 3], vec![2], vec![3]] {
         cluster.members.remove(0);
-        cluster.settle();
+        cluster.deliver_all();
         assert_eq!((cluster.leader(3), cluster.voters(3)), (Some(voters[0]), voters));
         assert!(cluster.agrees(3));
     }
@@ -78,7 +78,7 @@ fn a_removed_sole_voter_keeps_its_seat_until_a_successor_is_heard() {
     let mut cluster = Cluster::new(2, 0);
     cluster.isolate(1);
     cluster.members.remove(0);
-    cluster.settle();
+    cluster.deliver_all();
     assert_eq!(cluster.voters(0), [0]);
     cluster.cuts.clear();
     cluster.run(1);
@@ -113,7 +113,7 @@ fn a_group_whose_voters_are_gone_is_founded_anew_in_a_later_term() {
         assert!(cluster.agrees(0));
         let term = cluster.regions[0].status.term;
         for at in 0..restored {
-            cluster.regions[at].disk = Stored::default();
+            cluster.regions[at].disk = VoterRecord::default();
             cluster.start(at);
         }
         cluster.run(3);
@@ -128,8 +128,8 @@ fn a_snapshot_keeps_the_latest_changes_and_older_ones_come_from_peers() {
     assert!((0..70).all(|_| cluster.agrees(0)));
     assert_eq!(cluster.regions[0].status.snapshot.as_ref().unwrap().recent.len(), 64);
     cluster.start(2);
-    cluster.settle();
-    assert_eq!(cluster.regions[2].shown, VersionVector::new());
+    cluster.deliver_all();
+    assert_eq!(cluster.regions[2].applied, VersionVector::new());
     cluster.run(1);
     assert!(cluster.agrees(2));
 }
@@ -146,7 +146,7 @@ fn a_leader_without_a_majority_keeps_few_proposals() {
 fn a_packet_that_no_peer_would_send_is_invalid() {
     let mut cluster = Cluster::new(3, 0);
     cluster.propose(0);
-    let (.., append) = cluster.under_way.pop_front().unwrap();
+    let (.., append) = cluster.in_flight.pop_front().unwrap();
     let flaws: [fn(&mut Packet); 5] = [
         |it| it.messages[0].term = u64::MAX,
         |it| it.messages[0].index = u64::MAX,

@@ -22,7 +22,7 @@ pub(super) fn compare(one: &str, other: &str) -> Ordering {
     if is_plain(one) && is_plain(other) {
         return one.len().cmp(&other.len()).then_with(|| one.cmp(other));
     }
-    let (one, other) = (Parts::of(one), Parts::of(other));
+    let (one, other) = (Parts::parse(one), Parts::parse(other));
     match (one.sign(), other.sign()) {
         (1, 1) => one.cmp_magnitude(&other),
         (-1, -1) => other.cmp_magnitude(&one),
@@ -36,7 +36,7 @@ fn is_plain(text: &str) -> bool {
 }
 
 impl<'a> Parts<'a> {
-    fn of(text: &'a str) -> Self {
+    fn parse(text: &'a str) -> Self {
         let (negative, text) = match text.strip_prefix('-') {
             Some(rest) => (true, rest),
             None => (false, text),
@@ -76,7 +76,7 @@ impl<'a> Parts<'a> {
 
     /// Compares the absolute values of two nonzero numbers.
     fn cmp_magnitude(&self, other: &Self) -> Ordering {
-        let exponents = self.exponent_less(other) + self.shift - other.shift;
+        let exponents = self.exponent_difference(other) + self.shift - other.shift;
         exponents.cmp(&0).then_with(|| {
             let (mut one, mut other) = (self.digits(), other.digits());
             loop {
@@ -94,7 +94,7 @@ impl<'a> Parts<'a> {
     /// Subtracts the other exponent from this one. The result is exact, or too large for any shift to offset.
     ///
     /// Once the leading digits differ by more than 1, later digits cannot close the gap.
-    fn exponent_less(&self, other: &Self) -> i128 {
+    fn exponent_difference(&self, other: &Self) -> i128 {
         const FAR: i128 = 1 << 100;
         let width = self.exponent.len().max(other.exponent.len());
         let mut difference: i128 = 0;

@@ -8,15 +8,15 @@ use core::cmp::Ordering;
 
 use super::escapes::unescaped;
 use super::number;
-use super::tree::{Node, parse};
+use super::tree::{JsonNode, parse};
 
 /// Compares two validated, compact texts.
 pub(super) fn compare(one: &str, other: &str) -> Ordering {
-    compare_meanings(one, other).then_with(|| one.cmp(other))
+    compare_values(one, other).then_with(|| one.cmp(other))
 }
 
 /// Compares by value only, so that equivalent texts are equal.
-pub(super) fn compare_meanings(one: &str, other: &str) -> Ordering {
+pub(super) fn compare_values(one: &str, other: &str) -> Ordering {
     if one == other {
         return Ordering::Equal;
     }
@@ -53,16 +53,16 @@ fn kind(text: &str) -> u8 {
 }
 
 /// Compares two trees. The nesting limit bounds the recursion.
-fn cmp_nodes(one: &Node<'_>, other: &Node<'_>) -> Ordering {
+fn cmp_nodes(one: &JsonNode<'_>, other: &JsonNode<'_>) -> Ordering {
     match (one, other) {
-        (Node::Boolean(one), Node::Boolean(other)) => one.cmp(other),
-        (Node::Number(one), Node::Number(other)) => number::compare(one, other),
-        (Node::Text(one), Node::Text(other)) => one.cmp(other),
-        (Node::Array(ones), Node::Array(others)) => {
+        (JsonNode::Boolean(one), JsonNode::Boolean(other)) => one.cmp(other),
+        (JsonNode::Number(one), JsonNode::Number(other)) => number::compare(one, other),
+        (JsonNode::Text(one), JsonNode::Text(other)) => one.cmp(other),
+        (JsonNode::Array(ones), JsonNode::Array(others)) => {
             first_unequal(ones.iter().zip(others).map(|(one, other)| cmp_nodes(one, other)))
                 .then_with(|| ones.len().cmp(&others.len()))
         }
-        (Node::Object(ones), Node::Object(others)) => {
+        (JsonNode::Object(ones), JsonNode::Object(others)) => {
             let members = ones.iter().zip(others);
             first_unequal(members.map(|((name, value), (other_name, other_value))| {
                 name.cmp(other_name).then_with(|| cmp_nodes(value, other_value))
@@ -73,14 +73,14 @@ fn cmp_nodes(one: &Node<'_>, other: &Node<'_>) -> Ordering {
     }
 }
 
-fn rank(node: &Node<'_>) -> u8 {
+fn rank(node: &JsonNode<'_>) -> u8 {
     match node {
-        Node::Null => 0,
-        Node::Boolean(_) => 1,
-        Node::Number(_) => 2,
-        Node::Text(_) => 3,
-        Node::Array(_) => 4,
-        Node::Object(_) => 5,
+        JsonNode::Null => 0,
+        JsonNode::Boolean(_) => 1,
+        JsonNode::Number(_) => 2,
+        JsonNode::Text(_) => 3,
+        JsonNode::Array(_) => 4,
+        JsonNode::Object(_) => 5,
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_and_what_is_within_them_ascend() {
+    fn values_sort_by_kind_then_content() {
         let ascending = [
             "null",
             "false",
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn members_in_another_order_mean_the_same_and_are_told_apart_by_their_bytes() {
+    fn reordered_members_are_equivalent_and_sort_by_bytes() {
         let (one, other) = (r#"{"a":1,"b":2}"#, r#"{"b":2,"a":1}"#);
         assert!(cmp_nodes(&parse(one), &parse(other)).is_eq());
         assert_eq!(compare(one, other), Ordering::Less);

@@ -73,9 +73,9 @@ impl<'a> Scanner<'a> {
                 return Err(JsonError { offset, fault: JsonFault::DuplicateName { name } });
             }
             self.skip_space();
-            self.take(b':')?;
+            self.consume(b':')?;
             self.value(depth)?;
-            if !self.goes_on(b'}')? {
+            if !self.has_next(b'}')? {
                 return Ok(());
             }
         }
@@ -88,7 +88,7 @@ impl<'a> Scanner<'a> {
         }
         loop {
             self.value(depth)?;
-            if !self.goes_on(b']')? {
+            if !self.has_next(b']')? {
                 return Ok(());
             }
         }
@@ -183,7 +183,7 @@ impl<'a> Scanner<'a> {
 
     fn word(&mut self, word: &[u8]) -> Result<(), JsonError> {
         for byte in word {
-            self.take(*byte)?;
+            self.consume(*byte)?;
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Consumes a comma (true) or `end` (false).
-    fn goes_on(&mut self, end: u8) -> Result<bool, JsonError> {
+    fn has_next(&mut self, end: u8) -> Result<bool, JsonError> {
         self.skip_space();
         match self.peek()? {
             b',' => {
@@ -220,7 +220,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    fn take(&mut self, byte: u8) -> Result<(), JsonError> {
+    fn consume(&mut self, byte: u8) -> Result<(), JsonError> {
         if self.peek()? != byte {
             return Err(self.fault(JsonFault::Unexpected));
         }

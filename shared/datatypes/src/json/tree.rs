@@ -9,33 +9,33 @@ use super::escapes::unescaped;
 
 /// A JSON value. The variants follow the order of [`super::order`].
 #[derive(Debug)]
-pub(super) enum Node<'a> {
+pub(super) enum JsonNode<'a> {
     Null,
     Boolean(bool),
     Number(&'a str),
     Text(Cow<'a, str>),
-    Array(Vec<Node<'a>>),
+    Array(Vec<JsonNode<'a>>),
     /// The members, sorted by name.
-    Object(Vec<(Cow<'a, str>, Node<'a>)>),
+    Object(Vec<(Cow<'a, str>, JsonNode<'a>)>),
 }
 
 /// Parses a validated, compact `text`.
-pub(super) fn parse(text: &str) -> Node<'_> {
+pub(super) fn parse(text: &str) -> JsonNode<'_> {
     Reader { text, at: 0 }.value(0)
 }
 
 /// Returns the texts of an array's elements, or `None` if `text` is not an array.
 pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
     let mut reader = Reader { text, at: 0 };
-    if !reader.takes(b'[') {
+    if !reader.consume(b'[') {
         return None;
     }
     let mut elements = Vec::new();
-    while !reader.takes(b']') && reader.at < text.len() {
+    while !reader.consume(b']') && reader.at < text.len() {
         let start = reader.at;
         reader.value(1);
         elements.push(&text[start..reader.at]);
-        reader.takes(b',');
+        reader.consume(b',');
     }
     Some(elements)
 }
@@ -46,44 +46,44 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn value(&mut self, depth: usize) -> Node<'a> {
+    fn value(&mut self, depth: usize) -> JsonNode<'a> {
         match self.text.as_bytes().get(self.at) {
             Some(b'{') if depth < JsonText::DEPTH_MAX => self.object(depth),
             Some(b'[') if depth < JsonText::DEPTH_MAX => self.array(depth),
-            Some(b'"') => Node::Text(self.string()),
-            Some(b't') => self.word("true", Node::Boolean(true)),
-            Some(b'f') => self.word("false", Node::Boolean(false)),
+            Some(b'"') => JsonNode::Text(self.string()),
+            Some(b't') => self.word("true", JsonNode::Boolean(true)),
+            Some(b'f') => self.word("false", JsonNode::Boolean(false)),
             Some(b'-' | b'0'..=b'9') => self.number(),
-            Some(b'n') => self.word("null", Node::Null),
+            Some(b'n') => self.word("null", JsonNode::Null),
             // The text is invalid, so stop parsing.
             _ => {
                 self.at = self.text.len();
-                Node::Null
+                JsonNode::Null
             }
         }
     }
 
-    fn array(&mut self, depth: usize) -> Node<'a> {
+    fn array(&mut self, depth: usize) -> JsonNode<'a> {
         self.at += 1;
         let mut nodes = Vec::new();
-        while !self.takes(b']') && self.at < self.text.len() {
+        while !self.consume(b']') && self.at < self.text.len() {
             nodes.push(self.value(depth + 1));
-            self.takes(b',');
+            self.consume(b',');
         }
-        Node::Array(nodes)
+        JsonNode::Array(nodes)
     }
 
-    fn object(&mut self, depth: usize) -> Node<'a> {
+    fn object(&mut self, depth: usize) -> JsonNode<'a> {
         self.at += 1;
         let mut members = Vec::new();
-        while !self.takes(b'}') && self.at < self.text.len() {
+        while !self.consume(b'}') && self.at < self.text.len() {
             let name = self.string();
-            self.takes(b':');
+            self.consume(b':');
             members.push((name, self.value(depth + 1)));
-            self.takes(b',');
+            self.consume(b',');
         }
         members.sort_by(|(one, _), (other, _)| one.cmp(other));
-        Node::Object(members)
+        JsonNode::Object(members)
     }
 
     fn string(&mut self) -> Cow<'a, str> {
@@ -97,24 +97,24 @@ impl<'a> Reader<'a> {
         self.text.get(start..end).map_or(Cow::Borrowed(""), unescaped)
     }
 
-    fn number(&mut self) -> Node<'a> {
+    fn number(&mut self) -> JsonNode<'a> {
         let start = self.at;
         let is_part = |byte: &u8| matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E' | b'0'..=b'9');
         while self.text.as_bytes().get(self.at).is_some_and(is_part) {
             self.at += 1;
         }
-        Node::Number(&self.text[start..self.at])
+        JsonNode::Number(&self.text[start..self.at])
     }
 
-    fn word(&mut self, word: &str, node: Node<'a>) -> Node<'a> {
+    fn word(&mut self, word: &str, node: JsonNode<'a>) -> JsonNode<'a> {
         self.at = (self.at + word.len()).min(self.text.len());
         node
     }
 
-    fn takes(&mut self, byte: u8) -> bool {
-        let is_there = self.text.as_bytes().get(self.at) == Some(&byte);
-        self.at += usize::from(is_there);
-        is_there
+    fn consume(&mut self, byte: u8) -> bool {
+        let is_next = self.text.as_bytes().get(self.at) == Some(&byte);
+        self.at += usize::from(is_next);
+        is_next
     }
 }
 
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_array_is_taken_apart_at_its_own_commas() {
+    fn an_array_splits_at_top_level_commas() {
         let text = r#"["a,b",[1,2],{"c":"]"},"\"",-0.5e7,null]"#;
         let parts = [r#""a,b""#, "[1,2]", r#"{"c":"]"}"#, r#""\"""#, "-0.5e7", "null"];
         assert_eq!(elements(text).unwrap(), parts);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_was_never_checked_ends_all_the_same() {
+    fn parsing_invalid_text_terminates() {
         for text in ["", "[", "[é", "{\"", "{\"a", "[\"\\", "tr", "[tr", "{,}", "[[[\u{e9}]]]"] {
             parse(text);
             elements(text);

@@ -30,7 +30,7 @@ impl Element {
 
     /// True if both are the same scalar, ignoring the spelling of numbers.
     pub fn is_same(&self, other: &Self) -> bool {
-        self == other || self.0.is_number() && other.0.is_number() && self.0.means(&other.0)
+        self == other || self.0.is_number() && other.0.is_number() && self.0.is_equivalent(&other.0)
     }
 
     /// Finds the same scalar in `elements`, in any spelling.
@@ -40,7 +40,7 @@ impl Element {
     }
 
     /// Sorts and deduplicates `elements`, keeping the spelling of each number that sorts first.
-    pub fn each_once(elements: impl IntoIterator<Item = Self>) -> BTreeSet<Self> {
+    pub fn distinct(elements: impl IntoIterator<Item = Self>) -> BTreeSet<Self> {
         let mut elements: Vec<_> = elements.into_iter().collect();
         elements.sort_unstable();
         elements.dedup_by(|later, earlier| later.is_same(earlier));
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn other_scalars_are_as_they_were_sent() {
+    fn other_scalars_keep_their_text() {
         for text in ["null", "true", "1.0", "1", "-0", "1E400"] {
             assert_eq!(element(text).unwrap(), text);
         }
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_is_one_element_in_whatever_digits() {
+    fn a_number_is_one_element_in_any_spelling() {
         for same in [
             &["1000000", "1e6", "1E+6", "1000000.0"][..],
             &["0.1", "0.10", "1e-1"],
@@ -99,16 +99,16 @@ mod tests {
         ] {
             let same = elements(same);
             assert!(same.iter().all(|one| same.iter().all(|other| one.is_same(other))), "{same:?}");
-            assert_eq!(Element::each_once(same).len(), 1);
+            assert_eq!(Element::distinct(same).len(), 1);
         }
         let unlike =
             elements(&["1", "\"1\"", "true", "null", "-1", "9007199254740993", "9007199254740992"]);
-        assert_eq!(Element::each_once(unlike.clone()).len(), unlike.len());
+        assert_eq!(Element::distinct(unlike.clone()).len(), unlike.len());
     }
 
     #[test]
     fn the_same_element_is_found_among_others() {
-        let among = Element::each_once(elements(&["null", "1.5", "2.0", "3", "\"2\""]));
+        let among = Element::distinct(elements(&["null", "1.5", "2.0", "3", "\"2\""]));
         let found = |text| Element::from_checked(text).find_same(&among).cloned();
         assert_eq!(found("2"), Some(Element::from_checked("2.0")));
         assert_eq!(found("2e0"), Some(Element::from_checked("2.0")));

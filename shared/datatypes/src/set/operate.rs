@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::VersionVector;
 
-use super::{Element, Presence, SetDelta, SetState, Touch, standing};
+use super::{Element, ElementDelta, Presence, SetDelta, SetState, winning_presence};
 use crate::delta::DOT_BYTES;
 use crate::{Basis, DataType, ItemLimits, JsonText, Operation, OperationError};
 
@@ -22,8 +22,8 @@ impl SetState {
         let delta = match operation {
             Operation::Elements { added, removed } => {
                 // A recreated set must not inherit elements from the deleted one.
-                let left = self.added(wins).filter(|_| self.live.is_empty());
-                let removed = left.chain(removed).map(|element| (element, Presence::Removed));
+                let leftover = self.added(wins).filter(|_| self.live.is_empty());
+                let removed = leftover.chain(removed).map(|element| (element, Presence::Removed));
                 let added = added.iter().map(|element| (element, Presence::Added));
                 self.delta(removed.chain(added), (wins, version), true)
             }
@@ -39,7 +39,7 @@ impl SetState {
                 let removed = self.present(wins).map(|element| (element, Presence::Removed));
                 self.delta(removed, (wins, version), false)
             }
-            other => return Err(other.not_of(DataType::Set)),
+            other => return Err(other.unsupported_by(DataType::Set)),
         };
         self.check_size(&delta, wins, limits.value_bytes_max)?;
         Ok(delta)
@@ -56,13 +56,14 @@ impl SetState {
         let mut touched = BTreeMap::new();
         for (element, presence) in writes {
             let replaced = self.elements.get(element).map(|live| {
-                let stands = standing(live, wins);
+                let winner = winning_presence(live, wins);
                 let mut replaced =
-                    live.dots(|presence| version.is_some() || Some(*presence) == stands);
+                    live.dots(|presence| version.is_some() || Some(*presence) == winner);
                 replaced.retain(|dot| version.is_none_or(|version| version.contains(dot)));
                 replaced
             });
-            let touch = Touch { replaced: replaced.unwrap_or_default(), presence: Some(presence) };
+            let touch =
+                ElementDelta { replaced: replaced.unwrap_or_default(), presence: Some(presence) };
             touched.insert(element.clone(), touch);
         }
         SetDelta { touched, exists }
@@ -77,17 +78,17 @@ impl SetState {
     ) -> Result<(), OperationError> {
         let too_large = Err(OperationError::TooLarge { bytes_max });
         let new = delta.touched.keys().filter(|element| !self.elements.contains_key(*element));
-        let new: usize = new.map(weight).sum();
+        let new: usize = new.map(element_bytes).sum();
         if new > bytes_max || delta.bytes() > ItemLimits::CHANGE_VALUES_MAX * bytes_max {
             return too_large;
         }
         let added = delta.touched.iter().filter(|(_, t)| t.presence == Some(Presence::Added));
-        let added: usize = added.map(|(element, _)| weight(element)).sum();
+        let added: usize = added.map(|(element, _)| element_bytes(element)).sum();
         if added == 0 {
             return Ok(());
         }
         let others = self.present(wins).filter(|element| !delta.touched.contains_key(*element));
-        let others: usize = others.map(weight).sum();
+        let others: usize = others.map(element_bytes).sum();
         if others + added > bytes_max { too_large } else { Ok(()) }
     }
 }
@@ -96,12 +97,14 @@ impl SetDelta {
     /// Estimates the encoded size from above.
     pub(crate) fn bytes(&self) -> usize {
         let touched = self.touched.iter();
-        touched.map(|(element, touch)| weight(element) + DOT_BYTES * touch.replaced.len()).sum()
+        touched
+            .map(|(element, touch)| element_bytes(element) + DOT_BYTES * touch.replaced.len())
+            .sum()
     }
 }
 
 /// Returns an element's size, including overhead.
-pub(crate) fn weight(element: &Element) -> usize {
+pub(crate) fn element_bytes(element: &Element) -> usize {
     element.text().as_str().len() + ELEMENT_BYTES
 }
 
@@ -110,5 +113,5 @@ fn listed(value: &JsonText) -> Result<BTreeSet<Element>, OperationError> {
     let elements: Option<Option<Vec<_>>> =
         value.elements().map(|all| all.iter().map(Element::new).collect());
     let elements = elements.flatten();
-    elements.map(Element::each_once).ok_or(OperationError::WrongValue { data_type: DataType::Set })
+    elements.map(Element::distinct).ok_or(OperationError::WrongValue { data_type: DataType::Set })
 }

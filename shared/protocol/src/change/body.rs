@@ -9,10 +9,10 @@ use super::delta;
 use crate::definition::{
     TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
 };
-use crate::envelope::{all, append, whole};
+use crate::envelope::{append, collect_exact, decode_exact};
 use crate::members::{decode_members, encode_members};
-use crate::replica_table::{ReplicaTable, Replicas, WireDot};
-use crate::settled::{decode_settling, encode_settling};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::settled::{decode_decisions, encode_decisions};
 use crate::wire::{ItemDeltaV1, body_kind};
 use crate::{DecodeError, EncodeError};
 
@@ -38,8 +38,8 @@ pub(super) fn encode(
             let wire = encode_members(members, replicas)?;
             (body_kind::MEMBERS, append("members", Vec::new(), &wire)?)
         }
-        Body::Collect(cut) => {
-            (body_kind::COLLECT, append("cut", Vec::new(), &replicas.vector(cut)?)?)
+        Body::Collect(horizon) => {
+            (body_kind::COLLECT, append("cut", Vec::new(), &replicas.vector(horizon)?)?)
         }
         Body::Alter { table, consistency } => {
             let wire = (replicas.dot(table.0)?, consistency.name());
@@ -52,35 +52,35 @@ pub(super) fn decode(
     kind: u8,
     bytes: &[u8],
     dot: Dot,
-    replicas: Replicas<'_>,
+    replicas: ReplicaLookup<'_>,
 ) -> Result<Body, DecodeError> {
     match kind {
         body_kind::ITEMS => {
-            let wire: Vec<ItemDeltaV1<'_>> = whole("items", bytes)?;
-            Ok(Body::Items(all(wire.iter().map(|item| decode_item(item, replicas)))?))
+            let wire: Vec<ItemDeltaV1<'_>> = decode_exact("items", bytes)?;
+            Ok(Body::Items(collect_exact(wire.iter().map(|item| decode_item(item, replicas)))?))
         }
         body_kind::DEFINE => decode_definition(bytes, dot).map(Box::new).map(Body::Define),
         body_kind::REDEFINE => {
-            let table: TableV1<&[u8]> = whole("table", bytes)?;
+            let table: TableV1<&[u8]> = decode_exact("table", bytes)?;
             Ok(Body::Redefine(Box::new(decode_table(&table, replicas)?)))
         }
-        body_kind::DROP => Ok(Body::Drop(TableId(replicas.dot(whole("table", bytes)?)?))),
+        body_kind::DROP => Ok(Body::Drop(TableId(replicas.dot(decode_exact("table", bytes)?)?))),
         body_kind::STUB => {
-            let tables: Vec<WireDot> = whole("stub", bytes)?;
+            let tables: Vec<WireDot> = decode_exact("stub", bytes)?;
             Ok(Body::Stub(replicas.dots(&tables)?.into_iter().map(TableId).collect()))
         }
         body_kind::ALTER => {
-            let (table, consistency): (WireDot, &str) = whole("alteration", bytes)?;
+            let (table, consistency): (WireDot, &str) = decode_exact("alteration", bytes)?;
             let table = TableId(replicas.dot(table)?);
             Ok(Body::Alter { table, consistency: decode_consistency(consistency)? })
         }
         body_kind::MEMBERS => {
-            let members = decode_members(whole("members", bytes)?, replicas)?;
+            let members = decode_members(decode_exact("members", bytes)?, replicas)?;
             Ok(Body::Members(Box::new(members)))
         }
         body_kind::COLLECT => {
-            let cut: Vec<WireDot> = whole("cut", bytes)?;
-            Ok(Body::Collect(replicas.vector(&cut)?))
+            let horizon: Vec<WireDot> = decode_exact("cut", bytes)?;
+            Ok(Body::Collect(replicas.vector(&horizon)?))
         }
         kind => Err(DecodeError::UnknownKind { what: "change bodies", kind }),
     }
@@ -91,21 +91,25 @@ fn encode_items(items: &[ItemDelta], replicas: &mut ReplicaTable) -> Result<Vec<
     // Most changes touch one item.
     let bodies: SmallVec<[_; 1]> = bodies.collect::<Result<_, _>>()?;
     let wire = items.iter().zip(&bodies).map(|(item, (kind, body))| {
-        let ctx = all(item.delta.ctx.iter().map(|dot| replicas.dot(*dot)))?;
+        let ctx = collect_exact(item.delta.ctx.iter().map(|dot| replicas.dot(*dot)))?;
         let table = replicas.dot(item.table.0)?;
-        let settling = item.delta.settling.as_deref();
-        let settling = settling.map(|settling| encode_settling(settling, replicas)).transpose()?;
-        Ok(ItemDeltaV1 { table, key: item.key.as_str(), ctx, kind: *kind, body, settling })
+        let decisions = item.delta.decisions.as_deref();
+        let decisions =
+            decisions.map(|decisions| encode_decisions(decisions, replicas)).transpose()?;
+        Ok(ItemDeltaV1 { table, key: item.key.as_str(), ctx, kind: *kind, body, decisions })
     });
     let wire: SmallVec<[_; 1]> = wire.collect::<Result<_, EncodeError>>()?;
     append("items", Vec::new(), &wire[..])
 }
 
-fn decode_item(wire: &ItemDeltaV1<'_>, replicas: Replicas<'_>) -> Result<ItemDelta, DecodeError> {
+fn decode_item(
+    wire: &ItemDeltaV1<'_>,
+    replicas: ReplicaLookup<'_>,
+) -> Result<ItemDelta, DecodeError> {
     let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
     let body = delta::decode(wire.kind, wire.body, replicas)?;
-    let settling = wire.settling.as_ref();
-    let settling = settling.map(|settling| decode_settling(settling, replicas)).transpose()?;
-    let delta = Delta { ctx: replicas.dots(&wire.ctx)?, body, settling: settling.map(Box::new) };
+    let decisions = wire.decisions.as_ref();
+    let decisions = decisions.map(|decisions| decode_decisions(decisions, replicas)).transpose()?;
+    let delta = Delta { ctx: replicas.dots(&wire.ctx)?, body, decisions: decisions.map(Box::new) };
     Ok(ItemDelta { table: TableId(replicas.dot(wire.table)?), key, delta })
 }

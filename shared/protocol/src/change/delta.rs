@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use tombolo_datatypes::{
-    CounterDelta, DeltaBody, Element, FlagDelta, JsonText, Presence, RegisterDelta, SetDelta,
-    Tally, Touch, Write,
+    CounterDelta, DeltaBody, Element, ElementDelta, FlagDelta, JsonText, Presence, RegisterDelta,
+    SetDelta, Tally, Write,
 };
 
-use crate::envelope::{append, whole};
-use crate::live::{decode_written, encode_written};
-use crate::replica_table::{ReplicaTable, Replicas};
-use crate::rules::{ascending, holds};
-use crate::tallies::{decode_tallies, encode_beginnings, encode_tallies};
-use crate::wire::{CounterDeltaV1, RegisterDeltaV1, SetDeltaV1, TouchV1, type_kind};
+use crate::envelope::{append, decode_exact};
+use crate::live::{decode_write_id, encode_write_id};
+use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::rules::{ascending, require};
+use crate::tallies::{decode_tallies, encode_restarts, encode_tallies};
+use crate::wire::{CounterDeltaV1, ElementDeltaV1, RegisterDeltaV1, SetDeltaV1, type_kind};
 use crate::{DecodeError, EncodeError};
 
 const REGISTER: &str = "register delta";
@@ -43,13 +43,13 @@ pub(super) fn encode(
 pub(super) fn decode(
     kind: u8,
     bytes: &[u8],
-    replicas: Replicas<'_>,
+    replicas: ReplicaLookup<'_>,
 ) -> Result<DeltaBody, DecodeError> {
     match kind {
         type_kind::REGISTER => Ok(DeltaBody::Register(decode_register(bytes, replicas)?)),
         type_kind::COUNTER => Ok(DeltaBody::Counter(decode_counter(bytes, replicas)?)),
         type_kind::SET => Ok(DeltaBody::Set(decode_set(bytes, replicas)?)),
-        type_kind::FLAG => Ok(DeltaBody::Flag(FlagDelta(whole(FLAG, bytes)?))),
+        type_kind::FLAG => Ok(DeltaBody::Flag(FlagDelta(decode_exact(FLAG, bytes)?))),
         kind => Err(DecodeError::UnknownKind { what: "deltas", kind }),
     }
 }
@@ -59,41 +59,43 @@ fn counter_wire(
     replicas: &mut ReplicaTable,
 ) -> Result<CounterDeltaV1, EncodeError> {
     Ok(match delta {
-        CounterDelta::Adjusted(Tally { up, down, begun: 0 }) => {
+        CounterDelta::Adjusted(Tally { up, down, restarted_at: 0 }) => {
             CounterDeltaV1::Adjusted { up: *up, down: *down }
         }
-        CounterDelta::Adjusted(Tally { up, down, begun }) => {
-            CounterDeltaV1::AdjustedSince { begun: *begun, up: *up, down: *down }
+        CounterDelta::Adjusted(Tally { up, down, restarted_at }) => {
+            CounterDeltaV1::AdjustedSince { restarted_at: *restarted_at, up: *up, down: *down }
         }
-        CounterDelta::Begun(Tally { up, down, begun }) => {
+        CounterDelta::Restarted(Tally { up, down, restarted_at }) => {
             // The enclosing change supplies the restart sequence.
-            holds(COUNTER, *begun == 0)?;
-            CounterDeltaV1::Begun { up: *up, down: *down }
+            require(COUNTER, *restarted_at == 0)?;
+            CounterDeltaV1::Restarted { up: *up, down: *down }
         }
         CounterDelta::Reset(seen) => {
             let tallies = encode_tallies(seen, replicas)?;
-            match encode_beginnings(seen, replicas)? {
-                begun if begun.is_empty() => CounterDeltaV1::Reset(tallies),
-                begun => CounterDeltaV1::ResetSince(tallies, begun),
+            match encode_restarts(seen, replicas)? {
+                restarted_at if restarted_at.is_empty() => CounterDeltaV1::Reset(tallies),
+                restarted_at => CounterDeltaV1::ResetSince(tallies, restarted_at),
             }
         }
     })
 }
 
-fn decode_counter(bytes: &[u8], replicas: Replicas<'_>) -> Result<CounterDelta, DecodeError> {
-    Ok(match whole(COUNTER, bytes)? {
+fn decode_counter(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<CounterDelta, DecodeError> {
+    Ok(match decode_exact(COUNTER, bytes)? {
         CounterDeltaV1::Adjusted { up, down } => {
-            CounterDelta::Adjusted(Tally { up, down, begun: 0 })
+            CounterDelta::Adjusted(Tally { up, down, restarted_at: 0 })
         }
-        CounterDeltaV1::Begun { up, down } => CounterDelta::Begun(Tally { up, down, begun: 0 }),
-        CounterDeltaV1::AdjustedSince { begun, up, down } => {
-            holds(COUNTER, begun > 0)?;
-            CounterDelta::Adjusted(Tally { up, down, begun })
+        CounterDeltaV1::Restarted { up, down } => {
+            CounterDelta::Restarted(Tally { up, down, restarted_at: 0 })
+        }
+        CounterDeltaV1::AdjustedSince { restarted_at, up, down } => {
+            require(COUNTER, restarted_at > 0)?;
+            CounterDelta::Adjusted(Tally { up, down, restarted_at })
         }
         CounterDeltaV1::Reset(seen) => CounterDelta::Reset(decode_tallies(&seen, &[], replicas)?),
-        CounterDeltaV1::ResetSince(seen, begun) => {
-            holds(COUNTER, !begun.is_empty())?;
-            CounterDelta::Reset(decode_tallies(&seen, &begun, replicas)?)
+        CounterDeltaV1::ResetSince(seen, restarted_at) => {
+            require(COUNTER, !restarted_at.is_empty())?;
+            CounterDelta::Reset(decode_tallies(&seen, &restarted_at, replicas)?)
         }
     })
 }
@@ -107,7 +109,7 @@ fn register_wire<'a>(
         (None, None) => RegisterDeltaV1::Deleted,
         (Some(value), None) => RegisterDeltaV1::Put(value.as_str()),
         (Some(value), Some(generation)) => {
-            let (dot, stamp) = encode_written(**generation, replicas)?;
+            let (dot, stamp) = encode_write_id(**generation, replicas)?;
             RegisterDeltaV1::PutInGeneration(dot, stamp, value.as_str())
         }
         // A deletion opens a generation and belongs to none.
@@ -115,13 +117,16 @@ fn register_wire<'a>(
     })
 }
 
-fn decode_register(bytes: &[u8], replicas: Replicas<'_>) -> Result<RegisterDelta, DecodeError> {
-    let (value, generation) = match whole(REGISTER, bytes)? {
+fn decode_register(
+    bytes: &[u8],
+    replicas: ReplicaLookup<'_>,
+) -> Result<RegisterDelta, DecodeError> {
+    let (value, generation) = match decode_exact(REGISTER, bytes)? {
         RegisterDeltaV1::Nothing => return Ok(RegisterDelta(None)),
         RegisterDeltaV1::Deleted => (None, None),
         RegisterDeltaV1::Put(value) => (Some(decode_json(value)?), None),
         RegisterDeltaV1::PutInGeneration(dot, stamp, value) => {
-            let generation = decode_written((dot, stamp), replicas)?;
+            let generation = decode_write_id((dot, stamp), replicas)?;
             (Some(decode_json(value)?), Some(Box::new(generation)))
         }
     };
@@ -140,14 +145,14 @@ fn set_wire<'a>(
         };
         let replaced = touch.replaced.iter().map(|dot| replicas.dot(*dot));
         let replaced = replaced.collect::<Result<_, _>>()?;
-        Ok(TouchV1 { element: element.text().as_str(), replaced, presence })
+        Ok(ElementDeltaV1 { element: element.text().as_str(), replaced, presence })
     });
     let touched = touched.collect::<Result<_, EncodeError>>()?;
     Ok(SetDeltaV1 { touched, exists: delta.exists })
 }
 
-fn decode_set(bytes: &[u8], replicas: Replicas<'_>) -> Result<SetDelta, DecodeError> {
-    let SetDeltaV1 { touched, exists } = whole(SET, bytes)?;
+fn decode_set(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<SetDelta, DecodeError> {
+    let SetDeltaV1 { touched, exists } = decode_exact(SET, bytes)?;
     let touched = touched.into_iter().map(|touch| {
         let presence = match touch.presence {
             0 => None,
@@ -156,7 +161,7 @@ fn decode_set(bytes: &[u8], replicas: Replicas<'_>) -> Result<SetDelta, DecodeEr
             _ => return Err(DecodeError::Malformed { what: SET }),
         };
         let replaced = replicas.dots(&touch.replaced)?;
-        Ok((decode_element(touch.element)?, Touch { replaced, presence }))
+        Ok((decode_element(touch.element)?, ElementDelta { replaced, presence }))
     });
     let touched: Vec<_> = touched.collect::<Result<_, DecodeError>>()?;
     ascending("elements of a set", touched.iter().map(|(element, _)| element))?;
@@ -172,6 +177,6 @@ pub(crate) fn decode_json(text: &str) -> Result<JsonText, DecodeError> {
 pub(crate) fn decode_element(text: &str) -> Result<Element, DecodeError> {
     let element = Element::new(&decode_json(text)?);
     let element = element.ok_or(DecodeError::Malformed { what: "element" })?;
-    holds("element", element.text().as_str() == text)?;
+    require("element", element.text().as_str() == text)?;
     Ok(element)
 }

@@ -4,42 +4,46 @@ use std::sync::Arc;
 
 use tombolo_datatypes::{JsonText, RegisterState, Write};
 use tombolo_replication::IdempotencyRecord;
-use tombolo_replication::idempotency::{GivenAnswer, NamedRequest, RequestHash, RequestName, Told};
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedResponse, RequestHash,
+};
 use tombolo_resolvers::Siblings;
 
 use super::delta::decode_json;
-use super::given_record;
+use super::recorded_conflict;
 use crate::definition::{decode_table, encode_table};
-use crate::live::{decode_live, encode_written};
-use crate::replica_table::{ReplicaTable, Replicas};
-use crate::wire::{IdempotencyV1, ToldV1};
+use crate::live::{decode_live, encode_write_id};
+use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::wire::{IdempotencyV1, RecordedBodyV1};
 use crate::{DecodeError, EncodeError};
 
 pub(crate) fn encode<'a>(
     record: &'a IdempotencyRecord,
     replicas: &mut ReplicaTable,
 ) -> Result<IdempotencyV1<'a>, EncodeError> {
-    let IdempotencyRecord { request, answer } = record;
+    let IdempotencyRecord { request, response } = record;
     Ok(IdempotencyV1 {
-        name: request.name.0,
+        name: request.key.0,
         request_hash: request.hash.0,
-        existed: answer.existed,
-        context: replicas.vector(&answer.context)?,
-        told: match &answer.told {
-            Told::Nothing => ToldV1::Nothing,
-            Told::Shown(shown) => ToldV1::Shown(shown.as_str()),
-            Told::Settled(given) => ToldV1::Settled(given_record::encode(given, replicas)?),
-            Told::Table(table) => ToldV1::Table(encode_table(table, replicas)?),
-            Told::Contested { conflicts, shown } => {
-                ToldV1::Contested(*conflicts, shown.as_ref().map(JsonText::as_str))
+        existed: response.existed,
+        context: replicas.vector(&response.context)?,
+        body: match &response.body {
+            RecordedBody::Empty => RecordedBodyV1::Nothing,
+            RecordedBody::Value(visible) => RecordedBodyV1::Value(visible.as_str()),
+            RecordedBody::Settled(given) => {
+                RecordedBodyV1::Settled(recorded_conflict::encode(given, replicas)?)
             }
-            Told::Clamped(nearest) => ToldV1::Clamped(*nearest),
-            Told::Siblings(register) => {
-                let values = Siblings::of(register).values().map(|(value, written)| {
-                    let (dot, stamp) = encode_written(written, replicas)?;
+            RecordedBody::Table(table) => RecordedBodyV1::Table(encode_table(table, replicas)?),
+            RecordedBody::Contested { conflicts, shown: visible } => {
+                RecordedBodyV1::Contested(*conflicts, visible.as_ref().map(JsonText::as_str))
+            }
+            RecordedBody::Clamped(nearest) => RecordedBodyV1::Clamped(*nearest),
+            RecordedBody::Siblings(register) => {
+                let values = Siblings::new(register).values().map(|(value, written)| {
+                    let (dot, stamp) = encode_write_id(written, replicas)?;
                     Ok((dot, stamp, value.as_str()))
                 });
-                ToldV1::Siblings(values.collect::<Result<_, EncodeError>>()?)
+                RecordedBodyV1::Siblings(values.collect::<Result<_, EncodeError>>()?)
             }
         },
     })
@@ -47,26 +51,33 @@ pub(crate) fn encode<'a>(
 
 pub(crate) fn decode(
     wire: &IdempotencyV1<'_>,
-    replicas: Replicas<'_>,
+    replicas: ReplicaLookup<'_>,
 ) -> Result<IdempotencyRecord, DecodeError> {
-    let request =
-        NamedRequest { name: RequestName(wire.name), hash: RequestHash(wire.request_hash) };
-    let told = match &wire.told {
-        ToldV1::Nothing => Told::Nothing,
-        ToldV1::Shown(shown) => Told::Shown(decode_json(shown)?),
-        ToldV1::Settled(given) => Told::Settled(Box::new(given_record::decode(given, replicas)?)),
-        ToldV1::Table(table) => Told::Table(Arc::new(decode_table(table, replicas)?)),
-        ToldV1::Contested(conflicts, shown) => {
-            Told::Contested { conflicts: *conflicts, shown: shown.map(decode_json).transpose()? }
+    let request = IdempotentRequest {
+        key: IdempotencyKeyHash(wire.name),
+        hash: RequestHash(wire.request_hash),
+    };
+    let body = match &wire.body {
+        RecordedBodyV1::Nothing => RecordedBody::Empty,
+        RecordedBodyV1::Value(visible) => RecordedBody::Value(decode_json(visible)?),
+        RecordedBodyV1::Settled(given) => {
+            RecordedBody::Settled(Box::new(recorded_conflict::decode(given, replicas)?))
         }
-        ToldV1::Clamped(nearest) => Told::Clamped(*nearest),
-        ToldV1::Siblings(values) => {
+        RecordedBodyV1::Table(table) => {
+            RecordedBody::Table(Arc::new(decode_table(table, replicas)?))
+        }
+        RecordedBodyV1::Contested(conflicts, visible) => RecordedBody::Contested {
+            conflicts: *conflicts,
+            shown: visible.map(decode_json).transpose()?,
+        },
+        RecordedBodyV1::Clamped(nearest) => RecordedBody::Clamped(*nearest),
+        RecordedBodyV1::Siblings(values) => {
             let write = |text| decode_json(text).map(|value| Write::from(Some(value)));
             let live = decode_live(values.clone(), replicas, write)?;
-            Told::Siblings(Box::new(RegisterState { live, kept: None }))
+            RecordedBody::Siblings(Box::new(RegisterState { live, kept: None }))
         }
     };
     let context = replicas.vector(&wire.context)?;
-    let answer = GivenAnswer { existed: wire.existed, context, told };
-    Ok(IdempotencyRecord { request, answer })
+    let response = RecordedResponse { existed: wire.existed, context, body };
+    Ok(IdempotencyRecord { request, response })
 }

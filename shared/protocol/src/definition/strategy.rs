@@ -7,8 +7,8 @@ use tombolo_replication::{
     Strategy, TableDefinition, Takeover,
 };
 
-use crate::envelope::{append, versioned, whole};
-use crate::rules::{Flaw, ascending, at_most, holds};
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::rules::{FormatViolation, ascending, at_most, require};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 2;
@@ -59,10 +59,11 @@ pub(super) fn decode(bytes: &[u8]) -> Result<(Strategy, Reign), DecodeError> {
     if bytes.is_empty() {
         return Ok(Default::default());
     }
-    let (strategy, reign): (StrategyV2, ReignV2) = whole(WHAT, versioned(WHAT, VERSION, bytes)?)?;
+    let (strategy, reign): (StrategyV2, ReignV2) =
+        decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
     ascending("deposed regions", &reign.deposed)?;
     let (strategy, reign) = (strategy.into(), reign.into());
-    holds(WHAT, !fits_version_1(strategy, &reign))?;
+    require(WHAT, !fits_version_1(strategy, &reign))?;
     check(strategy, &reign)?;
     Ok((strategy, reign))
 }
@@ -71,9 +72,9 @@ fn fits_version_1(strategy: Strategy, reign: &Reign) -> bool {
     strategy == Strategy::MultiLeader && *reign == Reign::default()
 }
 
-fn check(strategy: Strategy, reign: &Reign) -> Result<(), Flaw> {
+fn check(strategy: Strategy, reign: &Reign) -> Result<(), FormatViolation> {
     let counts =
-        |some, all| holds(WHAT, (1..=all).contains(&some) && all <= Membership::MEMBERS_MAX);
+        |some, all| require(WHAT, (1..=all).contains(&some) && all <= Membership::MEMBERS_MAX);
     at_most("former reigns", reign.ends.len(), Reign::ENDS_MAX)?;
     if let Some(Holder { redundancy, .. }) = reign.holder {
         counts(redundancy.copies, redundancy.members)?;

@@ -11,7 +11,7 @@ use tombolo_replication::intake::Batch;
 use tombolo_replication::{RunningHash, SealedChange};
 
 use super::BatchFrame;
-use crate::envelope::{append_prefixed, bytes_of, length, take_prefixed};
+use crate::envelope::{append_prefixed, length, take_prefixed, to_usize};
 use crate::rules::at_most;
 use crate::{DecodeError, EncodeError, decode_change};
 
@@ -45,7 +45,7 @@ impl BatchFrame {
     /// Checks the claimed size against `unpacked_bytes_max` before allocating, and then the actual size
     /// against the claim. The intake must check that the changes belong to `origin` and have no gap.
     pub fn unpack(&self, unpacked_bytes_max: usize) -> Result<Batch, DecodeError> {
-        let claimed = bytes_of(self.unpacked_bytes);
+        let claimed = to_usize(self.unpacked_bytes);
         at_most("bytes of an unpacked batch", claimed, unpacked_bytes_max)?;
         let plain = decompress(&self.packed, claimed).map_err(|_| MALFORMED)?;
         if plain.len() != claimed {

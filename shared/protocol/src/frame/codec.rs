@@ -1,7 +1,7 @@
 //! The codec converts frames to and from bytes.
 
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_replication::catch_up::Content;
+use tombolo_replication::state_transfer::PartContent;
 use tombolo_replication::{RunningHash, StreamPosition};
 
 use super::catch_up::{decode_pull, decode_pulled, encode_pull, encode_pulled};
@@ -12,11 +12,11 @@ use super::reconcile::{
 };
 use super::{BatchFrame, Frame, Hello, Welcome, tables};
 use crate::agreement::{decode_packet, encode_packet};
-use crate::envelope::{append, bytes_of, length, take, versioned, whole};
+use crate::envelope::{append, decode_exact, length, strip_version, take, to_usize};
 use crate::exceptions::{decode_dots, encode_dots};
 use crate::limits::HOLDERS_MAX;
 use crate::rules::{ascending, at_most};
-use crate::vector::{append_cut, decode_cut, decode_vector, encode_vector};
+use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{BatchV1, HelloV1, HolderV1, WelcomeV1};
 use crate::{DecodeError, EncodeError};
 
@@ -53,7 +53,7 @@ impl FrameHeader {
         payload_bytes_max: usize,
     ) -> Result<Self, DecodeError> {
         let [l0, l1, l2, l3, c0, c1, c2, c3] = bytes;
-        let payload_bytes = bytes_of(u32::from_le_bytes([l0, l1, l2, l3]));
+        let payload_bytes = to_usize(u32::from_le_bytes([l0, l1, l2, l3]));
         at_most("bytes of a frame", payload_bytes, payload_bytes_max)?;
         Ok(Self { payload_bytes, checksum: u32::from_le_bytes([c0, c1, c2, c3]) })
     }
@@ -64,7 +64,7 @@ mod kind {
     pub(super) const WELCOME: u8 = 2;
     pub(super) const REFUSED: u8 = 3;
     pub(super) const BATCH: u8 = 4;
-    pub(super) const ASK: u8 = 5;
+    pub(super) const REQUEST_CHANGES: u8 = 5;
     pub(super) const HEARTBEAT: u8 = 6;
     pub(super) const ACKNOWLEDGE: u8 = 7;
     pub(super) const TABLE_REQUEST: u8 = 8;
@@ -78,20 +78,20 @@ mod kind {
     pub(super) const PULL: u8 = 16;
     pub(super) const PULLED: u8 = 17;
     pub(super) const OUT_OF_LOG: u8 = 18;
-    pub(super) const SET_ASIDE: u8 = 19;
-    pub(super) const ASK_HISTORY: u8 = 20;
+    pub(super) const QUARANTINED: u8 = 19;
+    pub(super) const REQUEST_HISTORY: u8 = 20;
     pub(super) const HISTORY: u8 = 21;
     pub(super) const MEMBER_REQUEST: u8 = 28;
     pub(super) const MEMBER_REPLY: u8 = 29;
-    pub(super) const ORDERER: u8 = 30;
+    pub(super) const SEQUENCER: u8 = 30;
     /// These four kinds append the sender's collection horizon.
-    pub(super) const WELCOME_WITH_CUT: u8 = 40;
-    pub(super) const OFFER_WITH_CUT: u8 = 41;
-    pub(super) const OFFERED_WITH_CUT: u8 = 42;
-    pub(super) const PULLED_WITH_CUT: u8 = 43;
+    pub(super) const WELCOME_WITH_HORIZON: u8 = 40;
+    pub(super) const OFFER_WITH_HORIZON: u8 = 41;
+    pub(super) const OFFERED_WITH_HORIZON: u8 = 42;
+    pub(super) const PULLED_WITH_HORIZON: u8 = 43;
     /// These two kinds mark a listener that knows a member unknown to the dialer.
-    pub(super) const WELCOME_OF_MORE: u8 = 44;
-    pub(super) const WELCOME_OF_MORE_WITH_CUT: u8 = 45;
+    pub(super) const WELCOME_MORE_MEMBERS: u8 = 44;
+    pub(super) const WELCOME_MORE_MEMBERS_WITH_HORIZON: u8 = 45;
     pub(super) const AGREEMENT: u8 = 50;
 }
 
@@ -105,14 +105,14 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
     let mut out = match frame {
         Frame::Hello(hello) => append("hello", begin(kind::HELLO), &encode_hello(hello)?),
         Frame::Welcome(welcome) => {
-            let kinds = if welcome.knows_others {
-                [kind::WELCOME_OF_MORE, kind::WELCOME_OF_MORE_WITH_CUT]
+            let kinds = if welcome.knows_more_members {
+                [kind::WELCOME_MORE_MEMBERS, kind::WELCOME_MORE_MEMBERS_WITH_HORIZON]
             } else {
-                [kind::WELCOME, kind::WELCOME_WITH_CUT]
+                [kind::WELCOME, kind::WELCOME_WITH_HORIZON]
             };
-            let kind = with_cut(&welcome.cut, kinds);
+            let kind = kind_for(&welcome.horizon, kinds);
             let out = append("welcome", begin(kind), &encode_welcome(welcome)?)?;
-            append_cut("welcome", out, &welcome.cut)
+            append_horizon("welcome", out, &welcome.horizon)
         }
         Frame::Refused { code, detail } => append("refusal", begin(kind::REFUSED), &(code, detail)),
         Frame::Batch(batch) => {
@@ -124,14 +124,14 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             };
             append("batch", begin(kind::BATCH), &wire)
         }
-        Frame::Ask { origin, after, up_to } => {
-            append("ask", begin(kind::ASK), &(origin, after, up_to))
+        Frame::RequestChanges { origin, after, up_to } => {
+            append("ask", begin(kind::REQUEST_CHANGES), &(origin, after, up_to))
         }
         Frame::Heartbeat { sent_us, watermark, others } => {
             let wire = (sent_us, encode_vector(watermark)?, encode_holders(others)?);
             append("heartbeat", begin(kind::HEARTBEAT), &wire)
         }
-        Frame::Orderer { region } => append("orderer", begin(kind::ORDERER), region),
+        Frame::Sequencer { region } => append("orderer", begin(kind::SEQUENCER), region),
         Frame::Acknowledge { vector, echo } => {
             let wire = (encode_vector(vector)?, echo);
             append("acknowledgement", begin(kind::ACKNOWLEDGE), &wire)
@@ -150,18 +150,21 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
         }
         Frame::Compare(compare) => encode_compare(begin(kind::COMPARE), compare),
         Frame::Compared(compared) => encode_compared(begin(kind::COMPARED), compared),
-        Frame::Offer(offer) => {
-            encode_offer(begin(with_cut(&offer.cut, [kind::OFFER, kind::OFFER_WITH_CUT])), offer)
-        }
+        Frame::Offer(offer) => encode_offer(
+            begin(kind_for(&offer.horizon, [kind::OFFER, kind::OFFER_WITH_HORIZON])),
+            offer,
+        ),
         Frame::Offered(offered) => {
-            let kind = with_cut(&offered.cut, [kind::OFFERED, kind::OFFERED_WITH_CUT]);
+            let kind = kind_for(&offered.horizon, [kind::OFFERED, kind::OFFERED_WITH_HORIZON]);
             encode_offered(begin(kind), offered)
         }
         Frame::Agreement(packet) => encode_packet(begin(kind::AGREEMENT), packet),
         Frame::Pull(pull) => encode_pull(begin(kind::PULL), pull),
         Frame::Pulled(pulled) => {
             let kind = match &pulled.content {
-                Content::Items { cut, .. } => with_cut(cut, [kind::PULLED, kind::PULLED_WITH_CUT]),
+                PartContent::Items { horizon, .. } => {
+                    kind_for(horizon, [kind::PULLED, kind::PULLED_WITH_HORIZON])
+                }
                 _ => kind::PULLED,
             };
             encode_pulled(begin(kind), pulled)
@@ -175,11 +178,11 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
         Frame::MemberReply { request, reply } => {
             append("member reply", begin(kind::MEMBER_REPLY), &(request, reply))
         }
-        Frame::SetAside { dots } => {
-            append("exceptions", begin(kind::SET_ASIDE), &encode_dots(dots)?)
+        Frame::Quarantined { dots } => {
+            append("exceptions", begin(kind::QUARANTINED), &encode_dots(dots)?)
         }
-        Frame::AskHistory { origin, seq } => {
-            append("question of history", begin(kind::ASK_HISTORY), &(origin, seq))
+        Frame::RequestHistory { origin, seq } => {
+            append("question of history", begin(kind::REQUEST_HISTORY), &(origin, seq))
         }
         Frame::History { seq, hash } => {
             append("history", begin(kind::HISTORY), &(seq, hash.map(|hash| hash.0)))
@@ -192,8 +195,8 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
 }
 
 /// Picks the frame kind with a horizon, unless `cut` is empty.
-fn with_cut(cut: &VersionVector, [without, with]: [u8; 2]) -> u8 {
-    if cut.is_empty() { without } else { with }
+fn kind_for(horizon: &VersionVector, [without, with]: [u8; 2]) -> u8 {
+    if horizon.is_empty() { without } else { with }
 }
 
 /// Decodes the payload that followed `header`.
@@ -201,24 +204,24 @@ pub fn decode_frame(header: FrameHeader, payload: &[u8]) -> Result<Frame, FrameE
     if payload.len() != header.payload_bytes || crc32c::crc32c(payload) != header.checksum {
         return Err(FrameError::Checksum);
     }
-    let content = versioned("frame", VERSION, payload)?;
+    let content = strip_version("frame", VERSION, payload)?;
     let (kind, body) = content.split_first().ok_or(DecodeError::EndsEarly)?;
     Ok(decode_content(*kind, body)?)
 }
 
 fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
     Ok(match kind {
-        kind::HELLO => Frame::Hello(decode_hello(whole("hello", body)?)?),
+        kind::HELLO => Frame::Hello(decode_hello(decode_exact("hello", body)?)?),
         kind::WELCOME
-        | kind::WELCOME_WITH_CUT
-        | kind::WELCOME_OF_MORE
-        | kind::WELCOME_OF_MORE_WITH_CUT => Frame::Welcome(decode_welcome(kind, body)?),
+        | kind::WELCOME_WITH_HORIZON
+        | kind::WELCOME_MORE_MEMBERS
+        | kind::WELCOME_MORE_MEMBERS_WITH_HORIZON => Frame::Welcome(decode_welcome(kind, body)?),
         kind::REFUSED => {
-            let (code, detail) = whole("refusal", body)?;
+            let (code, detail) = decode_exact("refusal", body)?;
             Frame::Refused { code, detail }
         }
         kind::BATCH => {
-            let wire: BatchV1<'_> = whole("batch", body)?;
+            let wire: BatchV1<'_> = decode_exact("batch", body)?;
             Frame::Batch(BatchFrame {
                 origin: wire.origin,
                 hash_before: RunningHash(wire.hash_before),
@@ -226,62 +229,66 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
                 packed: wire.packed.to_vec(),
             })
         }
-        kind::ASK => {
-            let (origin, after, up_to) = whole("ask", body)?;
-            Frame::Ask { origin, after, up_to }
+        kind::REQUEST_CHANGES => {
+            let (origin, after, up_to) = decode_exact("ask", body)?;
+            Frame::RequestChanges { origin, after, up_to }
         }
         kind::HEARTBEAT => {
-            let (sent_us, watermark, others) = whole("heartbeat", body)?;
+            let (sent_us, watermark, others) = decode_exact("heartbeat", body)?;
             let (watermark, others) = (decode_vector(watermark)?, decode_holders(others)?);
             Frame::Heartbeat { sent_us, watermark, others }
         }
-        kind::ORDERER => Frame::Orderer { region: whole("orderer", body)? },
+        kind::SEQUENCER => Frame::Sequencer { region: decode_exact("orderer", body)? },
         kind::ACKNOWLEDGE => {
-            let (vector, echo) = whole("acknowledgement", body)?;
+            let (vector, echo) = decode_exact("acknowledgement", body)?;
             Frame::Acknowledge { vector: decode_vector(vector)?, echo }
         }
         kind::TABLE_REQUEST => {
-            let (request, what) = whole("table request", body)?;
+            let (request, what) = decode_exact("table request", body)?;
             Frame::TableRequest { request, what: tables::decode(what)? }
         }
         kind::TABLE_REPLY => {
-            let (request, reply) = whole("table reply", body)?;
+            let (request, reply) = decode_exact("table reply", body)?;
             Frame::TableReply { request, reply }
         }
-        kind::FORWARD => Frame::Forward(decode_forward(&whole("forwarded request", body)?)?),
-        kind::FORWARDED => Frame::Forwarded(decode_forwarded(&whole("forwarded answer", body)?)?),
+        kind::FORWARD => Frame::Forward(decode_forward(&decode_exact("forwarded request", body)?)?),
+        kind::FORWARDED => {
+            Frame::Forwarded(decode_forwarded(&decode_exact("forwarded answer", body)?)?)
+        }
         kind::COMPARE => Frame::Compare(decode_compare(body)?),
         kind::COMPARED => Frame::Compared(decode_compared(body)?),
-        kind::OFFER | kind::OFFER_WITH_CUT => {
-            Frame::Offer(decode_offer(body, kind == kind::OFFER_WITH_CUT)?)
+        kind::OFFER | kind::OFFER_WITH_HORIZON => {
+            Frame::Offer(decode_offer(body, kind == kind::OFFER_WITH_HORIZON)?)
         }
-        kind::OFFERED | kind::OFFERED_WITH_CUT => {
-            Frame::Offered(decode_offered(body, kind == kind::OFFERED_WITH_CUT)?)
+        kind::OFFERED | kind::OFFERED_WITH_HORIZON => {
+            Frame::Offered(decode_offered(body, kind == kind::OFFERED_WITH_HORIZON)?)
         }
         kind::AGREEMENT => Frame::Agreement(decode_packet(body)?),
         kind::PULL => Frame::Pull(decode_pull(body)?),
-        kind::PULLED | kind::PULLED_WITH_CUT => {
-            Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_CUT)?)
+        kind::PULLED | kind::PULLED_WITH_HORIZON => {
+            Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_HORIZON)?)
         }
         kind::OUT_OF_LOG => {
-            let (origin, after) = whole("end of a log", body)?;
+            let (origin, after) = decode_exact("end of a log", body)?;
             Frame::OutOfLog { origin, after }
         }
-        kind::SET_ASIDE => Frame::SetAside { dots: decode_dots(&whole("exceptions", body)?)? },
-        kind::ASK_HISTORY => {
-            let (origin, seq) = whole("question of history", body)?;
-            Frame::AskHistory { origin, seq }
+        kind::QUARANTINED => {
+            Frame::Quarantined { dots: decode_dots(&decode_exact("exceptions", body)?)? }
+        }
+        kind::REQUEST_HISTORY => {
+            let (origin, seq) = decode_exact("question of history", body)?;
+            Frame::RequestHistory { origin, seq }
         }
         kind::HISTORY => {
-            let (seq, hash): (_, Option<[u8; 16]>) = whole("history", body)?;
+            let (seq, hash): (_, Option<[u8; 16]>) = decode_exact("history", body)?;
             Frame::History { seq, hash: hash.map(RunningHash) }
         }
         kind::MEMBER_REQUEST => {
-            let (request, what) = whole("member request", body)?;
+            let (request, what) = decode_exact("member request", body)?;
             Frame::MemberRequest { request, what }
         }
         kind::MEMBER_REPLY => {
-            let (request, reply) = whole("member reply", body)?;
+            let (request, reply) = decode_exact("member reply", body)?;
             Frame::MemberReply { request, reply }
         }
         kind => return Err(DecodeError::UnknownKind { what: "frames", kind }),
@@ -317,22 +324,24 @@ fn encode_welcome(welcome: &Welcome) -> Result<WelcomeV1, EncodeError> {
         replica: welcome.replica,
         protocol: welcome.protocol,
         vector: encode_vector(&welcome.vector)?,
-        seq: welcome.yours.seq,
-        hash: welcome.yours.hash.0,
+        seq: welcome.dialer_position.seq,
+        hash: welcome.dialer_position.hash.0,
     })
 }
 
 fn decode_welcome(kind: u8, body: &[u8]) -> Result<Welcome, DecodeError> {
-    let has_cut = matches!(kind, kind::WELCOME_WITH_CUT | kind::WELCOME_OF_MORE_WITH_CUT);
-    let knows_others = matches!(kind, kind::WELCOME_OF_MORE | kind::WELCOME_OF_MORE_WITH_CUT);
+    let has_horizon =
+        matches!(kind, kind::WELCOME_WITH_HORIZON | kind::WELCOME_MORE_MEMBERS_WITH_HORIZON);
+    let knows_more_members =
+        matches!(kind, kind::WELCOME_MORE_MEMBERS | kind::WELCOME_MORE_MEMBERS_WITH_HORIZON);
     let (wire, rest) = take::<WelcomeV1>("welcome", body)?;
     Ok(Welcome {
         replica: wire.replica,
         protocol: wire.protocol,
         vector: decode_vector(wire.vector)?,
-        cut: decode_cut("welcome", rest, has_cut)?,
-        yours: StreamPosition { seq: wire.seq, hash: RunningHash(wire.hash) },
-        knows_others,
+        horizon: decode_horizon("welcome", rest, has_horizon)?,
+        dialer_position: StreamPosition { seq: wire.seq, hash: RunningHash(wire.hash) },
+        knows_more_members,
     })
 }
 

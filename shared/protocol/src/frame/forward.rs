@@ -72,12 +72,12 @@ pub(super) fn decode_forward(wire: &ForwardV1<'_>) -> Result<Forward, DecodeErro
     })
 }
 
-pub(super) fn encode_forwarded(answer: &Forwarded) -> Result<ForwardedV1<'_>, EncodeError> {
+pub(super) fn encode_forwarded(response: &Forwarded) -> Result<ForwardedV1<'_>, EncodeError> {
     Ok(ForwardedV1 {
-        request: answer.request,
-        status: answer.status,
-        headers: encode_headers(&answer.headers)?,
-        body: &answer.body,
+        request: response.request,
+        status: response.status,
+        headers: encode_headers(&response.headers)?,
+        body: &response.body,
     })
 }
 

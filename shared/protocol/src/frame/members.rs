@@ -34,7 +34,7 @@ pub enum MemberReply {
         dot: Dot,
     },
     /// The membership already matches the request.
-    AsIs {
+    Unchanged {
         /// The change that made it match, or `None` if it always has.
         dot: Option<Dot>,
     },

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use tombolo_causality::Dot;
 use tombolo_replication::reconciler::{
-    Compare, Compared, Comparison, Held, Listed, Offer, Offered, Span,
+    Compare, Compared, Comparison, ItemCopy, ItemDigest, Offer, Offered, Span,
 };
 use tombolo_replication::{Digest, Key, TableId};
 
-use crate::envelope::{append, take, whole};
+use crate::envelope::{append, decode_exact, take};
 use crate::limits::{HOLDERS_MAX, LISTED_MAX};
-use crate::row::decode_row_of_peer;
-use crate::rules::{Flaw, ascending, at_most, holds};
-use crate::vector::{append_cut, decode_cut, decode_vector, encode_vector};
+use crate::row::decode_peer_row;
+use crate::rules::{FormatViolation, ascending, at_most, require};
+use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
 use crate::wire::{CompareV1, ComparedV1, ComparisonV1, HeldV1, OfferV1, OfferedV1, SpanV1};
 use crate::{DecodeError, EncodeError, encode_row};
 
@@ -35,7 +35,7 @@ pub(super) fn encode_compare(out: Vec<u8>, compare: &Compare) -> Result<Vec<u8>,
 }
 
 pub(super) fn decode_compare(body: &[u8]) -> Result<Compare, DecodeError> {
-    let wire: CompareV1<'_> = whole(COMPARE, body)?;
+    let wire: CompareV1<'_> = decode_exact(COMPARE, body)?;
     let span = decode_span(&wire.span)?;
     let vector = decode_vector(wire.vector)?;
     Ok(Compare { request: wire.request, vector, span, digest: Digest(wire.digest) })
@@ -56,13 +56,13 @@ pub(super) fn encode_compared(out: Vec<u8>, compared: &Compared) -> Result<Vec<u
 }
 
 pub(super) fn decode_compared(body: &[u8]) -> Result<Compared, DecodeError> {
-    let wire: ComparedV1<'_> = whole(COMPARED, body)?;
+    let wire: ComparedV1<'_> = decode_exact(COMPARED, body)?;
     let answer = match wire.answer {
         ComparisonV1::Same => Comparison::Same,
         ComparisonV1::NoSuchTable => Comparison::NoSuchTable,
         ComparisonV1::Differs(items, up_to) => {
             let listed = |(key, digest)| Ok((decode_key(key)?, Digest(digest)));
-            let items: Vec<Listed> =
+            let items: Vec<ItemDigest> =
                 items.into_iter().map(listed).collect::<Result<_, DecodeError>>()?;
             check_keys(COMPARED, items.iter().map(|(key, _)| key))?;
             Comparison::Differs { items, up_to: up_to.map(decode_key).transpose()? }
@@ -72,24 +72,24 @@ pub(super) fn decode_compared(body: &[u8]) -> Result<Compared, DecodeError> {
 }
 
 pub(super) fn encode_offer(out: Vec<u8>, offer: &Offer) -> Result<Vec<u8>, EncodeError> {
-    at_most("regions that are spoken for", offer.speaks_for.len(), HOLDERS_MAX)?;
+    at_most("regions that are spoken for", offer.authority.len(), HOLDERS_MAX)?;
     check_keys(OFFER, offer.items.iter().map(|(key, _)| key))?;
-    holds(OFFER, offer.table.0.seq > 0)?;
+    require(OFFER, offer.table.0.seq > 0)?;
     let rows = encode_rows(offer.items.iter().map(|(_, held)| held))?;
     let items = offer.items.iter().zip(&rows);
     let wire = OfferV1 {
         request: offer.request,
         vector: encode_vector(&offer.vector)?,
         table: offer.table.0,
-        speaks_for: offer.speaks_for.clone(),
+        authority: offer.authority.clone(),
         items: items.map(|((key, held), row)| (key.as_str(), held_wire(held, row))).collect(),
     };
-    append_cut(OFFER, append(OFFER, out, &wire)?, &offer.cut)
+    append_horizon(OFFER, append(OFFER, out, &wire)?, &offer.horizon)
 }
 
-pub(super) fn decode_offer(body: &[u8], has_cut: bool) -> Result<Offer, DecodeError> {
+pub(super) fn decode_offer(body: &[u8], has_horizon: bool) -> Result<Offer, DecodeError> {
     let (wire, rest) = take::<OfferV1<'_>>(OFFER, body)?;
-    at_most("regions that are spoken for", wire.speaks_for.len(), HOLDERS_MAX)?;
+    at_most("regions that are spoken for", wire.authority.len(), HOLDERS_MAX)?;
     let items =
         wire.items.into_iter().map(|(key, held)| Ok((decode_key(key)?, decode_held(&held)?)));
     let items: Vec<_> = items.collect::<Result<_, DecodeError>>()?;
@@ -97,9 +97,9 @@ pub(super) fn decode_offer(body: &[u8], has_cut: bool) -> Result<Offer, DecodeEr
     Ok(Offer {
         request: wire.request,
         vector: decode_vector(wire.vector)?,
-        cut: decode_cut(OFFER, rest, has_cut)?,
+        horizon: decode_horizon(OFFER, rest, has_horizon)?,
         table: decode_table(wire.table)?,
-        speaks_for: wire.speaks_for,
+        authority: wire.authority,
         items,
     })
 }
@@ -110,15 +110,16 @@ pub(super) fn encode_offered(out: Vec<u8>, offered: &Offered) -> Result<Vec<u8>,
     let items = offered.items.iter().zip(&rows).map(|(held, row)| held_wire(held, row)).collect();
     let vector = encode_vector(&offered.vector)?;
     let out = append(OFFERED, out, &OfferedV1 { request: offered.request, vector, items })?;
-    append_cut(OFFERED, out, &offered.cut)
+    append_horizon(OFFERED, out, &offered.horizon)
 }
 
-pub(super) fn decode_offered(body: &[u8], has_cut: bool) -> Result<Offered, DecodeError> {
+pub(super) fn decode_offered(body: &[u8], has_horizon: bool) -> Result<Offered, DecodeError> {
     let (wire, rest) = take::<OfferedV1<'_>>(OFFERED, body)?;
     at_most(OFFERED, wire.items.len(), LISTED_MAX)?;
     let items = wire.items.iter().map(decode_held).collect::<Result<_, _>>()?;
-    let (vector, cut) = (decode_vector(wire.vector)?, decode_cut(OFFERED, rest, has_cut)?);
-    Ok(Offered { request: wire.request, vector, cut, items })
+    let (vector, horizon) =
+        (decode_vector(wire.vector)?, decode_horizon(OFFERED, rest, has_horizon)?);
+    Ok(Offered { request: wire.request, vector, horizon, items })
 }
 
 pub(super) fn span_wire(span: &Span) -> SpanV1<'_> {
@@ -140,23 +141,23 @@ pub(super) fn decode_span(wire: &SpanV1<'_>) -> Result<Span, DecodeError> {
 }
 
 /// Encodes one row per item, in order. An item without a state gets empty bytes.
-fn encode_rows<'a>(held: impl Iterator<Item = &'a Held>) -> Result<Vec<Vec<u8>>, EncodeError> {
+fn encode_rows<'a>(held: impl Iterator<Item = &'a ItemCopy>) -> Result<Vec<Vec<u8>>, EncodeError> {
     held.map(|held| held.state().map_or(Ok(Vec::new()), |state| encode_row(state))).collect()
 }
 
-fn held_wire<'a>(held: &Held, row: &'a [u8]) -> HeldV1<'a> {
+fn held_wire<'a>(held: &ItemCopy, row: &'a [u8]) -> HeldV1<'a> {
     match held {
-        Held::Nothing => HeldV1::Nothing,
-        Held::State(_) => HeldV1::State(row),
-        Held::TooLarge => HeldV1::TooLarge,
+        ItemCopy::Absent => HeldV1::Nothing,
+        ItemCopy::State(_) => HeldV1::State(row),
+        ItemCopy::TooLarge => HeldV1::TooLarge,
     }
 }
 
-fn decode_held(wire: &HeldV1<'_>) -> Result<Held, DecodeError> {
+fn decode_held(wire: &HeldV1<'_>) -> Result<ItemCopy, DecodeError> {
     Ok(match *wire {
-        HeldV1::Nothing => Held::Nothing,
-        HeldV1::State(row) => Held::State(Arc::new(decode_row_of_peer(row)?)),
-        HeldV1::TooLarge => Held::TooLarge,
+        HeldV1::Nothing => ItemCopy::Absent,
+        HeldV1::State(row) => ItemCopy::State(Arc::new(decode_peer_row(row)?)),
+        HeldV1::TooLarge => ItemCopy::TooLarge,
     })
 }
 
@@ -165,20 +166,20 @@ pub(super) fn decode_key(text: &str) -> Result<Key, DecodeError> {
 }
 
 pub(super) fn decode_table(dot: Dot) -> Result<TableId, DecodeError> {
-    holds("table", dot.seq > 0)?;
+    require("table", dot.seq > 0)?;
     Ok(TableId(dot))
 }
 
-pub(super) fn check_span(span: &Span) -> Result<(), Flaw> {
-    holds(COMPARE, span.table.0.seq > 0)?;
+pub(super) fn check_span(span: &Span) -> Result<(), FormatViolation> {
+    require(COMPARE, span.table.0.seq > 0)?;
     let (after, to) = (span.after.as_ref(), span.to.as_ref());
-    holds(COMPARE, after.zip(to).is_none_or(|(after, to)| after < to))
+    require(COMPARE, after.zip(to).is_none_or(|(after, to)| after < to))
 }
 
 pub(super) fn check_keys<'a>(
     what: &'static str,
     keys: impl ExactSizeIterator<Item = &'a Key>,
-) -> Result<(), Flaw> {
+) -> Result<(), FormatViolation> {
     at_most(what, keys.len(), LISTED_MAX)?;
     ascending(what, keys)
 }

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::Dot;
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 use tombolo_replication::leader::Condition;
 
 use crate::limits::VERSIONS_MAX;
@@ -22,7 +22,7 @@ pub struct TableRequest {
     /// The precondition, if any.
     pub condition: Option<Condition>,
     /// The identity of the client's request, if it has an idempotency key.
-    pub named: Option<NamedRequest>,
+    pub idempotency: Option<IdempotentRequest>,
 }
 
 /// An action on a table.
@@ -79,8 +79,8 @@ pub(super) enum ConditionV1 {
 
 const WHAT: &str = "versions of a condition";
 
-pub(super) fn encode(asked: &TableRequest) -> Result<TableRequestV1, EncodeError> {
-    let TableRequest { name, action, condition, named } = asked;
+pub(super) fn encode(request: &TableRequest) -> Result<TableRequestV1, EncodeError> {
+    let TableRequest { name, action, condition, idempotency } = request;
     let condition = condition.as_ref().map(|condition| match condition {
         Condition::Absent => Ok(ConditionV1::Absent),
         Condition::Present => Ok(ConditionV1::Present),
@@ -91,12 +91,12 @@ pub(super) fn encode(asked: &TableRequest) -> Result<TableRequestV1, EncodeError
         }
     });
     let condition: Option<Result<_, EncodeError>> = condition;
-    let named = named.map(|named| (named.name.0, named.hash.0));
-    Ok((name.clone(), action.clone(), condition.transpose()?, named))
+    let idempotency = idempotency.map(|idempotency| (idempotency.key.0, idempotency.hash.0));
+    Ok((name.clone(), action.clone(), condition.transpose()?, idempotency))
 }
 
 pub(super) fn decode(
-    (name, action, condition, named): TableRequestV1,
+    (name, action, condition, idempotency): TableRequestV1,
 ) -> Result<TableRequest, DecodeError> {
     let condition = match condition {
         None => None,
@@ -109,9 +109,11 @@ pub(super) fn decode(
             Some(Condition::Versions(versions?))
         }
     };
-    let named =
-        named.map(|(name, hash)| NamedRequest { name: RequestName(name), hash: RequestHash(hash) });
-    Ok(TableRequest { name, action, condition, named })
+    let idempotency = idempotency.map(|(name, hash)| IdempotentRequest {
+        key: IdempotencyKeyHash(name),
+        hash: RequestHash(hash),
+    });
+    Ok(TableRequest { name, action, condition, idempotency })
 }
 
 #[cfg(test)]
@@ -121,19 +123,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_sides_draw_the_line_at_the_same_version() {
+    fn encoder_and_decoder_share_the_version_limit() {
         let replica = ReplicaId::new(RegionId::new("r").unwrap(), Incarnation(1));
         let versions = |n: u64| (1..=n).map(move |seq| [(replica, seq)].into_iter().collect());
-        let asked = |n: u64| TableRequest {
+        let request = |n: u64| TableRequest {
             name: "users".to_owned(),
             action: TableAction::Drop,
             condition: Some(Condition::Versions(versions(n).collect())),
-            named: None,
+            idempotency: None,
         };
-        let full = asked(16);
+        let full = request(16);
         assert_eq!(decode(encode(&full).unwrap()), Ok(full));
         let (what, actual, max) = ("versions of a condition", 17, 16);
-        assert_eq!(encode(&asked(17)).err(), Some(EncodeError::TooLarge { what, actual, max }));
+        assert_eq!(encode(&request(17)).err(), Some(EncodeError::TooLarge { what, actual, max }));
         let over = versions(17).map(|version: VersionVector| encode_vector(&version).unwrap());
         let over = Some(ConditionV1::Versions(over.collect()));
         let refused = decode(("users".to_owned(), TableAction::Drop, over, None));

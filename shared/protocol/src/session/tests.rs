@@ -29,8 +29,8 @@ fn vectors() -> impl Strategy<Value = VersionVector> {
 
 proptest! {
     #[test]
-    fn a_session_comes_back_as_it_went(written in vectors(), read in vectors()) {
-        let session = Session::of(written, read);
+    fn a_session_round_trips(written in vectors(), read in vectors()) {
+        let session = Session::from_parts(written, read);
         let token = encode(&session);
         prop_assert_eq!(token.dropped, 0);
         prop_assert!(token.text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b)));
@@ -38,15 +38,15 @@ proptest! {
     }
 
     #[test]
-    fn whatever_was_not_issued_is_refused(bytes in vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_are_refused(bytes in vec(any::<u8>(), 0..200)) {
         prop_assert!(decode_session(&key(), &bytes).is_err());
         prop_assert!(decode_session(&key(), URL_SAFE_NO_PAD.encode(bytes).as_bytes()).is_err());
     }
 }
 
 #[test]
-fn a_token_in_which_one_letter_is_another_is_refused() {
-    let token = encode(&Session::of(upto(1, 7), upto(2, 9))).text;
+fn a_token_with_one_changed_character_is_refused() {
+    let token = encode(&Session::from_parts(upto(1, 7), upto(2, 9))).text;
     for at in 0..token.len() {
         let mut damaged = token.clone().into_bytes();
         damaged[at] = if damaged[at] == b'A' { b'B' } else { b'A' };
@@ -62,7 +62,7 @@ fn a_token_in_which_one_letter_is_another_is_refused() {
 
 #[test]
 fn another_cluster_or_another_secret_is_another_key() {
-    let token = encode(&Session::of(upto(1, 7), upto(2, 9))).text;
+    let token = encode(&Session::from_parts(upto(1, 7), upto(2, 9))).text;
     for (cluster, secret) in [("test", ""), ("prod", "s"), ("pro", "d"), ("", "prod")] {
         let key = SessionKey::derive(cluster, secret);
         assert_eq!(decode_session(&key, token.as_bytes()), Err(SessionTokenError::Damaged));
@@ -70,7 +70,7 @@ fn another_cluster_or_another_secret_is_another_key() {
 }
 
 #[test]
-fn what_the_key_vouches_for_is_looked_at_all_the_same() {
+fn authentic_tokens_are_still_validated() {
     let sealed = |plain: &[u8]| {
         let tag = key().tag(plain);
         decode_session(&key(), URL_SAFE_NO_PAD.encode([plain, &tag].concat()).as_bytes())
@@ -95,29 +95,29 @@ fn a_text_longer_than_any_token_is_not_even_decoded() {
 }
 
 #[test]
-fn without_room_what_was_written_counts_as_read() {
+fn an_oversized_session_first_folds_writes_into_reads() {
     let max = u64::MAX;
-    let session = Session::of(upto(38, max), upto(38, max - 1));
+    let session = Session::from_parts(upto(38, max), upto(38, max - 1));
     let token = encode(&session);
     assert!(token.text.len() <= TOKEN_BYTES_MAX && token.dropped == 0);
-    let merged = Session::of(VersionVector::new(), upto(38, max));
+    let merged = Session::from_parts(VersionVector::new(), upto(38, max));
     assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(merged));
 }
 
 #[test]
-fn without_room_even_so_what_every_region_holds_is_left_out() {
-    let mut session = Session::of(VersionVector::new(), upto(100, 5));
-    session.wrote(Dot::new(replica(3), 6));
+fn an_oversized_session_omits_changes_held_everywhere() {
+    let mut session = Session::from_parts(VersionVector::new(), upto(100, 5));
+    session.record_write(Dot::new(replica(3), 6));
     let token = encode_session(&key(), &session, || upto(100, 5)).unwrap();
     assert_eq!(token.dropped, 0);
     let left = [(replica(3), 6)].into_iter().collect();
-    let left = Session::of(VersionVector::new(), left);
+    let left = Session::from_parts(VersionVector::new(), left);
     assert_eq!(decode_session(&key(), token.text.as_bytes()), Ok(left));
 }
 
 #[test]
-fn what_finds_no_room_at_all_is_counted() {
-    let session = Session::of(VersionVector::new(), upto(100, 5));
+fn dropped_replicas_are_counted() {
+    let session = Session::from_parts(VersionVector::new(), upto(100, 5));
     let token = encode_session(&key(), &session, VersionVector::new).unwrap();
     assert!(token.text.len() <= TOKEN_BYTES_MAX);
     let left = decode_session(&key(), token.text.as_bytes()).unwrap();

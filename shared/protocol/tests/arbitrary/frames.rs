@@ -10,15 +10,19 @@ use tombolo_protocol::{
     Hello, MemberAction, MemberReply, Purpose, RefusalCode, RegionPosition, TableAction,
     TableReply, TableRequest, Welcome, decode_frame,
 };
-use tombolo_replication::catch_up::{Content, Head, Pull, Pulled, RequestPlace, Seen, Wanted};
-use tombolo_replication::idempotency::RequestName;
+use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::leader::Condition;
-use tombolo_replication::reconciler::{Compare, Compared, Comparison, Held, Offer, Offered, Span};
+use tombolo_replication::reconciler::{
+    Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
+};
+use tombolo_replication::state_transfer::{
+    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
+};
 use tombolo_replication::{Digest, Key, RunningHash};
 
 use crate::values::{
-    catalog, dot, exceptions, kept_record, key, named_request, number, position, region_position,
-    replica, stamp, state, table, vector,
+    catalog, dot, exceptions, idempotent_request, key, ledger_record, number, position,
+    region_position, replica, stamp, state, table, vector,
 };
 
 /// Reads one frame from a connection's buffer. Returns `None` if it needs more bytes.
@@ -100,8 +104,13 @@ fn table_frame() -> impl Strategy<Value = Frame> {
         Just(Condition::Present),
         vec(vector(), 0..4).prop_map(Condition::Versions),
     ];
-    let what = (text, action, option::of(condition), option::of(named_request())).prop_map(
-        |(name, action, condition, named)| TableRequest { name, action, condition, named },
+    let what = (text, action, option::of(condition), option::of(idempotent_request())).prop_map(
+        |(name, action, condition, idempotency)| TableRequest {
+            name,
+            action,
+            condition,
+            idempotency,
+        },
     );
     let reply = prop_oneof![
         dot().prop_map(|dot| TableReply::Done { dot }),
@@ -148,11 +157,11 @@ fn span() -> impl Strategy<Value = Span> {
     })
 }
 
-fn held() -> impl Strategy<Value = Held> {
+fn held() -> impl Strategy<Value = ItemCopy> {
     prop_oneof![
-        Just(Held::Nothing),
-        state().prop_map(|state| Held::State(Arc::new(state))),
-        Just(Held::TooLarge),
+        Just(ItemCopy::Absent),
+        state().prop_map(|state| ItemCopy::State(Arc::new(state))),
+        Just(ItemCopy::TooLarge),
     ]
 }
 
@@ -165,7 +174,7 @@ fn comparison() -> impl Strategy<Value = Comparison> {
     prop_oneof![Just(Comparison::Same), items, Just(Comparison::NoSuchTable)]
 }
 
-fn reconciling() -> impl Strategy<Value = Frame> {
+fn reconcile_frame() -> impl Strategy<Value = Frame> {
     let digest = any::<[u8; 16]>().prop_map(Digest);
     let compare =
         (number(), vector(), span(), digest).prop_map(|(request, vector, span, digest)| {
@@ -174,58 +183,57 @@ fn reconciling() -> impl Strategy<Value = Frame> {
     let compared = (number(), vector(), comparison()).prop_map(|(request, vector, answer)| {
         Frame::Compared(Compared { request, vector, answer })
     });
-    let speakers = vec(replica().prop_map(|replica| replica.region), 0..3);
-    let shown = || (vector(), vector());
-    let offer = (number(), shown(), table(), speakers, btree_map(key(), held(), 0..3)).prop_map(
-        |(request, (vector, cut), table, speaks_for, items)| {
+    let authorities = vec(replica().prop_map(|replica| replica.region), 0..3);
+    let vectors = || (vector(), vector());
+    let offer = (number(), vectors(), table(), authorities, btree_map(key(), held(), 0..3))
+        .prop_map(|(request, (vector, horizon), table, authority, items)| {
             let items = items.into_iter().collect();
-            Frame::Offer(Offer { request, vector, cut, table, speaks_for, items })
-        },
-    );
+            Frame::Offer(Offer { request, vector, horizon, table, authority, items })
+        });
     let offered =
-        (number(), shown(), vec(held(), 0..3)).prop_map(|(request, (vector, cut), items)| {
-            Frame::Offered(Offered { request, vector, cut, items })
+        (number(), vectors(), vec(held(), 0..3)).prop_map(|(request, (vector, horizon), items)| {
+            Frame::Offered(Offered { request, vector, horizon, items })
         });
     prop_oneof![compare, compared, offer, offered]
 }
 
-fn wanted() -> impl Strategy<Value = Wanted> {
+fn wanted() -> impl Strategy<Value = PartSelector> {
     let place = (stamp(), any::<[u8; 16]>())
-        .prop_map(|(stamp, name)| RequestPlace { stamp, name: RequestName(name) });
+        .prop_map(|(stamp, name)| RecordPosition { stamp, name: IdempotencyKeyHash(name) });
     prop_oneof![
-        Just(Wanted::Head),
-        span().prop_map(Wanted::Items),
-        option::of(place).prop_map(|after| Wanted::Requests { after }),
+        Just(PartSelector::StateHead),
+        span().prop_map(PartSelector::Items),
+        option::of(place).prop_map(|after| PartSelector::Requests { after }),
     ]
 }
 
-fn content() -> impl Strategy<Value = Content> {
+fn content() -> impl Strategy<Value = PartContent> {
     let head = (region_position(), catalog(), exceptions());
     let head = head.prop_map(|(RegionPosition { streams, stamp_floor }, catalog, exceptions)| {
         let (catalog, exceptions) = (Arc::new(catalog), Arc::new(exceptions));
-        Content::Head(Head { streams, stamp_floor, catalog, exceptions })
+        PartContent::StateHead(StateHead { streams, stamp_floor, catalog, exceptions })
     });
     let items = (table(), vector(), btree_map(key(), state(), 0..3));
-    let items = items.prop_map(|(table, cut, items)| {
+    let items = items.prop_map(|(table, horizon, items)| {
         let items = items.into_iter().map(|(key, state)| (key, Arc::new(state))).collect();
-        Content::Items { table, cut, items }
+        PartContent::Items { table, horizon, items }
     });
-    let requests = vec(kept_record(), 0..3).prop_map(Content::Requests);
-    prop_oneof![head, items, Just(Content::NoSuchTable), requests]
+    let requests = vec(ledger_record(), 0..3).prop_map(PartContent::Requests);
+    prop_oneof![head, items, Just(PartContent::NoSuchTable), requests]
 }
 
-fn catching_up() -> impl Strategy<Value = Frame> {
-    let pull = (number(), wanted()).prop_map(|(request, what)| Frame::Pull(Pull { request, what }));
+fn state_transfer() -> impl Strategy<Value = Frame> {
+    let pull = (number(), wanted()).prop_map(|(request, part)| Frame::Pull(Pull { request, part }));
     let pulled = (number(), region_position(), content(), any::<bool>()).prop_map(
         |(request, RegionPosition { streams, stamp_floor }, content, is_last)| {
-            let until = Seen { streams, stamp_floor };
+            let until = CausalBound { streams, stamp_floor };
             Frame::Pulled(Pulled { request, until, content, is_last })
         },
     );
     let out_of_log =
         (replica(), number()).prop_map(|(origin, after)| Frame::OutOfLog { origin, after });
     let ask_history =
-        (replica(), number()).prop_map(|(origin, seq)| Frame::AskHistory { origin, seq });
+        (replica(), number()).prop_map(|(origin, seq)| Frame::RequestHistory { origin, seq });
     let history = (number(), option::of(any::<[u8; 16]>()))
         .prop_map(|(seq, hash)| Frame::History { seq, hash: hash.map(RunningHash) });
     prop_oneof![pull, pulled, out_of_log, ask_history, history]
@@ -240,7 +248,7 @@ fn member_frame() -> impl Strategy<Value = Frame> {
     ];
     let reply = prop_oneof![
         dot().prop_map(|dot| MemberReply::Done { dot }),
-        option::of(dot()).prop_map(|dot| MemberReply::AsIs { dot }),
+        option::of(dot()).prop_map(|dot| MemberReply::Unchanged { dot }),
         ".{0,20}".prop_map(|code| MemberReply::Refused { code }),
     ];
     prop_oneof![
@@ -251,15 +259,19 @@ fn member_frame() -> impl Strategy<Value = Frame> {
 
 pub(crate) fn frame() -> impl Strategy<Value = Frame> {
     let welcome = (replica(), any::<u8>(), vector(), vector(), position(), any::<bool>()).prop_map(
-        |(replica, protocol, vector, cut, yours, knows_others)| {
-            Frame::Welcome(Welcome { replica, protocol, vector, cut, yours, knows_others })
+        |(replica, protocol, vector, horizon, dialer_position, knows_more_members)| {
+            Frame::Welcome(Welcome {
+                replica,
+                protocol,
+                vector,
+                horizon,
+                dialer_position,
+                knows_more_members,
+            })
         },
     );
-    let ask = (replica(), number(), number()).prop_map(|(origin, after, up_to)| Frame::Ask {
-        origin,
-        after,
-        up_to,
-    });
+    let ask = (replica(), number(), number())
+        .prop_map(|(origin, after, up_to)| Frame::RequestChanges { origin, after, up_to });
     let others = btree_map(replica(), vector(), 0..4);
     let heartbeat = (number(), vector(), others).prop_map(|(sent_us, watermark, others)| {
         Frame::Heartbeat { sent_us, watermark, others: others.into_iter().collect() }
@@ -274,16 +286,16 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
         batch(),
         ask,
         heartbeat,
-        replica().prop_map(|replica| Frame::Orderer { region: replica.region }),
+        replica().prop_map(|replica| Frame::Sequencer { region: replica.region }),
         acknowledge,
         table_frame(),
         member_frame(),
         forward(),
         forwarded(),
         exceptions().prop_map(|exceptions| {
-            Frame::SetAside { dots: exceptions.iter().map(|(dot, _)| dot).collect() }
+            Frame::Quarantined { dots: exceptions.iter().map(|(dot, _)| dot).collect() }
         }),
-        reconciling(),
-        catching_up()
+        reconcile_frame(),
+        state_transfer()
     ]
 }

@@ -10,21 +10,22 @@ use tombolo_causality::{
     Dot, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    CounterDelta, CounterState, DataType, Delta, DeltaBody, Element, Entry, FlagDelta, FlagState,
-    ItemState, JsonText, Live, Outcome, Presence, RegisterDelta, RegisterState, SetDelta, SetState,
-    Settled, Tally, Touch, TypeState, Write, Written,
+    ConflictDecision, CounterDelta, CounterState, DataType, Delta, DeltaBody, Element,
+    ElementDelta, Entry, FlagDelta, FlagState, ItemState, JsonText, Live, Outcome, Presence,
+    RegisterDelta, RegisterState, SetDelta, SetState, Tally, TypeState, Write, WriteId,
 };
 use tombolo_protocol::RegionPosition;
 use tombolo_replication::idempotency::{
-    GivenAnswer, GivenRecord, KeptRecord, NamedRequest, RequestHash, RequestName, Told,
+    IdempotencyKeyHash, IdempotentRequest, LedgerRecord, RecordedBody, RecordedConflict,
+    RecordedResponse, RequestHash,
 };
 use tombolo_replication::{
-    Body, Catalog, Change, Collected, ConflictRecord, Consistency, Exceptions, IdempotencyRecord,
-    ItemDelta, ItemKey, Key, Member, MemberAddress, Membership, RecordedWrite, Removed,
-    RunningHash, SetAside, SpanContext, Strategy as Replication, StreamPosition, TableDefinition,
-    TableId, TableName, TableShape,
+    AgreedHorizon, Body, Catalog, Change, ConflictRecord, Consistency, Exceptions,
+    IdempotencyRecord, ItemDelta, ItemKey, Key, Member, MemberAddress, Membership,
+    QuarantineReason, RecordedWrite, Removed, RunningHash, SpanContext, Strategy as Replication,
+    StreamPosition, TableDefinition, TableId, TableName, TableShape,
 };
-use tombolo_resolvers::{Reason, ResolverKind};
+use tombolo_resolvers::{LossReason, ResolverKind};
 
 pub(crate) fn replica() -> impl Strategy<Value = ReplicaId> {
     let region = prop::sample::select(vec!["a", "us-east", "us-west-california"]);
@@ -59,10 +60,10 @@ pub(crate) fn vector() -> impl Strategy<Value = VersionVector> {
 }
 
 /// Generates a nonempty vector.
-pub(crate) fn cut() -> impl Strategy<Value = VersionVector> {
-    (vector(), dot()).prop_map(|(mut cut, dot)| {
-        cut.learn(dot);
-        cut
+pub(crate) fn horizon() -> impl Strategy<Value = VersionVector> {
+    (vector(), dot()).prop_map(|(mut horizon, dot)| {
+        horizon.learn(dot);
+        horizon
     })
 }
 
@@ -83,8 +84,12 @@ fn json() -> impl Strategy<Value = JsonText> {
 
 fn tally() -> impl Strategy<Value = Tally> {
     let side = || (any::<u128>(), 0..=128_u32).prop_map(|(n, by)| n.checked_shr(by).unwrap_or(0));
-    let begun = prop_oneof![Just(0), number()];
-    (side(), side(), begun).prop_map(|(up, down, begun)| Tally { up, down, begun })
+    let restarted_at = prop_oneof![Just(0), number()];
+    (side(), side(), restarted_at).prop_map(|(up, down, restarted_at)| Tally {
+        up,
+        down,
+        restarted_at,
+    })
 }
 
 /// Generates a map in which every [`Tally`] is nonzero.
@@ -94,7 +99,7 @@ fn tallies() -> impl Strategy<Value = std::collections::BTreeMap<ReplicaId, Tall
 }
 
 fn write() -> impl Strategy<Value = Write> {
-    let generation = (dot(), stamp()).prop_map(|(dot, stamp)| Box::new(Written { stamp, dot }));
+    let generation = (dot(), stamp()).prop_map(|(dot, stamp)| Box::new(WriteId { stamp, dot }));
     (option::of(json()), option::of(generation)).prop_map(|(value, generation)| {
         let generation = generation.filter(|_| value.is_some());
         Write { value, generation }
@@ -117,7 +122,7 @@ fn dots() -> impl Strategy<Value = Vec<Dot>> {
 
 fn set_delta() -> impl Strategy<Value = SetDelta> {
     let touch = (dots(), option::of(presence()))
-        .prop_map(|(replaced, presence)| Touch { replaced, presence });
+        .prop_map(|(replaced, presence)| ElementDelta { replaced, presence });
     let touched = btree_map(element(), touch, 0..4);
     (touched, any::<bool>()).prop_map(|(touched, exists)| SetDelta { touched, exists })
 }
@@ -129,7 +134,7 @@ fn delta() -> impl Strategy<Value = Delta> {
         option::of(any::<bool>()).prop_map(|to| DeltaBody::Flag(FlagDelta(to))),
         tally().prop_map(|tally| DeltaBody::Counter(CounterDelta::Adjusted(tally))),
         tally().prop_map(|tally| {
-            DeltaBody::Counter(CounterDelta::Begun(Tally { begun: 0, ..tally }))
+            DeltaBody::Counter(CounterDelta::Restarted(Tally { restarted_at: 0, ..tally }))
         }),
         tallies().prop_map(|seen| DeltaBody::Counter(CounterDelta::Reset(seen))),
     ];
@@ -153,9 +158,9 @@ fn outcome() -> impl Strategy<Value = Outcome> {
     prop::sample::select(vec![Open, Restored, Dismissed, Covered])
 }
 
-fn settled() -> impl Strategy<Value = Settled> {
-    let by = (stamp(), dot()).prop_map(|(stamp, dot)| Written { stamp, dot });
-    (by, outcome()).prop_map(|(by, outcome)| Settled { by, outcome })
+fn settled() -> impl Strategy<Value = ConflictDecision> {
+    let by = (stamp(), dot()).prop_map(|(stamp, dot)| WriteId { stamp, dot });
+    (by, outcome()).prop_map(|(by, outcome)| ConflictDecision { by, outcome })
 }
 
 pub(crate) fn key() -> impl Strategy<Value = Key> {
@@ -170,15 +175,15 @@ pub(crate) fn item() -> impl Strategy<Value = ItemKey> {
     (table(), key()).prop_map(|(table, key)| ItemKey { table, key })
 }
 
-fn given_record() -> impl Strategy<Value = GivenRecord> {
+fn recorded_conflict() -> impl Strategy<Value = RecordedConflict> {
     let write = || {
         (option::of(0..3_i64), stamp(), dot()).prop_map(|(value, stamp, dot)| RecordedWrite {
             value: value.map(JsonText::from),
-            written: Written { stamp, dot },
+            written: WriteId { stamp, dot },
         })
     };
     let why = (
-        prop::sample::select(Reason::ALL.to_vec()),
+        prop::sample::select(LossReason::ALL.to_vec()),
         outcome(),
         prop::sample::select(ResolverKind::ALL.to_vec()),
     );
@@ -186,7 +191,7 @@ fn given_record() -> impl Strategy<Value = GivenRecord> {
         |(table, key, element, writes, (reason, outcome, resolver))| {
             let why = (reason, outcome);
             let record = ConflictRecord::new((&table, &key), element, writes, resolver, why);
-            GivenRecord { item: ItemKey { table, key }, record }
+            RecordedConflict { item: ItemKey { table, key }, record }
         },
     )
 }
@@ -198,8 +203,9 @@ fn consistency() -> impl Strategy<Value = Consistency> {
 fn definition() -> impl Strategy<Value = (TableName, TableShape)> {
     let name = "[a-z][a-z0-9_-]{0,62}".prop_map(|name| TableName::new(&name).unwrap());
     let pairs = DataType::ALL.into_iter();
-    let pairs = pairs
-        .flat_map(|data_type| ResolverKind::of(data_type).iter().map(move |r| (data_type, *r)));
+    let pairs = pairs.flat_map(|data_type| {
+        ResolverKind::for_type(data_type).iter().map(move |r| (data_type, *r))
+    });
     let pair = prop::sample::select(pairs.collect::<Vec<_>>());
     (name, pair, consistency()).prop_map(|(name, (data_type, resolver), consistency)| {
         let strategy = Replication::MultiLeader;
@@ -244,13 +250,15 @@ fn body(dot: Dot) -> impl Strategy<Value = Body> {
         1 => alter,
         1 => vec(table(), 0..4).prop_map(Body::Stub),
         1 => members().prop_map(|members| Body::Members(Box::new(members))),
-        1 => cut().prop_map(Body::Collect),
+        1 => horizon().prop_map(Body::Collect),
     ]
 }
 
-pub(crate) fn named_request() -> impl Strategy<Value = NamedRequest> {
-    any::<[[u8; 16]; 2]>()
-        .prop_map(|[name, hash]| NamedRequest { name: RequestName(name), hash: RequestHash(hash) })
+pub(crate) fn idempotent_request() -> impl Strategy<Value = IdempotentRequest> {
+    any::<[[u8; 16]; 2]>().prop_map(|[name, hash]| IdempotentRequest {
+        key: IdempotencyKeyHash(name),
+        hash: RequestHash(hash),
+    })
 }
 
 /// Generates a table, possibly altered.
@@ -261,23 +269,21 @@ fn defined() -> impl Strategy<Value = TableDefinition> {
 }
 
 fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {
-    let told = prop_oneof![
-        Just(Told::Nothing),
-        any::<i64>().prop_map(|number| Told::Shown(JsonText::from(number))),
-        given_record().prop_map(|given| Told::Settled(Box::new(given))),
-        defined().prop_map(|table| Told::Table(Arc::new(table))),
+    let body = prop_oneof![
+        Just(RecordedBody::Empty),
+        any::<i64>().prop_map(|number| RecordedBody::Value(JsonText::from(number))),
+        recorded_conflict().prop_map(|given| RecordedBody::Settled(Box::new(given))),
+        defined().prop_map(|table| RecordedBody::Table(Arc::new(table))),
         (number(), option::of(json()))
-            .prop_map(|(conflicts, shown)| Told::Contested { conflicts, shown }),
-        any::<i64>().prop_map(Told::Clamped),
+            .prop_map(|(conflicts, shown)| RecordedBody::Contested { conflicts, shown }),
+        any::<i64>().prop_map(RecordedBody::Clamped),
         live(json().prop_map(|value| Write::from(Some(value))))
-            .prop_map(|live| Told::Siblings(Box::new(RegisterState { live, kept: None }))),
+            .prop_map(|live| RecordedBody::Siblings(Box::new(RegisterState { live, kept: None }))),
     ];
-    let answer = (any::<bool>(), vector(), told).prop_map(|(existed, context, told)| GivenAnswer {
-        existed,
-        context,
-        told,
-    });
-    (named_request(), answer).prop_map(|(request, answer)| IdempotencyRecord { request, answer })
+    let response = (any::<bool>(), vector(), body)
+        .prop_map(|(existed, context, body)| RecordedResponse { existed, context, body });
+    (idempotent_request(), response)
+        .prop_map(|(request, response)| IdempotencyRecord { request, response })
 }
 
 pub(crate) fn change() -> impl Strategy<Value = Change> {
@@ -285,9 +291,9 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
     let span = option::of(any::<([u8; 16], [u8; 8])>())
         .prop_map(|span| span.map(|(trace, span)| SpanContext { trace, span }));
     (dot_and_body, stamp(), vector(), vector(), option::of(idempotency()), span).prop_map(
-        |((dot, body), stamp, deps, cut, idempotency, span)| {
-            let (deps, cut) = (Arc::new(deps), Arc::new(cut));
-            Change { dot, stamp, deps, cut, body, idempotency, span }
+        |((dot, body), stamp, deps, horizon, idempotency, span)| {
+            let (deps, horizon) = (Arc::new(deps), Arc::new(horizon));
+            Change { dot, stamp, deps, horizon, body, idempotency, span }
         },
     )
 }
@@ -298,13 +304,13 @@ fn live<T: Clone + core::fmt::Debug>(
     btree_map(dot(), (stamp(), value), 0..5).prop_map(|entries| {
         let entries = entries.into_iter();
         let entries =
-            entries.map(|(dot, (stamp, value))| Entry::new(Written { stamp, dot }, value));
+            entries.map(|(dot, (stamp, value))| Entry::new(WriteId { stamp, dot }, value));
         Live::from_entries(entries.collect())
     })
 }
 
 /// Generates live entries, some with decisions.
-fn disputed<T: Clone + core::fmt::Debug>(
+fn live_with_decisions<T: Clone + core::fmt::Debug>(
     value: impl Strategy<Value = T>,
 ) -> impl Strategy<Value = Live<T>> {
     (live(value), vec(option::of(settled()), 5)).prop_map(|(live, settled)| {
@@ -316,18 +322,20 @@ fn disputed<T: Clone + core::fmt::Debug>(
 
 pub(crate) fn state() -> impl Strategy<Value = ItemState> {
     let kept = (dot(), stamp(), write())
-        .prop_map(|(dot, stamp, value)| Box::new(Entry::new(Written { stamp, dot }, value)));
-    let register = (disputed(write()), option::of(kept)).prop_map(|(live, kept)| {
+        .prop_map(|(dot, stamp, value)| Box::new(Entry::new(WriteId { stamp, dot }, value)));
+    let register = (live_with_decisions(write()), option::of(kept)).prop_map(|(live, kept)| {
         let kept = kept.filter(|kept| !live.holds(&kept.dot));
         TypeState::Register(RegisterState { live, kept })
     });
-    let elements = btree_map(element(), disputed(presence()), 0..4).prop_map(|mut elements| {
-        elements.retain(|_, live| live.all().len() > 0);
-        elements
-    });
+    let elements =
+        btree_map(element(), live_with_decisions(presence()), 0..4).prop_map(|mut elements| {
+            elements.retain(|_, live| live.all().len() > 0);
+            elements
+        });
     let set = (elements, live(Just(())))
         .prop_map(|(elements, live)| TypeState::Set(SetState { elements, live }));
-    let flag = disputed(any::<bool>()).prop_map(|live| TypeState::Flag(FlagState { live }));
+    let flag =
+        live_with_decisions(any::<bool>()).prop_map(|live| TypeState::Flag(FlagState { live }));
     let counter = (tallies(), tallies(), live(Just(())))
         .prop_map(|(totals, bases, live)| TypeState::Counter(CounterState { totals, bases, live }));
     let value = prop_oneof![register, counter, set, flag];
@@ -343,12 +351,12 @@ pub(crate) fn region_position() -> impl Strategy<Value = RegionPosition> {
 }
 
 pub(crate) fn exceptions() -> impl Strategy<Value = Exceptions> {
-    let reason = prop::sample::select(SetAside::ALL.to_vec());
+    let reason = prop::sample::select(QuarantineReason::ALL.to_vec());
     vec((dot(), reason), 0..5).prop_map(|exceptions| exceptions.into_iter().collect())
 }
 
 pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
-    let collected = (cut(), dot()).prop_map(|(cut, by)| Collected { cut, by });
+    let collected = (horizon(), dot()).prop_map(|(cut, by)| AgreedHorizon { horizon: cut, by });
     let parts = (vec(defined(), 0..5), option::of(members()), option::of(collected));
     parts.prop_map(|(tables, members, collected)| {
         let mut catalog = Catalog::default();
@@ -356,7 +364,7 @@ pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
             catalog.define(table);
         }
         if let Some(members) = members {
-            catalog.take_members(members);
+            catalog.update_members(members);
         }
         if let Some(collected) = collected {
             catalog.collect(collected);
@@ -365,8 +373,8 @@ pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
     })
 }
 
-pub(crate) fn kept_record() -> impl Strategy<Value = KeptRecord> {
-    (idempotency(), dot(), stamp()).prop_map(|(record, dot, stamp)| KeptRecord {
+pub(crate) fn ledger_record() -> impl Strategy<Value = LedgerRecord> {
+    (idempotency(), dot(), stamp()).prop_map(|(record, dot, stamp)| LedgerRecord {
         record,
         dot,
         stamp,

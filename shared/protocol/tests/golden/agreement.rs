@@ -1,8 +1,8 @@
 //! These fixtures cover a voter's record and every kind of Raft message.
 
 use tombolo_agreement::{
-    Command, Entry, GroupId, Log, Message, MessageKind, Packet, Proposal, Report, Role, Seat,
-    Sender, Snapshot, Stored, VoterId,
+    GroupId, Message, MessageKind, NodeReport, Packet, PacketOrigin, Proposal, RaftCommand,
+    RaftEntry, RaftLog, RaftSnapshot, Role, Seat, VoterId, VoterRecord,
 };
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_protocol::Frame;
@@ -24,8 +24,8 @@ fn proposal() -> Proposal {
     Proposal { call: 77, dot, basis, hash_before: [5; 16], change: vec![1, 2, 3] }
 }
 
-fn snapshot() -> Snapshot {
-    Snapshot {
+fn snapshot() -> RaftSnapshot {
+    RaftSnapshot {
         group: GroupId { term: 1, founder: id(11) },
         index: 9,
         term: 3,
@@ -36,15 +36,15 @@ fn snapshot() -> Snapshot {
     }
 }
 
-fn entries() -> Vec<Entry> {
-    let seated = Command::Seat(id(12), Some(seat(Role::Learner)));
-    let commands = [Command::Nothing, Command::Change(proposal()), seated];
-    commands.map(|command| Entry { term: 4, command }).into()
+fn entries() -> Vec<RaftEntry> {
+    let seated = RaftCommand::Seat(id(12), Some(seat(Role::Learner)));
+    let commands = [RaftCommand::Noop, RaftCommand::Change(proposal()), seated];
+    commands.map(|command| RaftEntry { term: 4, command }).into()
 }
 
-pub(crate) fn record() -> Stored {
-    let log = Log { id: id(11), vote: Some(id(12)), snapshot: snapshot(), entries: entries() };
-    Stored { revision: 20, term: 4, log: Some(log) }
+pub(crate) fn record() -> VoterRecord {
+    let log = RaftLog { id: id(11), vote: Some(id(12)), snapshot: snapshot(), entries: entries() };
+    VoterRecord { revision: 20, term: 4, log: Some(log) }
 }
 
 fn packet(kinds: [MessageKind; 4]) -> Packet {
@@ -55,13 +55,13 @@ fn packet(kinds: [MessageKind; 4]) -> Packet {
         log_term: 3,
         commit: 8,
         commit_term: 2,
-        rejected: (kind == MessageKind::Appended).then_some(7),
+        rejected: (kind == MessageKind::AppendResponse).then_some(7),
         context: vec![6],
         kind,
     };
     let region = stream().region;
     Packet {
-        from: Sender {
+        from: PacketOrigin {
             region,
             id: id(11),
             process: 30,
@@ -80,24 +80,29 @@ fn packet(kinds: [MessageKind; 4]) -> Packet {
 
 pub(crate) fn frames() -> [(&'static str, Frame); 3] {
     use MessageKind as Kind;
-    let report = Report {
+    let report = NodeReport {
         term: 4,
-        snapshot: Some(Snapshot { recent: Vec::new(), ..snapshot() }),
+        snapshot: Some(RaftSnapshot { recent: Vec::new(), ..snapshot() }),
         stream: Some(stream()),
         catalog: snapshot().frontier,
         digest: 33,
-        is_settled: true,
+        is_up_to_date: true,
         connected: ["us-east".parse().unwrap()].into(),
         lost: ["ap-south".parse().unwrap()].into(),
     };
     let log = packet([
         Kind::Append(entries()),
-        Kind::Appended,
+        Kind::AppendResponse,
         Kind::Snapshot(snapshot().into()),
         Kind::TimeoutNow,
     ]);
-    let votes = packet([Kind::PreVote, Kind::PreVoted, Kind::Vote, Kind::Voted]);
-    let reads = packet([Kind::Heartbeat, Kind::Heard, Kind::ReadIndex, Kind::ReadIndexed]);
+    let votes = packet([Kind::PreVote, Kind::PreVoteResponse, Kind::Vote, Kind::VoteResponse]);
+    let reads = packet([
+        Kind::Heartbeat,
+        Kind::HeartbeatResponse,
+        Kind::ReadIndex,
+        Kind::ReadIndexResponse,
+    ]);
     [
         ("frame-agreement-log", Packet { proposal: Some(proposal()), ..log }),
         ("frame-agreement-votes", Packet { report: Some(report), ..votes }),

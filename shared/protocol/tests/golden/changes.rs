@@ -6,18 +6,19 @@ use tombolo_causality::{
     Dot, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    CounterDelta, DataType, Delta, DeltaBody, Element, Entry, FlagDelta, JsonText, Live, Outcome,
-    Presence, RegisterDelta, RegisterState, SetDelta, Tally, Touch, Write, Written,
+    CounterDelta, DataType, Delta, DeltaBody, Element, ElementDelta, Entry, FlagDelta, JsonText,
+    Live, Outcome, Presence, RegisterDelta, RegisterState, SetDelta, Tally, Write, WriteId,
 };
 use tombolo_replication::idempotency::{
-    GivenAnswer, GivenRecord, NamedRequest, RequestHash, RequestName, Told,
+    IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedConflict, RecordedResponse,
+    RequestHash,
 };
 use tombolo_replication::{
     Body, Change, ConflictRecord, Consistency, IdempotencyRecord, ItemDelta, ItemKey, Key, Member,
     MemberAddress, Membership, RecordedWrite, Removed, SpanContext, Strategy, TableDefinition,
     TableId, TableName, TableShape,
 };
-use tombolo_resolvers::{Reason, ResolverKind};
+use tombolo_resolvers::{LossReason, ResolverKind};
 
 pub(crate) fn us() -> ReplicaId {
     ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(0x0123_4567_89ab_cdef))
@@ -62,7 +63,7 @@ pub(crate) fn change(seq: u64, body: Body) -> Change {
         dot: Dot::new(us(), seq),
         stamp: stamp(7),
         deps: Arc::default(),
-        cut: Arc::default(),
+        horizon: Arc::default(),
         body,
         idempotency: None,
         span: None,
@@ -79,9 +80,9 @@ pub(crate) fn put(seq: u64, text: &str) -> Change {
     change(seq, Body::Items(vec![item(1, "k", &[], body)]))
 }
 
-pub(crate) fn named() -> NamedRequest {
-    NamedRequest {
-        name: RequestName(*b"fedcba9876543210"),
+pub(crate) fn idempotent_request() -> IdempotentRequest {
+    IdempotentRequest {
+        key: IdempotencyKeyHash(*b"fedcba9876543210"),
         hash: RequestHash(*b"0123456789abcdef"),
     }
 }
@@ -92,13 +93,13 @@ pub(crate) fn put_with_everything() -> Change {
     let ctx = [Dot::new(ap(), 9), Dot::new(eu(), 128), Dot::new(us(), 299)];
     Change {
         deps: Arc::new([(eu(), 70_000), (ap(), u64::MAX)].into_iter().collect()),
-        cut: Arc::new([(eu(), 69_000)].into_iter().collect()),
+        horizon: Arc::new([(eu(), 69_000)].into_iter().collect()),
         idempotency: Some(IdempotencyRecord {
-            request: named(),
-            answer: GivenAnswer {
+            request: idempotent_request(),
+            response: RecordedResponse {
                 existed: true,
                 context: [(eu(), 128), (us(), 300)].into_iter().collect(),
-                told: Told::Shown(json("[17]")),
+                body: RecordedBody::Value(json("[17]")),
             },
         }),
         span: Some(SpanContext { trace: *b"0123456789abcdef", span: *b"01234567" }),
@@ -112,37 +113,40 @@ fn delete() -> Change {
 }
 
 fn adjust() -> Change {
-    let body =
-        DeltaBody::Counter(CounterDelta::Adjusted(Tally { up: 1 << 100, down: 5, begun: 0 }));
+    let body = DeltaBody::Counter(CounterDelta::Adjusted(Tally {
+        up: 1 << 100,
+        down: 5,
+        restarted_at: 0,
+    }));
     change(4, Body::Items(vec![item(4, "n", &[], body)]))
 }
 
 fn reset() -> Change {
-    let tally = |up, down| Tally { up, down, begun: 0 };
+    let tally = |up, down| Tally { up, down, restarted_at: 0 };
     let seen = [(us(), tally(10, 0)), (ap(), tally(0, u128::MAX))];
     let body = DeltaBody::Counter(CounterDelta::Reset(seen.into_iter().collect()));
     change(5, Body::Items(vec![item(4, "n", &[Dot::new(us(), 4)], body)]))
 }
 
 /// Restarts, increments and resets a fully reset counter.
-fn begun_anew() -> [Change; 3] {
+fn restarted_counter() -> [Change; 3] {
     let count =
         |seq, delta| change(seq, Body::Items(vec![item(4, "n", &[], DeltaBody::Counter(delta))]));
-    let tally = |up, begun| Tally { up, down: 0, begun };
+    let tally = |up, restarted_at| Tally { up, down: 0, restarted_at };
     let seen = [(us(), tally(5, 20)), (ap(), tally(9, 0))].into_iter().collect();
     [
-        count(20, CounterDelta::Begun(tally(3, 0))),
+        count(20, CounterDelta::Restarted(tally(3, 0))),
         count(21, CounterDelta::Adjusted(tally(5, 20))),
         count(22, CounterDelta::Reset(seen)),
     ]
 }
 
-pub(crate) fn cut() -> VersionVector {
+pub(crate) fn horizon() -> VersionVector {
     [(us(), 298), (eu(), 69_000)].into_iter().collect()
 }
 
 fn put_in_generation() -> Change {
-    let opened = Written { stamp: stamp(3), dot: Dot::new(eu(), 70_000) };
+    let opened = WriteId { stamp: stamp(3), dot: Dot::new(eu(), 70_000) };
     let write = Write { value: Some(json("7")), generation: Some(Box::new(opened)) };
     let body = DeltaBody::Register(RegisterDelta(Some(write)));
     change(11, Body::Items(vec![item(1, "k", &[Dot::new(eu(), 70_000)], body)]))
@@ -159,7 +163,7 @@ fn dismiss() -> Change {
 /// Restores an element's removal, which covers an add.
 fn restore() -> Change {
     let removed = Element::new(&json("1.0")).unwrap();
-    let touch = Touch { replaced: Vec::new(), presence: Some(Presence::Removed) };
+    let touch = ElementDelta { replaced: Vec::new(), presence: Some(Presence::Removed) };
     let touched = [(removed.clone(), touch)].into_iter().collect();
     let body = DeltaBody::Set(SetDelta { touched, exists: true });
     let mut item = item(5, "s", &[Dot::new(us(), 2)], body);
@@ -169,44 +173,51 @@ fn restore() -> Change {
 }
 
 /// Restores through an idempotent request, with the conflict record as its response.
-fn named_restore() -> Change {
+fn idempotent_restore() -> Change {
     let item = ItemKey { table: TableId(Dot::new(eu(), 5)), key: Key::new("s").unwrap() };
-    let write = |value, dot| RecordedWrite { value, written: Written { stamp: stamp(3), dot } };
+    let write = |value, dot| RecordedWrite { value, written: WriteId { stamp: stamp(3), dot } };
     let writes = (write(None, Dot::new(eu(), 70_000)), write(Some(json("1.0")), Dot::new(us(), 2)));
     let record = ConflictRecord::new(
         (&item.table, &item.key),
         Element::new(&json("1.0")),
         writes,
         ResolverKind::AddWins,
-        (Reason::Concurrent, Outcome::Restored),
+        (LossReason::Concurrent, Outcome::Restored),
     );
-    let request = NamedRequest { name: RequestName([b'n'; 16]), hash: RequestHash([b'h'; 16]) };
-    let answer = GivenAnswer {
-        told: Told::Settled(Box::new(GivenRecord { item, record })),
-        ..GivenAnswer::default()
+    let request =
+        IdempotentRequest { key: IdempotencyKeyHash([b'n'; 16]), hash: RequestHash([b'h'; 16]) };
+    let response = RecordedResponse {
+        body: RecordedBody::Settled(Box::new(RecordedConflict { item, record })),
+        ..RecordedResponse::default()
     };
-    Change { idempotency: Some(IdempotencyRecord { request, answer }), ..restore() }
+    Change { idempotency: Some(IdempotencyRecord { request, response }), ..restore() }
 }
 
-fn named_increment() -> Change {
-    Change { idempotency: named_put(Told::Clamped(-9_007_199_254_740_991)).idempotency, ..adjust() }
+fn idempotent_increment() -> Change {
+    Change {
+        idempotency: idempotent_put(RecordedBody::Clamped(-9_007_199_254_740_991)).idempotency,
+        ..adjust()
+    }
 }
 
-fn named_put(told: Told) -> Change {
-    let answer = GivenAnswer { context: vector(), told, ..GivenAnswer::default() };
-    Change { idempotency: Some(IdempotencyRecord { request: named(), answer }), ..put(20, "1") }
+fn idempotent_put(body: RecordedBody) -> Change {
+    let response = RecordedResponse { context: vector(), body, ..RecordedResponse::default() };
+    Change {
+        idempotency: Some(IdempotencyRecord { request: idempotent_request(), response }),
+        ..put(20, "1")
+    }
 }
 
-fn named_put_beside() -> Change {
+fn idempotent_put_with_siblings() -> Change {
     let value =
-        |text, dot| Entry::new(Written { stamp: stamp(3), dot }, Write::from(Some(json(text))));
+        |text, dot| Entry::new(WriteId { stamp: stamp(3), dot }, Write::from(Some(json(text))));
     let values = vec![value("[1.0]", Dot::new(eu(), 70_000)), value("1", Dot::new(us(), 20))];
     let register = RegisterState { live: Live::from_entries(values), kept: None };
-    named_put(Told::Siblings(Box::new(register)))
+    idempotent_put(RecordedBody::Siblings(Box::new(register)))
 }
 
 fn elements() -> Change {
-    let touch = |replaced: &[Dot], presence| Touch { replaced: replaced.to_vec(), presence };
+    let touch = |replaced: &[Dot], presence| ElementDelta { replaced: replaced.to_vec(), presence };
     let touched = [
         ("1.0", touch(&[Dot::new(ap(), 1), Dot::new(us(), 2)], Some(Presence::Removed))),
         ("1", touch(&[Dot::new(us(), 2)], None)),
@@ -224,7 +235,8 @@ fn switch(seq: u64, to: Option<bool>) -> Change {
 
 fn several_items() -> Change {
     let text = DeltaBody::Register(RegisterDelta(Some(Some(json("true")).into())));
-    let count = DeltaBody::Counter(CounterDelta::Adjusted(Tally { up: 1, down: 0, begun: 0 }));
+    let count =
+        DeltaBody::Counter(CounterDelta::Adjusted(Tally { up: 1, down: 0, restarted_at: 0 }));
     let items =
         vec![item(4, "n", &[], count), item(1, "n", &[], text.clone()), item(1, "a", &[], text)];
     change(6, Body::Items(items))
@@ -235,12 +247,15 @@ fn alter() -> Change {
     change(18, Body::Alter { table, consistency: Consistency::Session })
 }
 
-fn alter_named() -> Change {
+fn idempotent_alter() -> Change {
     let altered = Some(Dot::new(us(), 18));
     let defined = definition(Dot::new(eu(), 128), "users", DataType::Register);
-    let told = Told::Table(Arc::new(TableDefinition { altered, ..defined }));
-    let answer = GivenAnswer { existed: true, told, ..GivenAnswer::default() };
-    Change { idempotency: Some(IdempotencyRecord { request: named(), answer }), ..alter() }
+    let body = RecordedBody::Table(Arc::new(TableDefinition { altered, ..defined }));
+    let response = RecordedResponse { existed: true, body, ..RecordedResponse::default() };
+    Change {
+        idempotency: Some(IdempotencyRecord { request: idempotent_request(), response }),
+        ..alter()
+    }
 }
 
 /// Builds the membership after one region was added and the sequencer was removed.
@@ -264,7 +279,7 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         change(seq, Body::Define(Box::new(definition(Dot::new(us(), seq), name, data_type))))
     };
     let table = |seq| TableId(Dot::new(eu(), seq));
-    let [begin, adjust_since, reset_since] = begun_anew();
+    let [begin, adjust_since, reset_since] = restarted_counter();
     vec![
         ("change-put", put(1, r#"{"a":1.0}"#)),
         ("change-put-with-everything", put_with_everything()),
@@ -272,10 +287,13 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         ("change-put-in-generation", put_in_generation()),
         ("change-dismiss", dismiss()),
         ("change-restore", restore()),
-        ("change-named-restore", named_restore()),
-        ("change-named-put-over", named_put(Told::Contested { conflicts: 300, shown: None })),
-        ("change-named-put-beside", named_put_beside()),
-        ("change-named-increment", named_increment()),
+        ("change-named-restore", idempotent_restore()),
+        (
+            "change-named-put-over",
+            idempotent_put(RecordedBody::Contested { conflicts: 300, shown: None }),
+        ),
+        ("change-named-put-beside", idempotent_put_with_siblings()),
+        ("change-named-increment", idempotent_increment()),
         ("change-elements", elements()),
         ("change-enable", switch(14, Some(true))),
         ("change-flag-delete", switch(15, None)),
@@ -290,9 +308,9 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         ("change-define-set", define(16, "tags", DataType::Set)),
         ("change-drop", change(9, Body::Drop(table(1)))),
         ("change-alter", alter()),
-        ("change-alter-named", alter_named()),
+        ("change-alter-named", idempotent_alter()),
         ("change-members", change(19, Body::Members(Box::new(members())))),
-        ("change-collect", change(300, Body::Collect(cut()))),
+        ("change-collect", change(300, Body::Collect(horizon()))),
         ("change-stub", change(10, Body::Stub(vec![table(1), table(4)]))),
     ]
 }

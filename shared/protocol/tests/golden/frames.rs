@@ -7,13 +7,17 @@ use tombolo_protocol::{
     BatchFrame, Echo, Forward, Forwarded, Frame, Hello, MemberAction, MemberReply, Purpose,
     RefusalCode, RegionPosition, TableAction, TableReply, TableRequest, Welcome, seal,
 };
-use tombolo_replication::catch_up::{Content, Head, Pull, Pulled, RequestPlace, Seen, Wanted};
-use tombolo_replication::idempotency::{KeptRecord, RequestName};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord};
 use tombolo_replication::leader::Condition;
-use tombolo_replication::reconciler::{Compare, Compared, Comparison, Held, Offer, Offered, Span};
+use tombolo_replication::reconciler::{
+    Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
+};
+use tombolo_replication::state_transfer::{
+    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
+};
 use tombolo_replication::{Digest, Key, RunningHash, SealedChange, StreamPosition, TableId};
 
-use crate::changes::{ap, eu, named, put, stamp, us, vector};
+use crate::changes::{ap, eu, idempotent_request, put, stamp, us, vector};
 
 fn hello(vector: VersionVector, purpose: Purpose) -> Frame {
     Frame::Hello(Hello {
@@ -27,10 +31,17 @@ fn hello(vector: VersionVector, purpose: Purpose) -> Frame {
     })
 }
 
-fn welcome(cut: VersionVector, knows_others: bool) -> Frame {
-    let yours = StreamPosition { seq: 300, hash: RunningHash(*b"0123456789abcdef") };
+fn welcome(horizon: VersionVector, knows_more_members: bool) -> Frame {
+    let dialer_position = StreamPosition { seq: 300, hash: RunningHash(*b"0123456789abcdef") };
     let (replica, vector) = (ap(), vector());
-    Frame::Welcome(Welcome { replica, protocol: 1, vector, cut, yours, knows_others })
+    Frame::Welcome(Welcome {
+        replica,
+        protocol: 1,
+        vector,
+        horizon,
+        dialer_position,
+        knows_more_members,
+    })
 }
 
 /// Returns the changes in the golden batch.
@@ -83,8 +94,12 @@ fn refusals() -> Vec<(&'static str, Frame)> {
 fn tables() -> Vec<(&'static str, Frame)> {
     let request = |request, what| Frame::TableRequest { request, what };
     let reply = |request, reply| Frame::TableReply { request, reply };
-    let users =
-        |action| TableRequest { name: "users".to_owned(), action, condition: None, named: None };
+    let users = |action| TableRequest {
+        name: "users".to_owned(),
+        action,
+        condition: None,
+        idempotency: None,
+    };
     let define = users(TableAction::Define {
         data_type: "register".to_owned(),
         resolver: "last_write_wins".to_owned(),
@@ -92,9 +107,9 @@ fn tables() -> Vec<(&'static str, Frame)> {
     });
     let alter = users(TableAction::Alter { consistency: Some("eventual".to_owned()) });
     let version = [(us(), 7)].into_iter().collect();
-    let drop_named = TableRequest {
+    let idempotent_drop = TableRequest {
         condition: Some(Condition::Versions(vec![version])),
-        named: Some(named()),
+        idempotency: Some(idempotent_request()),
         ..users(TableAction::Drop)
     };
     let exists = TableReply::Exists { dot: Dot::new(eu(), 128) };
@@ -102,7 +117,7 @@ fn tables() -> Vec<(&'static str, Frame)> {
     vec![
         ("frame-table-define", request(0, define)),
         ("frame-table-drop", request(300, users(TableAction::Drop))),
-        ("frame-table-drop-named", request(302, drop_named)),
+        ("frame-table-drop-named", request(302, idempotent_drop)),
         ("frame-table-alter", request(301, alter)),
         ("frame-table-done", reply(0, TableReply::Done { dot: Dot::new(us(), 7) })),
         ("frame-table-exists", reply(1, exists)),
@@ -114,15 +129,15 @@ fn members() -> Vec<(&'static str, Frame)> {
     let request = |request, what| Frame::MemberRequest { request, what };
     let reply = |request, reply| Frame::MemberReply { request, reply };
     let (region, address) = (ap().region, "ap.example.com:7403".to_owned());
-    let as_is = |dot| reply(301, MemberReply::AsIs { dot });
+    let unchanged = |dot| reply(301, MemberReply::Unchanged { dot });
     let code = "no_such_member".to_owned();
     vec![
         ("frame-member-add", request(0, MemberAction::Add { region, address })),
         ("frame-member-remove", request(300, MemberAction::Remove { region })),
         ("frame-member-remove-lost", request(300, MemberAction::RemoveLost { region })),
         ("frame-member-done", reply(0, MemberReply::Done { dot: Dot::new(us(), 7) })),
-        ("frame-member-as-is", as_is(Some(Dot::new(eu(), 128)))),
-        ("frame-member-as-it-began", as_is(None)),
+        ("frame-member-as-is", unchanged(Some(Dot::new(eu(), 128)))),
+        ("frame-member-as-it-began", unchanged(None)),
         ("frame-member-refused", reply(u64::MAX, MemberReply::Refused { code })),
     ]
 }
@@ -158,20 +173,24 @@ fn comparisons() -> Vec<(&'static str, Frame)> {
     let part = Comparison::Differs { items: items.clone(), up_to: Some(key("b")) };
     let rows = crate::rows::all();
     let (_, state) = rows.iter().find(|(name, _)| *name == "row-register").unwrap();
-    let row = || Held::State(Arc::new(state.clone()));
+    let row = || ItemCopy::State(Arc::new(state.clone()));
     let offer = Offer {
         request: 2,
         vector: vector(),
-        cut: VersionVector::new(),
+        horizon: VersionVector::new(),
         table,
-        speaks_for: vec![us().region, ap().region],
-        items: vec![(key("a"), Held::Nothing), (key("b"), row()), (key("c"), Held::TooLarge)],
+        authority: vec![us().region, ap().region],
+        items: vec![
+            (key("a"), ItemCopy::Absent),
+            (key("b"), row()),
+            (key("c"), ItemCopy::TooLarge),
+        ],
     };
-    let (vector, cut) = (VersionVector::new(), VersionVector::new());
-    let held = vec![row(), Held::Nothing, Held::TooLarge];
-    let offered = Offered { request: 2, vector, cut, items: held };
-    let offer_with_cut = Offer { cut: crate::changes::cut(), ..offer.clone() };
-    let offered_with_cut = Offered { cut: crate::changes::cut(), ..offered.clone() };
+    let (vector, horizon) = (VersionVector::new(), VersionVector::new());
+    let held = vec![row(), ItemCopy::Absent, ItemCopy::TooLarge];
+    let offered = Offered { request: 2, vector, horizon, items: held };
+    let offer_with_horizon = Offer { horizon: crate::changes::horizon(), ..offer.clone() };
+    let offered_with_horizon = Offered { horizon: crate::changes::horizon(), ..offered.clone() };
     vec![
         ("frame-compare", compare(span)),
         ("frame-compare-all", compare(all)),
@@ -180,42 +199,42 @@ fn comparisons() -> Vec<(&'static str, Frame)> {
         ("frame-compared-differs-in-part", compared(part)),
         ("frame-compared-no-such-table", compared(Comparison::NoSuchTable)),
         ("frame-offer", Frame::Offer(offer)),
-        ("frame-offer-with-cut", Frame::Offer(offer_with_cut)),
+        ("frame-offer-with-cut", Frame::Offer(offer_with_horizon)),
         ("frame-offered", Frame::Offered(offered)),
-        ("frame-offered-with-cut", Frame::Offered(offered_with_cut)),
+        ("frame-offered-with-cut", Frame::Offered(offered_with_horizon)),
     ]
 }
 
-fn catching_up() -> Vec<(&'static str, Frame)> {
+fn state_transfer() -> Vec<(&'static str, Frame)> {
     let table = TableId(Dot::new(us(), 7));
     let span = Span { table, after: Some(Key::new("a").unwrap()), to: None };
-    let place = RequestPlace { stamp: stamp(3), name: RequestName(*b"fedcba9876543210") };
-    let pull = |what| Frame::Pull(Pull { request: 300, what });
+    let place = RecordPosition { stamp: stamp(3), name: IdempotencyKeyHash(*b"fedcba9876543210") };
+    let pull = |part| Frame::Pull(Pull { request: 300, part });
     let RegionPosition { streams, stamp_floor } = crate::stored::position();
-    let until = Seen { streams: streams.clone(), stamp_floor };
+    let until = CausalBound { streams: streams.clone(), stamp_floor };
     let pulled = |content, is_last| {
         Frame::Pulled(Pulled { request: 300, until: until.clone(), content, is_last })
     };
     let catalog = Arc::new(crate::stored::catalog());
     let exceptions = Arc::new(crate::stored::exceptions());
-    let head = Head { streams, stamp_floor, catalog, exceptions };
+    let head = StateHead { streams, stamp_floor, catalog, exceptions };
     let rows = crate::rows::all();
     let (_, state) = rows.iter().find(|(name, _)| *name == "row-register").unwrap();
     let items = vec![(Key::new("b/é").unwrap(), Arc::new(state.clone()))];
-    let of_items = |cut| Content::Items { table, cut, items: items.clone() };
+    let of_items = |horizon| PartContent::Items { table, horizon, items: items.clone() };
     let change = crate::changes::put_with_everything();
     let (record, dot) = (change.idempotency.unwrap(), change.dot);
-    let kept = KeptRecord { record, dot, stamp: change.stamp };
+    let kept = LedgerRecord { record, dot, stamp: change.stamp };
     vec![
-        ("frame-pull-head", pull(Wanted::Head)),
-        ("frame-pull-items", pull(Wanted::Items(span))),
-        ("frame-pull-requests", pull(Wanted::Requests { after: None })),
-        ("frame-pull-requests-after", pull(Wanted::Requests { after: Some(place) })),
-        ("frame-pulled-head", pulled(Content::Head(head), true)),
+        ("frame-pull-head", pull(PartSelector::StateHead)),
+        ("frame-pull-items", pull(PartSelector::Items(span))),
+        ("frame-pull-requests", pull(PartSelector::Requests { after: None })),
+        ("frame-pull-requests-after", pull(PartSelector::Requests { after: Some(place) })),
+        ("frame-pulled-head", pulled(PartContent::StateHead(head), true)),
         ("frame-pulled-items", pulled(of_items(VersionVector::new()), false)),
-        ("frame-pulled-items-with-cut", pulled(of_items(crate::changes::cut()), false)),
-        ("frame-pulled-no-such-table", pulled(Content::NoSuchTable, true)),
-        ("frame-pulled-requests", pulled(Content::Requests(vec![kept]), true)),
+        ("frame-pulled-items-with-cut", pulled(of_items(crate::changes::horizon()), false)),
+        ("frame-pulled-no-such-table", pulled(PartContent::NoSuchTable, true)),
+        ("frame-pulled-requests", pulled(PartContent::Requests(vec![kept]), true)),
         ("frame-out-of-log", Frame::OutOfLog { origin: eu(), after: 300 }),
     ]
 }
@@ -232,17 +251,17 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
         ("frame-hello-history", hello(VersionVector::new(), Purpose::History)),
         ("frame-hello-agree", hello(VersionVector::new(), Purpose::Agree)),
         ("frame-welcome", welcome(VersionVector::new(), false)),
-        ("frame-welcome-with-cut", welcome(crate::changes::cut(), false)),
+        ("frame-welcome-with-cut", welcome(crate::changes::horizon(), false)),
         ("frame-welcome-of-more", welcome(VersionVector::new(), true)),
-        ("frame-welcome-of-more-with-cut", welcome(crate::changes::cut(), true)),
+        ("frame-welcome-of-more-with-cut", welcome(crate::changes::horizon(), true)),
         ("frame-batch", batch()),
-        ("frame-ask", Frame::Ask { origin: eu(), after: 0, up_to: 300 }),
+        ("frame-ask", Frame::RequestChanges { origin: eu(), after: 0, up_to: 300 }),
         ("frame-heartbeat", heartbeat(vec![])),
         (
             "frame-heartbeat-of-others",
             heartbeat(vec![(ap(), vector()), (eu(), VersionVector::new())]),
         ),
-        ("frame-orderer", Frame::Orderer { region: eu().region }),
+        ("frame-orderer", Frame::Sequencer { region: eu().region }),
         ("frame-acknowledge", Frame::Acknowledge { vector: vector(), echo: None }),
         (
             "frame-acknowledge-with-echo",
@@ -250,8 +269,8 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
         ),
     ];
     let dots = vec![Dot::new(ap(), 300), Dot::new(us(), 7), Dot::new(us(), u64::MAX)];
-    all.push(("frame-set-aside", Frame::SetAside { dots }));
-    all.push(("frame-ask-history", Frame::AskHistory { origin: eu(), seq: 300 }));
+    all.push(("frame-set-aside", Frame::Quarantined { dots }));
+    all.push(("frame-ask-history", Frame::RequestHistory { origin: eu(), seq: 300 }));
     let hash = RunningHash([7; 16]);
     all.push(("frame-history", Frame::History { seq: 300, hash: Some(hash) }));
     all.push(("frame-history-untold", Frame::History { seq: u64::MAX, hash: None }));
@@ -261,6 +280,6 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     all.extend(members());
     all.extend(forwards());
     all.extend(comparisons());
-    all.extend(catching_up());
+    all.extend(state_transfer());
     all
 }

@@ -2,14 +2,14 @@
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    CounterState, Element, Entry, FlagState, ItemState, JsonText, Live, Outcome, Presence,
-    RegisterState, SetState, Settled, Tally, TypeState, Write, Written,
+    ConflictDecision, CounterState, Element, Entry, FlagState, ItemState, JsonText, Live, Outcome,
+    Presence, RegisterState, SetState, Tally, TypeState, Write, WriteId,
 };
 
 use crate::changes::{ap, eu, json, stamp, us};
 
 fn entry<T>(replica: ReplicaId, seq: u64, counter: u16, value: T) -> Entry<T> {
-    Entry::new(Written { dot: Dot::new(replica, seq), stamp: stamp(counter) }, value)
+    Entry::new(WriteId { dot: Dot::new(replica, seq), stamp: stamp(counter) }, value)
 }
 
 fn context(entries: &[(ReplicaId, u64)]) -> VersionVector {
@@ -25,7 +25,7 @@ fn register(seen: &[(ReplicaId, u64)], live: Vec<Entry<Option<JsonText>>>) -> It
 
 /// 7 wins although 3 has replaced it within the same generation.
 fn kept() -> ItemState {
-    let opened = Written { stamp: stamp(1), dot: Dot::new(ap(), 2) };
+    let opened = WriteId { stamp: stamp(1), dot: Dot::new(ap(), 2) };
     let write = |text| Write { value: Some(json(text)), generation: Some(Box::new(opened)) };
     let state = RegisterState {
         live: Live::from_entries(vec![entry(eu(), 9, 8, write("3"))]),
@@ -47,13 +47,13 @@ fn settled() -> ItemState {
             entry(us(), 9, 5, value("4")),
         ],
     );
-    let by = |replica, seq, counter| Written { stamp: stamp(counter), dot: Dot::new(replica, seq) };
+    let by = |replica, seq, counter| WriteId { stamp: stamp(counter), dot: Dot::new(replica, seq) };
     for (replica, seq, by, outcome) in [
         (us(), 7, by(eu(), 300, 4), Outcome::Dismissed),
         (eu(), 299, by(us(), 9, 5), Outcome::Restored),
         (ap(), 8, by(us(), 9, 5), Outcome::Covered),
     ] {
-        assert!(state.settle(None, &Dot::new(replica, seq), Settled { by, outcome }));
+        assert!(state.settle(None, &Dot::new(replica, seq), ConflictDecision { by, outcome }));
     }
     state
 }
@@ -63,9 +63,9 @@ fn undone() -> ItemState {
     let both = vec![entry(us(), 4, 1, Presence::Added), entry(eu(), 5, 1, Presence::Removed)];
     let elements = vec![("\"é\"", both)];
     let mut state = set(&[(us(), 4), (eu(), 7)], elements, vec![entry(us(), 4, 1, ())]);
-    let by = Written { stamp: stamp(6), dot: Dot::new(eu(), 7) };
+    let by = WriteId { stamp: stamp(6), dot: Dot::new(eu(), 7) };
     let element = Element::new(&json("\"é\""));
-    let settled = Settled { by, outcome: Outcome::Open };
+    let settled = ConflictDecision { by, outcome: Outcome::Open };
     assert!(state.settle(element.as_ref(), &Dot::new(eu(), 5), settled));
     state
 }
@@ -105,8 +105,8 @@ fn counter(
 pub(crate) fn all() -> Vec<(&'static str, ItemState)> {
     let value = |text| Some(json(text));
     let both = [
-        (us(), Tally { up: 300, down: 1, begun: 0 }),
-        (ap(), Tally { up: 0, down: 1 << 70, begun: 0 }),
+        (us(), Tally { up: 300, down: 1, restarted_at: 0 }),
+        (ap(), Tally { up: 0, down: 1 << 70, restarted_at: 0 }),
     ];
     vec![
         ("row-register", register(&[(us(), 5)], vec![entry(us(), 5, 0, value(r#"{"a":[1]}"#))])),
@@ -157,7 +157,7 @@ pub(crate) fn all() -> Vec<(&'static str, ItemState)> {
             counter(
                 &[(us(), 4), (ap(), 6), (eu(), 1)],
                 &both,
-                &[(ap(), Tally { up: 0, down: 1 << 69, begun: 0 })],
+                &[(ap(), Tally { up: 0, down: 1 << 69, restarted_at: 0 })],
                 vec![entry(us(), 4, 3, ()), entry(ap(), 6, 1, ())],
             ),
         ),
@@ -165,8 +165,8 @@ pub(crate) fn all() -> Vec<(&'static str, ItemState)> {
             "row-counter-begun-anew",
             counter(
                 &[(us(), 21), (ap(), 6)],
-                &[(us(), Tally { up: 5, down: 0, begun: 20 }), both[1]],
-                &[(us(), Tally { up: 2, down: 0, begun: 20 })],
+                &[(us(), Tally { up: 5, down: 0, restarted_at: 20 }), both[1]],
+                &[(us(), Tally { up: 2, down: 0, restarted_at: 20 })],
                 vec![entry(us(), 21, 3, ())],
             ),
         ),

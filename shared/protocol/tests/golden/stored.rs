@@ -5,14 +5,14 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_datatypes::DataType;
 use tombolo_protocol::{
-    JoinedItem, JournalFrameBuilder, Record, RegionPosition, StreamStart, encode_catalog,
-    encode_exceptions, encode_kept_record, encode_position, seal,
+    JoinedItem, JournalFrameBuilder, JournalRecord, RegionPosition, StreamStart, encode_catalog,
+    encode_exceptions, encode_ledger_record, encode_position, seal,
 };
 use tombolo_replication::clock_skew::Clocks;
-use tombolo_replication::idempotency::KeptRecord;
+use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::{
-    Catalog, Collected, Consistency, Exceptions, ItemKey, Key, Mark, RunningHash, SetAside,
-    StreamPosition, Streams, TableId, Timeline,
+    AgreedHorizon, Catalog, Consistency, Exceptions, ItemKey, Key, QuarantineReason, RunningHash,
+    StreamPosition, Streams, TableId, Timeline, TimelineMark,
 };
 
 use crate::changes::{ap, definition, eu, members, put, stamp, us};
@@ -34,10 +34,10 @@ pub(crate) fn journal_starts() -> Vec<StreamStart> {
     ]
 }
 
-pub(crate) fn journal_records(changes: &[Arc<[u8]>; 3]) -> [Record<'_>; 4] {
+pub(crate) fn journal_records(changes: &[Arc<[u8]>; 3]) -> [JournalRecord<'_>; 4] {
     let [one, two, three] = changes;
-    let unknown = Record::Unknown { kind: 200, bytes: b"later" };
-    [Record::Change(one), Record::Change(two), unknown, Record::Change(three)]
+    let unknown = JournalRecord::Unknown { kind: 200, bytes: b"later" };
+    [JournalRecord::Change(one), JournalRecord::Change(two), unknown, JournalRecord::Change(three)]
 }
 
 /// Builds a frame whose third record has a future kind. That record and the next are appended by hand.
@@ -65,12 +65,12 @@ pub(crate) fn joined_item() -> JoinedItem {
 }
 
 /// Builds the frame and records that the recipient of a state transfer journals.
-pub(crate) fn taken() -> (Vec<u8>, [Vec<u8>; 4]) {
+pub(crate) fn state_transfer() -> (Vec<u8>, [Vec<u8>; 4]) {
     let change = crate::changes::put_with_everything();
     let (record, dot, stamp) = (change.idempotency.unwrap(), change.dot, change.stamp);
     let records = [
         encode_catalog(&catalog()).unwrap(),
-        encode_kept_record(&KeptRecord { record, dot, stamp }).unwrap(),
+        encode_ledger_record(&LedgerRecord { record, dot, stamp }).unwrap(),
         encode_position(&position()).unwrap(),
         encode_exceptions(&exceptions()).unwrap(),
     ];
@@ -90,33 +90,36 @@ pub(crate) fn position() -> RegionPosition {
 }
 
 pub(crate) fn timeline() -> Timeline {
-    let clocks = |shown: &[(ReplicaId, u64)], is_alone| {
-        Clocks::new(shown.iter().map(|(replica, ms)| (replica.region, *ms)), is_alone)
+    let clocks = |readings: &[(ReplicaId, u64)], is_alone| {
+        Clocks::new(readings.iter().map(|(replica, ms)| (replica.region, *ms)), is_alone)
     };
     let alone = clocks(&[(us(), 1_764_000_000_000)], true);
     let beside = clocks(&[(us(), 1_764_000_600_000), (ap(), 300)], false);
     let marks = [(alone, vec![(us(), 300)]), (beside, vec![(us(), 300), (ap(), 7)])];
-    let mark =
-        |(clocks, applied): (_, Vec<_>)| Mark { clocks, applied: applied.into_iter().collect() };
+    let mark = |(clocks, applied): (_, Vec<_>)| TimelineMark {
+        clocks,
+        applied: applied.into_iter().collect(),
+    };
     Timeline::from_marks(marks.map(mark).into())
 }
 
 pub(crate) fn exceptions() -> Exceptions {
-    let wrong = [Dot::new(us(), 7), Dot::new(us(), u64::MAX)].map(|dot| (dot, SetAside::WrongType));
-    let many = (Dot::new(ap(), 300), SetAside::TooManyTables);
-    let unseen = (Dot::new(us(), 8), SetAside::Unseen);
+    let wrong =
+        [Dot::new(us(), 7), Dot::new(us(), u64::MAX)].map(|dot| (dot, QuarantineReason::WrongType));
+    let many = (Dot::new(ap(), 300), QuarantineReason::TooManyTables);
+    let unseen = (Dot::new(us(), 8), QuarantineReason::Unseen);
     wrong.into_iter().chain([many, unseen]).collect()
 }
 
 pub(crate) fn catalog_with_members() -> Catalog {
     let mut catalog = catalog();
-    catalog.take_members(members());
+    catalog.update_members(members());
     catalog
 }
 
-pub(crate) fn catalog_with_cut() -> Catalog {
+pub(crate) fn catalog_with_horizon() -> Catalog {
     let mut catalog = catalog_with_members();
-    catalog.collect(Collected { cut: crate::changes::cut(), by: Dot::new(us(), 300) });
+    catalog.collect(AgreedHorizon { horizon: crate::changes::horizon(), by: Dot::new(us(), 300) });
     catalog
 }
 

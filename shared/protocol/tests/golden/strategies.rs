@@ -2,7 +2,7 @@
 
 use tombolo_causality::{Dot, Epoch, HybridTimestamp};
 use tombolo_datatypes::{
-    DataType, Entry, ItemState, Live, RegisterState, TypeState, Write, Written,
+    DataType, Entry, ItemState, Live, RegisterState, TypeState, Write, WriteId,
 };
 use tombolo_protocol::{Forward, Forwarded, Frame, Probe, ProbeReply};
 use tombolo_replication::{
@@ -22,7 +22,7 @@ fn table(strategy: Strategy, reign: Reign) -> TableDefinition {
     TableDefinition { reign, ..table }
 }
 
-fn led(acks: Acks, failover_after_ms: Option<u64>) -> Strategy {
+fn leader_follower(acks: Acks, failover_after_ms: Option<u64>) -> Strategy {
     Strategy::LeaderFollower(LeaderFollower { home: us().region, acks, failover_after_ms })
 }
 
@@ -37,7 +37,7 @@ fn failing_over() -> TableDefinition {
         deposed: [ap().region, eu().region].into(),
         ends: vec![end(1, us(), None), end(2, ap(), Some(Dot::new(eu(), 9)))],
     };
-    table(led(Acks::SemiSync(SemiSync { followers: 1 }), Some(1_500)), reign)
+    table(leader_follower(Acks::SemiSync(SemiSync { followers: 1 }), Some(1_500)), reign)
 }
 
 /// Returns each fixture with its file name.
@@ -47,12 +47,16 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let redefine =
         |table| change(30, Body::Redefine(Box::new(TableDefinition { altered, ..table })));
     let second = |takeover| Reign { epoch: 2, takeover, ..Reign::default() };
-    let moving = |takeover| redefine(table(led(Acks::Sync, None), second(Some(takeover))));
+    let moving =
+        |takeover| redefine(table(leader_follower(Acks::Sync, None), second(Some(takeover))));
     let quorum = Strategy::Quorum(Quorum { n: 5, w: 4, r: 2, is_ordered: true });
     vec![
         ("change-put-in-epoch", Change { stamp: in_epoch(3, 300), ..put(1, "1") }),
         ("change-define-quorum", define(table(quorum, Reign::default()))),
-        ("change-define-leader-follower", define(table(led(Acks::Async, None), Reign::first()))),
+        (
+            "change-define-leader-follower",
+            define(table(leader_follower(Acks::Async, None), Reign::first())),
+        ),
         ("change-redefine-planned", moving(Takeover::Planned)),
         ("change-redefine-unplanned", redefine(failing_over())),
         ("change-redefine-forced", moving(Takeover::Forced)),
@@ -69,7 +73,7 @@ pub(crate) fn catalog() -> Catalog {
 /// A write without an epoch beside one in the last epoch.
 pub(crate) fn row() -> ItemState {
     let entry = |replica, stamp, text| {
-        Entry::new(Written { stamp, dot: Dot::new(replica, 5) }, Write::from(Some(json(text))))
+        Entry::new(WriteId { stamp, dot: Dot::new(replica, 5) }, Write::from(Some(json(text))))
     };
     let entries = vec![entry(eu(), stamp(9), "1"), entry(us(), in_epoch(u32::MAX, u32::MAX), "2")];
     let state = RegisterState { live: Live::from_entries(entries), kept: None };

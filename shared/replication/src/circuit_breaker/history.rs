@@ -42,14 +42,14 @@ impl fmt::Display for Cause {
 
 /// The reason why a breaker is open.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct BreakerFault {
     /// The kind, for programs.
     pub cause: Cause,
     /// The details, for people.
     pub reason: String,
 }
 
-impl Fault {
+impl BreakerFault {
     /// A fault whose reason is cut to [`REASON_CHARS_MAX`].
     pub fn new(cause: Cause, reason: &str) -> Self {
         Self { cause, reason: reason.chars().take(REASON_CHARS_MAX).collect() }
@@ -62,26 +62,26 @@ pub struct Transition {
     /// Wall time, in ms since 1970.
     pub at_ms: u64,
     /// The fault, or `None` if the breaker closed.
-    pub fault: Option<Fault>,
+    pub fault: Option<BreakerFault>,
 }
 
 /// The present fault of one breaker and its latest transitions.
 #[derive(Clone, Debug)]
-pub struct History {
-    fault: Option<Fault>,
+pub struct BreakerHistory {
+    fault: Option<BreakerFault>,
     since_ms: u64,
     transitions: VecDeque<Transition>,
     openings: [u64; Cause::ALL.len()],
 }
 
-impl History {
+impl BreakerHistory {
     /// The history of a breaker that starts with `fault`, or closed.
-    pub fn new(wall_ms: u64, fault: Option<Fault>) -> Self {
+    pub fn new(wall_ms: u64, fault: Option<BreakerFault>) -> Self {
         Self { fault, since_ms: wall_ms, transitions: VecDeque::new(), openings: [0; _] }
     }
 
     /// Records the breaker's present fault. Returns whether that is a transition.
-    pub fn record(&mut self, wall_ms: u64, fault: Option<&Fault>) -> bool {
+    pub fn record(&mut self, wall_ms: u64, fault: Option<&BreakerFault>) -> bool {
         let before = core::mem::replace(&mut self.fault, fault.cloned());
         match (before, fault) {
             (None, None) => return false,
@@ -99,7 +99,7 @@ impl History {
     }
 
     /// The latest fault, unless the breaker is closed.
-    pub fn fault(&self) -> Option<&Fault> {
+    pub fn fault(&self) -> Option<&BreakerFault> {
         self.fault.as_ref()
     }
 
@@ -123,15 +123,15 @@ impl History {
 mod tests {
     use super::*;
 
-    fn times(history: &History) -> Vec<u64> {
+    fn times(history: &BreakerHistory) -> Vec<u64> {
         history.transitions().map(|transition| transition.at_ms).collect()
     }
 
     #[test]
     fn an_outage_is_one_opening_however_often_retries_fail() {
-        let mut history = History::new(0, None);
+        let mut history = BreakerHistory::new(0, None);
         for (at_ms, cause) in [(1, Cause::Silence), (2, Cause::Silence), (3, Cause::Errors)] {
-            history.record(at_ms, Some(&Fault::new(cause, "why")));
+            history.record(at_ms, Some(&BreakerFault::new(cause, "why")));
         }
         assert_eq!((history.since_ms(), times(&history)), (1, vec![3, 1]));
         assert_eq!(Cause::ALL.map(|cause| history.openings(cause)), [1, 0, 0, 0]);
@@ -141,9 +141,9 @@ mod tests {
 
     #[test]
     fn a_history_keeps_the_latest_transitions_and_short_reasons() {
-        let fault = Fault::new(Cause::Errors, &"é".repeat(1_000));
+        let fault = BreakerFault::new(Cause::Errors, &"é".repeat(1_000));
         assert_eq!(fault.reason.chars().count(), REASON_CHARS_MAX);
-        let mut history = History::new(0, None);
+        let mut history = BreakerHistory::new(0, None);
         for at_ms in 0..100 {
             history.record(at_ms, (at_ms % 2 == 0).then_some(&fault));
         }

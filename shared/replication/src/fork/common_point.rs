@@ -8,20 +8,20 @@ pub struct CommonPoint {
     /// The highest sequence known to match.
     same: u64,
     /// The highest sequence whose hash is no longer available.
-    untold: u64,
+    unavailable: u64,
     /// The lowest sequence known to differ.
     different: u64,
 }
 
 /// The next step of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum SearchStep {
     /// Request both hashes at this sequence.
-    Ask(u64),
+    Probe(u64),
     /// The last common sequence, or 0 if there is none.
     Found(u64),
     /// The common point lies in a range that one side no longer has.
-    Untold {
+    Unavailable {
         /// The inclusive lower bound.
         from: u64,
         /// The inclusive upper bound.
@@ -32,27 +32,27 @@ pub enum Step {
 impl CommonPoint {
     /// A search between histories that differ at `different`.
     pub fn before(different: u64) -> Self {
-        Self { same: 0, untold: 0, different: different.max(1) }
+        Self { same: 0, unavailable: 0, different: different.max(1) }
     }
 
     /// Returns the next step.
-    pub fn step(&self) -> Step {
-        let from = self.same.max(self.untold);
+    pub fn step(&self) -> SearchStep {
+        let from = self.same.max(self.unavailable);
         if from + 1 < self.different {
-            Step::Ask(from + (self.different - from) / 2)
-        } else if self.untold > self.same {
-            Step::Untold { from: self.same, to: self.different - 1 }
+            SearchStep::Probe(from + (self.different - from) / 2)
+        } else if self.unavailable > self.same {
+            SearchStep::Unavailable { from: self.same, to: self.different - 1 }
         } else {
-            Step::Found(self.same)
+            SearchStep::Found(self.same)
         }
     }
 
     /// Records both hashes at `seq`. `None` means that a side no longer has the hash.
-    pub fn told(&mut self, seq: u64, ours: Option<RunningHash>, theirs: Option<RunningHash>) {
+    pub fn record(&mut self, seq: u64, ours: Option<RunningHash>, theirs: Option<RunningHash>) {
         match (ours, theirs) {
             (Some(ours), Some(theirs)) if ours == theirs => self.same = self.same.max(seq),
             (Some(_), Some(_)) => self.different = self.different.min(seq),
-            _ => self.untold = self.untold.max(seq),
+            _ => self.unavailable = self.unavailable.max(seq),
         }
     }
 }

@@ -5,33 +5,33 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    CounterDelta, Delta, DeltaBody, RegisterDelta, SetDelta, Settling, Tally, Written,
+    ConflictDecisions, CounterDelta, Delta, DeltaBody, RegisterDelta, SetDelta, Tally, WriteId,
 };
 
 use crate::{Body, Change, ItemDelta, ItemKey, TableId};
 
 /// A rewriter of forked changes. It must receive all of the region's retained changes, in order.
 #[derive(Clone, Debug)]
-pub struct Reauthoring {
-    lives: BTreeMap<ReplicaId, Parted>,
+pub struct Reauthorer {
+    incarnations: BTreeMap<ReplicaId, ForkedReplica>,
     /// Each incarnation's counter totals at its common point, as far as the retained changes reveal them.
     totals: BTreeMap<(ReplicaId, ItemKey), Tally>,
 }
 
 /// An incarnation whose later changes diverge from its peers' history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Parted {
+pub struct ForkedReplica {
     /// The last sequence shared with the peers.
     pub common: u64,
     /// The replica that becomes the author of the later changes.
-    pub heir: ReplicaId,
+    pub successor: ReplicaId,
     /// True if all changes up to the common point are supplied.
-    pub is_whole: bool,
+    pub has_full_history: bool,
 }
 
 /// The result of reauthoring one change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reauthored {
+pub struct ReauthoredChange {
     /// The change under its new dot. It has no effect if all of it is left over.
     pub change: Change,
     /// The parts that cannot be reauthored.
@@ -69,18 +69,18 @@ pub enum LeftOver {
     },
 }
 
-impl Reauthoring {
+impl Reauthorer {
     /// Creates a rewriter that moves each incarnation's changes after its common point to its successor.
-    pub fn new(lives: impl IntoIterator<Item = (ReplicaId, Parted)>) -> Self {
-        Self { lives: lives.into_iter().collect(), totals: BTreeMap::new() }
+    pub fn new(incarnations: impl IntoIterator<Item = (ReplicaId, ForkedReplica)>) -> Self {
+        Self { incarnations: incarnations.into_iter().collect(), totals: BTreeMap::new() }
     }
 
     /// Reauthors the next local change. Returns `None` if the change belongs to the shared history.
-    pub fn take(&mut self, change: &Change) -> Option<Reauthored> {
+    pub fn reauthor(&mut self, change: &Change) -> Option<ReauthoredChange> {
         let dot = change.dot;
-        let common = self.lives.get(&dot.replica)?.common;
+        let common = self.incarnations.get(&dot.replica)?.common;
         if dot.seq <= common {
-            self.learn(change);
+            self.record_totals(change);
             return None;
         }
         let mut left_over = Vec::new();
@@ -109,27 +109,27 @@ impl Reauthoring {
         deps.raise(dot.replica, common);
         let mut idempotency = change.idempotency.clone();
         if let Some(record) = &mut idempotency {
-            record.answer.context = self.vector(&record.answer.context);
+            record.response.context = self.vector(&record.response.context);
         }
         let change = Change {
             dot: self.dot(dot),
             stamp: change.stamp,
             deps: Arc::new(deps),
-            cut: Arc::new(self.vector(&change.cut)),
+            horizon: Arc::new(self.vector(&change.horizon)),
             body,
             idempotency,
             span: change.span,
         };
-        Some(Reauthored { change, left_over })
+        Some(ReauthoredChange { change, left_over })
     }
 
-    fn learn(&mut self, change: &Change) {
+    fn record_totals(&mut self, change: &Change) {
         let Body::Items(items) = &change.body else { return };
         for ItemDelta { table, key, delta } in items {
             let total = match &delta.body {
                 DeltaBody::Counter(CounterDelta::Adjusted(total)) => *total,
-                DeltaBody::Counter(CounterDelta::Begun(total)) => {
-                    Tally { begun: change.dot.seq, ..*total }
+                DeltaBody::Counter(CounterDelta::Restarted(total)) => {
+                    Tally { restarted_at: change.dot.seq, ..*total }
                 }
                 _ => continue,
             };
@@ -141,14 +141,14 @@ impl Reauthoring {
     fn item(&self, dot: Dot, item: &ItemDelta) -> Result<ItemDelta, Box<LeftOver>> {
         let ItemDelta { table: TableId(table), key, delta } = item;
         let place = ItemKey { table: TableId(*table), key: key.clone() };
-        if self.after_the_fork(table).is_some() {
+        if self.forked_author(table).is_some() {
             return Err(Box::new(LeftOver::OfTable { dot, item: place }));
         }
         let body = match &delta.body {
             DeltaBody::Register(RegisterDelta(write)) => {
                 let mut write = write.clone();
                 let generation = write.as_mut().and_then(|write| write.generation.as_mut());
-                if let Some(Written { dot, .. }) = generation.map(|boxed| &mut **boxed) {
+                if let Some(WriteId { dot, .. }) = generation.map(|boxed| &mut **boxed) {
                     *dot = self.dot(*dot);
                 }
                 DeltaBody::Register(RegisterDelta(write))
@@ -163,11 +163,15 @@ impl Reauthoring {
             }
             DeltaBody::Flag(delta) => DeltaBody::Flag(delta.clone()),
         };
-        let settling = delta.settling.as_deref().map(|Settling { element, outcomes }| {
-            let outcomes = outcomes.iter().map(|(dot, outcome)| (self.dot(*dot), *outcome));
-            Box::new(Settling { element: element.clone(), outcomes: outcomes.collect() })
-        });
-        let delta = Delta { ctx: self.dots(&delta.ctx), body, settling };
+        let decisions =
+            delta.decisions.as_deref().map(|ConflictDecisions { element, outcomes }| {
+                let outcomes = outcomes.iter().map(|(dot, outcome)| (self.dot(*dot), *outcome));
+                Box::new(ConflictDecisions {
+                    element: element.clone(),
+                    outcomes: outcomes.collect(),
+                })
+            });
+        let delta = Delta { ctx: self.dots(&delta.ctx), body, decisions };
         Ok(ItemDelta { table: place.table, key: place.key, delta })
     }
 
@@ -179,7 +183,7 @@ impl Reauthoring {
     ) -> Result<CounterDelta, Box<LeftOver>> {
         let unknown = |total| Box::new(LeftOver::Total { dot, item: item.clone(), total });
         match delta {
-            CounterDelta::Begun(total) => Ok(CounterDelta::Begun(*total)),
+            CounterDelta::Restarted(total) => Ok(CounterDelta::Restarted(*total)),
             CounterDelta::Adjusted(total) => {
                 let split = self.split(dot.replica, item, *total);
                 let (_, since) = split.ok_or_else(|| unknown(*total))?;
@@ -187,11 +191,11 @@ impl Reauthoring {
             }
             CounterDelta::Reset(seen) => {
                 let mut renamed = seen.clone();
-                for (life, Parted { heir, .. }) in &self.lives {
-                    let Some(total) = renamed.remove(life) else { continue };
-                    let split = self.split(*life, item, total);
+                for (incarnation, ForkedReplica { successor, .. }) in &self.incarnations {
+                    let Some(total) = renamed.remove(incarnation) else { continue };
+                    let split = self.split(*incarnation, item, total);
                     let (base, since) = split.ok_or_else(|| unknown(total))?;
-                    let both = [(*life, base), (*heir, since)];
+                    let both = [(*incarnation, base), (*successor, since)];
                     renamed
                         .extend(both.into_iter().filter(|(_, tally)| *tally != Tally::default()));
                 }
@@ -202,27 +206,39 @@ impl Reauthoring {
 
     /// Splits a counter total into its value at the common point and the successor's share. Returns `None` if
     /// the former is unknown.
-    fn split(&self, life: ReplicaId, item: &ItemKey, total: Tally) -> Option<(Tally, Tally)> {
-        let Some(Parted { common, is_whole, .. }) = self.lives.get(&life) else {
+    fn split(
+        &self,
+        incarnation: ReplicaId,
+        item: &ItemKey,
+        total: Tally,
+    ) -> Option<(Tally, Tally)> {
+        let Some(ForkedReplica { common, has_full_history, .. }) =
+            self.incarnations.get(&incarnation)
+        else {
             return Some((total, Tally::default()));
         };
-        if total.begun > *common {
+        if total.restarted_at > *common {
             // The total began after the fork, so renumber its first change.
-            return Some((Tally::default(), Tally { begun: total.begun - common, ..total }));
+            return Some((
+                Tally::default(),
+                Tally { restarted_at: total.restarted_at - common, ..total },
+            ));
         }
-        let known = self.totals.get(&(life, item.clone())).copied();
-        let base = known.or(is_whole.then(Tally::default))?;
-        Some((base, Tally { begun: 0, ..total.since(base) }))
+        let known = self.totals.get(&(incarnation, item.clone())).copied();
+        let base = known.or(has_full_history.then(Tally::default))?;
+        Some((base, Tally { restarted_at: 0, ..total.since(base) }))
     }
 
     /// Returns the author of `dot` if the change follows its fork.
-    fn after_the_fork(&self, dot: &Dot) -> Option<&Parted> {
-        self.lives.get(&dot.replica).filter(|parted| dot.seq > parted.common)
+    fn forked_author(&self, dot: &Dot) -> Option<&ForkedReplica> {
+        self.incarnations.get(&dot.replica).filter(|forked| dot.seq > forked.common)
     }
 
     fn dot(&self, dot: Dot) -> Dot {
-        let parted = self.after_the_fork(&dot);
-        parted.map_or(dot, |Parted { common, heir, .. }| Dot::new(*heir, dot.seq - common))
+        let forked = self.forked_author(&dot);
+        forked.map_or(dot, |ForkedReplica { common, successor, .. }| {
+            Dot::new(*successor, dot.seq - common)
+        })
     }
 
     /// Maps `dots` to their new values and sorts them.
@@ -233,12 +249,13 @@ impl Reauthoring {
     }
 
     fn vector(&self, vector: &VersionVector) -> VersionVector {
-        let renamed = vector.iter().flat_map(|(replica, seq)| match self.lives.get(&replica) {
-            Some(Parted { common, heir, .. }) => {
-                [(replica, seq.min(*common)), (*heir, seq.saturating_sub(*common))]
-            }
-            None => [(replica, seq), (replica, 0)],
-        });
+        let renamed =
+            vector.iter().flat_map(|(replica, seq)| match self.incarnations.get(&replica) {
+                Some(ForkedReplica { common, successor, .. }) => {
+                    [(replica, seq.min(*common)), (*successor, seq.saturating_sub(*common))]
+                }
+                None => [(replica, seq), (replica, 0)],
+            });
         renamed.filter(|(_, seq)| *seq > 0).collect()
     }
 }

@@ -4,33 +4,34 @@
 //! query. Their records last as long as any other, so a lookup tries both keys. New records never use the
 //! legacy key.
 
-use super::{Known, Ledger, NamedRequest, RequestName};
+use super::{IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLookup};
 
 /// An idempotent request with all keys under which it may be recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestIdentity {
     /// The request, with the key for a new record.
-    pub request: NamedRequest,
+    pub request: IdempotentRequest,
     /// The key that earlier releases used, if it differs.
-    pub legacy_name: Option<RequestName>,
+    pub legacy_key: Option<IdempotencyKeyHash>,
 }
 
-impl From<NamedRequest> for RequestIdentity {
-    fn from(request: NamedRequest) -> Self {
-        Self { request, legacy_name: None }
+impl From<IdempotentRequest> for RequestIdentity {
+    fn from(request: IdempotentRequest) -> Self {
+        Self { request, legacy_key: None }
     }
 }
 
 impl Ledger {
     /// Looks a request up under both keys. The current key wins if both have a matching record.
-    pub fn recognize(&mut self, identity: &RequestIdentity) -> Known {
+    pub fn recognize(&mut self, identity: &RequestIdentity) -> LedgerLookup {
         let known = self.look_up(&identity.request);
-        let (false, Some(name)) = (matches!(known, Known::Done(_)), identity.legacy_name) else {
+        let (false, Some(key)) = (matches!(known, LedgerLookup::Done(_)), identity.legacy_key)
+        else {
             return known;
         };
-        match self.look_up(&NamedRequest { name, ..identity.request }) {
-            Known::No | Known::Full { .. } => known,
-            recorded @ (Known::Done(_) | Known::Reused) => recorded,
+        match self.look_up(&IdempotentRequest { key, ..identity.request }) {
+            LedgerLookup::New | LedgerLookup::Full { .. } => known,
+            recorded @ (LedgerLookup::Done(_) | LedgerLookup::Reused) => recorded,
         }
     }
 }
@@ -41,63 +42,71 @@ mod tests {
 
     use super::*;
     use crate::idempotency::{
-        GivenAnswer, IdempotencyRecord, KeptRecord, LedgerLimits, RequestHash,
+        IdempotencyRecord, LedgerLimits, LedgerRecord, RecordedResponse, RequestHash,
     };
 
     const NOW: HybridTimestamp = HybridTimestamp::new(1, 0);
     const PRESENT: u8 = 1;
     const LEGACY: u8 = 2;
 
-    fn request(name: u8, hash: u8) -> NamedRequest {
-        NamedRequest { name: RequestName([name; 16]), hash: RequestHash([hash; 16]) }
+    fn request(key: u8, hash: u8) -> IdempotentRequest {
+        IdempotentRequest { key: IdempotencyKeyHash([key; 16]), hash: RequestHash([hash; 16]) }
     }
 
     /// Looks up a request with hash 7 in a ledger of (key, hash) records.
-    fn known(records: &[(u8, u8)]) -> Known {
+    fn known(records: &[(u8, u8)]) -> LedgerLookup {
         let mut ledger = Ledger::new(LedgerLimits::default());
-        for (name, hash) in records {
-            ledger.keep(kept(*name, *hash));
+        for (key, hash) in records {
+            ledger.insert(kept(*key, *hash));
         }
-        let legacy_name = Some(RequestName([LEGACY; 16]));
-        ledger.recognize(&RequestIdentity { request: request(PRESENT, 7), legacy_name })
+        let legacy_key = Some(IdempotencyKeyHash([LEGACY; 16]));
+        ledger.recognize(&RequestIdentity { request: request(PRESENT, 7), legacy_key })
     }
 
-    fn kept(name: u8, hash: u8) -> KeptRecord {
+    fn kept(key: u8, hash: u8) -> LedgerRecord {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        let record =
-            IdempotencyRecord { request: request(name, hash), answer: GivenAnswer::default() };
-        KeptRecord { record, dot: Dot::new(replica, name.into()), stamp: NOW }
+        let record = IdempotencyRecord {
+            request: request(key, hash),
+            response: RecordedResponse::default(),
+        };
+        LedgerRecord { record, dot: Dot::new(replica, key.into()), stamp: NOW }
     }
 
     #[test]
-    fn a_request_is_found_under_either_name() {
-        assert_eq!(known(&[]), Known::No);
-        for name in [PRESENT, LEGACY] {
-            assert_eq!(known(&[(name, 7)]), Known::Done(kept(name, 7).into()));
-            assert_eq!(known(&[(name, 8)]), Known::Reused);
+    fn a_request_is_found_under_either_key() {
+        assert_eq!(known(&[]), LedgerLookup::New);
+        for key in [PRESENT, LEGACY] {
+            assert_eq!(known(&[(key, 7)]), LedgerLookup::Done(kept(key, 7).into()));
+            assert_eq!(known(&[(key, 8)]), LedgerLookup::Reused);
         }
     }
 
     #[test]
-    fn the_present_name_stands_where_both_have_a_record() {
-        assert_eq!(known(&[(PRESENT, 7), (LEGACY, 7)]), Known::Done(kept(PRESENT, 7).into()));
-        assert_eq!(known(&[(PRESENT, 7), (LEGACY, 8)]), Known::Done(kept(PRESENT, 7).into()));
-        assert_eq!(known(&[(PRESENT, 8), (LEGACY, 8)]), Known::Reused);
+    fn the_current_key_wins_if_both_have_a_record() {
+        assert_eq!(
+            known(&[(PRESENT, 7), (LEGACY, 7)]),
+            LedgerLookup::Done(kept(PRESENT, 7).into())
+        );
+        assert_eq!(
+            known(&[(PRESENT, 7), (LEGACY, 8)]),
+            LedgerLookup::Done(kept(PRESENT, 7).into())
+        );
+        assert_eq!(known(&[(PRESENT, 8), (LEGACY, 8)]), LedgerLookup::Reused);
     }
 
     /// A client used one key for two requests whose queries also differed.
     #[test]
-    fn another_request_under_the_present_name_does_not_hide_the_legacy_record() {
-        assert_eq!(known(&[(PRESENT, 8), (LEGACY, 7)]), Known::Done(kept(LEGACY, 7).into()));
+    fn a_reused_current_key_does_not_hide_the_legacy_record() {
+        assert_eq!(known(&[(PRESENT, 8), (LEGACY, 7)]), LedgerLookup::Done(kept(LEGACY, 7).into()));
     }
 
     #[test]
     fn a_full_ledger_still_finds_legacy_records() {
         let mut ledger = Ledger::new(LedgerLimits { bytes_max: 1, ..LedgerLimits::default() });
-        ledger.keep(kept(LEGACY, 7));
+        ledger.insert(kept(LEGACY, 7));
         let mut identity = RequestIdentity::from(request(PRESENT, 7));
-        assert!(matches!(ledger.recognize(&identity), Known::Full { .. }));
-        identity.legacy_name = Some(RequestName([LEGACY; 16]));
-        assert_eq!(ledger.recognize(&identity), Known::Done(kept(LEGACY, 7).into()));
+        assert!(matches!(ledger.recognize(&identity), LedgerLookup::Full { .. }));
+        identity.legacy_key = Some(IdempotencyKeyHash([LEGACY; 16]));
+        assert_eq!(ledger.recognize(&identity), LedgerLookup::Done(kept(LEGACY, 7).into()));
     }
 }

@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use super::{GivenRecord, KeptRecord, NamedRequest, RequestName, Told};
+use super::{IdempotencyKeyHash, IdempotentRequest, LedgerRecord, RecordedBody, RecordedConflict};
 use crate::Change;
-use crate::catch_up::RequestPlace;
+use crate::state_transfer::RecordPosition;
 
 /// The bounds of a ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,17 +31,17 @@ impl Default for LedgerLimits {
 
 /// The result of looking a request up.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Known {
+pub enum LedgerLookup {
     /// The request is new and may be executed.
-    No,
+    New,
     /// The request was already executed, with this response.
-    Done(Arc<KeptRecord>),
+    Done(Arc<LedgerRecord>),
     /// A different request used the same key.
     Reused,
     /// The request is new, but the ledger is full.
     Full {
         /// The time until the oldest record expires.
-        room_in_ms: u64,
+        retry_after_ms: u64,
     },
 }
 
@@ -49,31 +49,31 @@ pub enum Known {
 #[derive(Clone, Debug)]
 pub struct Ledger {
     limits: LedgerLimits,
-    by_name: BTreeMap<RequestName, Held>,
+    by_key: BTreeMap<IdempotencyKeyHash, LedgerEntry>,
     /// The records that came from peers or from storage.
-    by_stamp: BTreeSet<(HybridTimestamp, RequestName)>,
+    by_stamp: BTreeSet<(HybridTimestamp, IdempotencyKeyHash)>,
     /// The records created here since startup, by `passed_ms` at their creation.
-    by_age: BTreeSet<(u64, RequestName)>,
-    by_change: BTreeMap<Dot, RequestName>,
+    by_age: BTreeSet<(u64, IdempotencyKeyHash)>,
+    by_change: BTreeMap<Dot, IdempotencyKeyHash>,
     bytes: usize,
     /// The latest confirmed time, in ms since 1970, or 0 before the first update.
     now_ms: u64,
     /// The time since startup, in ms, excluding clock steps.
-    passed_ms: u64,
+    elapsed_ms: u64,
     /// The removed records that the caller has not collected yet.
-    gone: Vec<RequestPlace>,
+    removed: Vec<RecordPosition>,
 }
 
 #[derive(Clone, Debug)]
-struct Held {
-    kept: Arc<KeptRecord>,
+struct LedgerEntry {
+    kept: Arc<LedgerRecord>,
     /// The value of `passed_ms` at creation, if this region created the record since startup.
-    given_ms: Option<u64>,
+    created_ms: Option<u64>,
 }
 
 /// An advance beyond `ttl_ms` divided by this counts as a clock step. Time updates come at least twice as
 /// often.
-const STEP_PART: u64 = 8;
+const CLOCK_STEP_DIVISOR: u64 = 8;
 
 /// The overhead of a record: its entries in three trees, its keys and a vector.
 const RECORD_BYTES: usize = 320;
@@ -89,54 +89,54 @@ impl Ledger {
     pub fn new(limits: LedgerLimits) -> Self {
         Self {
             limits,
-            by_name: BTreeMap::new(),
+            by_key: BTreeMap::new(),
             by_stamp: BTreeSet::new(),
             by_age: BTreeSet::new(),
             by_change: BTreeMap::new(),
             bytes: 0,
             now_ms: 0,
-            passed_ms: 0,
-            gone: Vec::new(),
+            elapsed_ms: 0,
+            removed: Vec::new(),
         }
     }
 
     /// Looks `request` up, after evicting expired records if the ledger is full.
-    pub fn look_up(&mut self, request: &NamedRequest) -> Known {
-        self.make_room();
-        match self.by_name.get(&request.name) {
-            Some(Held { kept, .. }) if kept.record.request.hash == request.hash => {
-                Known::Done(Arc::clone(kept))
+    pub fn look_up(&mut self, request: &IdempotentRequest) -> LedgerLookup {
+        self.evict_expired();
+        match self.by_key.get(&request.key) {
+            Some(LedgerEntry { kept, .. }) if kept.record.request.hash == request.hash => {
+                LedgerLookup::Done(Arc::clone(kept))
             }
-            Some(_) => Known::Reused,
+            Some(_) => LedgerLookup::Reused,
             None if self.bytes + RECORD_BYTES > self.limits.bytes_max => {
-                Known::Full { room_in_ms: self.room_in_ms() }
+                LedgerLookup::Full { retry_after_ms: self.retry_after_ms() }
             }
-            None => Known::No,
+            None => LedgerLookup::New,
         }
     }
 
     /// Adds the record, if any, of a change that was just decided here.
-    pub fn give(&mut self, change: &Change) {
-        self.add(change, Some(self.passed_ms));
+    pub fn record_local(&mut self, change: &Change) {
+        self.add(change, Some(self.elapsed_ms));
     }
 
     /// Adds the record, if any, of a remote or replayed change. The size limit does not apply, because the
     /// request has already been executed.
-    pub fn take_in(&mut self, change: &Change) {
+    pub fn record_applied(&mut self, change: &Change) {
         self.add(change, None);
     }
 
-    fn add(&mut self, change: &Change, given_ms: Option<u64>) {
+    fn add(&mut self, change: &Change, created_ms: Option<u64>) {
         if let Some(record) = &change.idempotency {
             let (dot, stamp) = (change.dot, change.stamp.time());
-            let before = self.by_name.get(&record.request.name);
+            let before = self.by_key.get(&record.request.key);
             if before.is_some_and(|before| change.deps.contains(&before.kept.dot)) {
                 // The author had seen the earlier record. It must have expired there, or the author would
                 // have replayed it.
-                self.remove(record.request.name);
+                self.remove(record.request.key);
             }
-            let kept = Arc::new(KeptRecord { record: record.clone(), dot, stamp });
-            self.hold(Held { kept, given_ms });
+            let kept = Arc::new(LedgerRecord { record: record.clone(), dot, stamp });
+            self.insert_entry(LedgerEntry { kept, created_ms });
         }
     }
 
@@ -145,86 +145,87 @@ impl Ledger {
     /// Of two records for one key the earlier wins, because the client got that response first. The later
     /// wins if the earlier had expired by then, in either order of arrival. This always holds within one
     /// replica; between replicas the stamps decide.
-    pub fn keep(&mut self, kept: KeptRecord) {
-        self.hold(Held { kept: Arc::new(kept), given_ms: None });
+    pub fn insert(&mut self, kept: LedgerRecord) {
+        self.insert_entry(LedgerEntry { kept: Arc::new(kept), created_ms: None });
     }
 
-    fn hold(&mut self, held: Held) {
-        let kept = &held.kept;
-        let name = kept.record.request.name;
-        if let Some(Held { kept: before, .. }) = self.by_name.get(&name) {
+    fn insert_entry(&mut self, entry: LedgerEntry) {
+        let kept = &entry.kept;
+        let key = kept.record.request.key;
+        if let Some(LedgerEntry { kept: before, .. }) = self.by_key.get(&key) {
             let is_earlier = (kept.stamp, kept.dot) < (before.stamp, before.dot);
-            let stands = if kept.dot.replica == before.dot.replica {
+            let wins = if kept.dot.replica == before.dot.replica {
                 kept.dot.seq > before.dot.seq
             } else if is_earlier {
-                !self.is_over(before.stamp, kept.stamp)
+                !self.is_expired(before.stamp, kept.stamp)
             } else {
-                self.is_over(kept.stamp, before.stamp)
+                self.is_expired(kept.stamp, before.stamp)
             };
-            if !stands {
+            if !wins {
                 if kept.dot != before.dot {
-                    self.gone.push(RequestPlace::of(kept));
+                    self.removed.push(RecordPosition::of(kept));
                 }
                 return;
             }
-            self.remove(name);
+            self.remove(key);
         }
         self.bytes += bytes_of(kept);
-        match held.given_ms {
-            Some(given_ms) => self.by_age.insert((given_ms, name)),
-            None => self.by_stamp.insert((kept.stamp, name)),
+        match entry.created_ms {
+            Some(created_ms) => self.by_age.insert((created_ms, key)),
+            None => self.by_stamp.insert((kept.stamp, key)),
         };
-        self.by_change.insert(kept.dot, name);
-        self.by_name.insert(name, held);
-        self.make_room();
+        self.by_change.insert(kept.dot, key);
+        self.by_key.insert(key, entry);
+        self.evict_expired();
     }
 
     /// Removes the records of the changes in `over`, which have been here for a full lifetime. `now_ms` is
     /// the confirmed time.
-    pub fn forget(&mut self, now_ms: u64, over: &VersionVector) {
+    pub fn expire(&mut self, now_ms: u64, expired: &VersionVector) {
         let step_ms = now_ms.saturating_sub(self.now_ms);
-        if step_ms <= self.limits.ttl_ms / STEP_PART {
-            self.passed_ms += step_ms;
+        if step_ms <= self.limits.ttl_ms / CLOCK_STEP_DIVISOR {
+            self.elapsed_ms += step_ms;
         }
         self.now_ms = now_ms;
-        for (replica, seq) in over.iter() {
+        for (replica, seq) in expired.iter() {
             let changes = self.by_change.range(Dot::new(replica, 0)..=Dot::new(replica, seq));
-            let names: Vec<_> = changes.map(|(_, name)| *name).collect();
-            for name in names {
-                self.remove(name);
+            let keys: Vec<_> = changes.map(|(_, key)| *key).collect();
+            for key in keys {
+                self.remove(key);
             }
         }
     }
 
     /// Drains the positions of removed records, for deletion from storage. Records with equal key and stamp
     /// share a position, which is omitted while the winner uses it.
-    pub fn take_gone(&mut self) -> Vec<RequestPlace> {
-        let mut gone = core::mem::take(&mut self.gone);
-        let stands = |place: &RequestPlace| {
-            self.by_name.get(&place.name).is_some_and(|held| held.kept.stamp == place.stamp)
+    pub fn take_removed(&mut self) -> Vec<RecordPosition> {
+        let mut removed = core::mem::take(&mut self.removed);
+        let wins = |place: &RecordPosition| {
+            self.by_key.get(&place.name).is_some_and(|entry| entry.kept.stamp == place.stamp)
         };
-        gone.retain(|place| !stands(place));
-        gone
+        removed.retain(|place| !wins(place));
+        removed
     }
 
     /// Evicts expired records while the ledger is full. A region that was offline for days thus need not keep
     /// the whole backlog for another lifetime.
-    fn make_room(&mut self) {
+    fn evict_expired(&mut self) {
         while self.bytes + RECORD_BYTES > self.limits.bytes_max {
-            let Some((age_ms, name)) = self.oldest() else { return };
+            let Some((age_ms, key)) = self.oldest() else { return };
             if age_ms <= self.limits.ttl_ms {
                 return;
             }
-            self.remove(name);
+            self.remove(key);
         }
     }
 
     /// Returns the age in ms and the key of the record that expires first.
-    fn oldest(&self) -> Option<(u64, RequestName)> {
+    fn oldest(&self) -> Option<(u64, IdempotencyKeyHash)> {
         let of_others = self.by_stamp.first();
         let of_others =
-            of_others.map(|(stamp, name)| (self.now_ms.saturating_sub(stamp.millis()), *name));
-        let given = self.by_age.first().map(|(given_ms, name)| (self.passed_ms - given_ms, *name));
+            of_others.map(|(stamp, key)| (self.now_ms.saturating_sub(stamp.millis()), *key));
+        let given =
+            self.by_age.first().map(|(created_ms, key)| (self.elapsed_ms - created_ms, *key));
         of_others.max(given)
     }
 
@@ -233,44 +234,48 @@ impl Ledger {
         self.bytes
     }
 
-    fn remove(&mut self, name: RequestName) {
-        if let Some(Held { kept, given_ms }) = self.by_name.remove(&name) {
-            match given_ms {
-                Some(given_ms) => self.by_age.remove(&(given_ms, name)),
-                None => self.by_stamp.remove(&(kept.stamp, name)),
+    fn remove(&mut self, key: IdempotencyKeyHash) {
+        if let Some(LedgerEntry { kept, created_ms }) = self.by_key.remove(&key) {
+            match created_ms {
+                Some(created_ms) => self.by_age.remove(&(created_ms, key)),
+                None => self.by_stamp.remove(&(kept.stamp, key)),
             };
             self.by_change.remove(&kept.dot);
             self.bytes -= bytes_of(&kept);
-            self.gone.push(RequestPlace::of(&kept));
+            self.removed.push(RecordPosition::of(&kept));
         }
     }
 
-    fn is_over(&self, now: HybridTimestamp, stamp: HybridTimestamp) -> bool {
+    fn is_expired(&self, now: HybridTimestamp, stamp: HybridTimestamp) -> bool {
         now.millis().saturating_sub(stamp.millis()) > self.limits.ttl_ms
     }
 
-    fn room_in_ms(&self) -> u64 {
+    fn retry_after_ms(&self) -> u64 {
         let age_ms = self.oldest().map_or(0, |(age_ms, _)| age_ms);
         self.limits.ttl_ms.saturating_sub(age_ms).saturating_add(1)
     }
 }
 
-fn bytes_of(kept: &KeptRecord) -> usize {
-    let answer = &kept.record.answer;
-    let told = match &answer.told {
-        Told::Shown(shown) | Told::Contested { shown: Some(shown), .. } => shown.as_str().len(),
-        Told::Nothing | Told::Clamped(_) | Told::Contested { shown: None, .. } => 0,
-        Told::Siblings(register) => {
+fn bytes_of(kept: &LedgerRecord) -> usize {
+    let answer = &kept.record.response;
+    let body_bytes = match &answer.body {
+        RecordedBody::Value(shown) | RecordedBody::Contested { shown: Some(shown), .. } => {
+            shown.as_str().len()
+        }
+        RecordedBody::Empty
+        | RecordedBody::Clamped(_)
+        | RecordedBody::Contested { shown: None, .. } => 0,
+        RecordedBody::Siblings(register) => {
             let values = register.live.iter().filter_map(|write| write.value.value.as_ref());
             values.map(|value| SIBLING_BYTES + value.as_str().len()).sum()
         }
-        Told::Settled(given) => given.bytes(),
-        Told::Table(_) => TABLE_BYTES,
+        RecordedBody::Settled(given) => given.bytes(),
+        RecordedBody::Table(_) => TABLE_BYTES,
     };
-    RECORD_BYTES + 48 * answer.context.len() + told
+    RECORD_BYTES + 48 * answer.context.len() + body_bytes
 }
 
-impl GivenRecord {
+impl RecordedConflict {
     fn bytes(&self) -> usize {
         let Self { item, record } = self;
         let values = [&record.lost, &record.kept]
@@ -284,20 +289,22 @@ mod tests {
     use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
 
     use super::*;
-    use crate::idempotency::{GivenAnswer, IdempotencyRecord, RequestHash};
+    use crate::idempotency::{IdempotencyRecord, RecordedResponse, RequestHash};
 
     const LIMITS: LedgerLimits = LedgerLimits { ttl_ms: 100, bytes_max: 1_000 };
 
-    fn request(name: u8, hash: u8) -> NamedRequest {
-        NamedRequest { name: RequestName([name; 16]), hash: RequestHash([hash; 16]) }
+    fn request(key: u8, hash: u8) -> IdempotentRequest {
+        IdempotentRequest { key: IdempotencyKeyHash([key; 16]), hash: RequestHash([hash; 16]) }
     }
 
-    fn kept(name: u8, hash: u8, seq: u64, at_ms: u64) -> KeptRecord {
+    fn kept(key: u8, hash: u8, seq: u64, at_ms: u64) -> LedgerRecord {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        let record =
-            IdempotencyRecord { request: request(name, hash), answer: GivenAnswer::default() };
+        let record = IdempotencyRecord {
+            request: request(key, hash),
+            response: RecordedResponse::default(),
+        };
         let stamp = HybridTimestamp::new(at_ms, 0);
-        KeptRecord { record, dot: Dot::new(replica, seq), stamp }
+        LedgerRecord { record, dot: Dot::new(replica, seq), stamp }
     }
 
     /// Returns a vector of the replica's changes up to `seq`.
@@ -306,110 +313,110 @@ mod tests {
     }
 
     #[test]
-    fn a_repetition_is_known_and_another_request_under_its_name_is_told_apart() {
+    fn a_repetition_is_distinguished_from_key_reuse() {
         let mut ledger = Ledger::new(LIMITS);
-        assert_eq!(ledger.look_up(&request(1, 1)), Known::No);
-        ledger.keep(kept(1, 1, 7, 10));
-        assert_eq!(ledger.look_up(&request(1, 1)), Known::Done(kept(1, 1, 7, 10).into()));
-        assert_eq!(ledger.look_up(&request(1, 2)), Known::Reused);
-        assert_eq!(ledger.look_up(&request(2, 1)), Known::No);
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
+        ledger.insert(kept(1, 1, 7, 10));
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(kept(1, 1, 7, 10).into()));
+        assert_eq!(ledger.look_up(&request(1, 2)), LedgerLookup::Reused);
+        assert_eq!(ledger.look_up(&request(2, 1)), LedgerLookup::New);
     }
 
     #[test]
-    fn a_record_goes_when_its_change_has_been_here_for_long_enough() {
+    fn a_record_expires_by_the_local_age_of_its_change() {
         let mut ledger = Ledger::new(LIMITS);
         for seq in 1..=3 {
-            ledger.keep(kept(u8::try_from(seq).unwrap(), 1, seq, 10));
+            ledger.insert(kept(u8::try_from(seq).unwrap(), 1, seq, 10));
         }
-        ledger.forget(500, &up_to(2));
-        assert_eq!(ledger.look_up(&request(1, 1)), Known::No);
-        assert!(matches!(ledger.look_up(&request(3, 1)), Known::Done(_)));
-        let gone = ledger.take_gone();
-        assert_eq!(gone, [1, 2].map(|n| RequestPlace::of(&kept(n, 1, n.into(), 10))));
-        ledger.forget(500, &up_to(3));
-        assert_eq!((ledger.bytes(), ledger.take_gone().len()), (0, 1));
+        ledger.expire(500, &up_to(2));
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
+        assert!(matches!(ledger.look_up(&request(3, 1)), LedgerLookup::Done(_)));
+        let removed = ledger.take_removed();
+        assert_eq!(removed, [1, 2].map(|n| RecordPosition::of(&kept(n, 1, n.into(), 10))));
+        ledger.expire(500, &up_to(3));
+        assert_eq!((ledger.bytes(), ledger.take_removed().len()), (0, 1));
     }
 
     #[test]
-    fn no_stamp_makes_a_record_go_while_there_is_room() {
+    fn stamps_expire_nothing_below_capacity() {
         let mut ledger = Ledger::new(LIMITS);
-        ledger.forget(1_000_000, &VersionVector::new());
+        ledger.expire(1_000_000, &VersionVector::new());
         // One author's clock was behind, and the other's was ahead.
-        ledger.keep(kept(1, 1, 1, 10));
-        ledger.keep(kept(2, 1, 2, 9_000_000));
-        for name in [1, 2] {
-            assert!(matches!(ledger.look_up(&request(name, 1)), Known::Done(_)), "{name}");
+        ledger.insert(kept(1, 1, 1, 10));
+        ledger.insert(kept(2, 1, 2, 9_000_000));
+        for key in [1, 2] {
+            assert!(matches!(ledger.look_up(&request(key, 1)), LedgerLookup::Done(_)), "{key}");
         }
     }
 
     #[test]
-    fn past_its_size_new_names_are_refused_and_old_ones_answered() {
+    fn a_full_ledger_refuses_new_keys_and_answers_old_ones() {
         let mut ledger = Ledger::new(LIMITS);
-        ledger.forget(1, &VersionVector::new());
-        for name in 1..=3 {
-            assert_eq!(ledger.look_up(&request(name, 1)), Known::No, "{name}");
-            ledger.keep(kept(name, 1, name.into(), 0));
+        ledger.expire(1, &VersionVector::new());
+        for key in 1..=3 {
+            assert_eq!(ledger.look_up(&request(key, 1)), LedgerLookup::New, "{key}");
+            ledger.insert(kept(key, 1, key.into(), 0));
         }
-        assert_eq!(ledger.look_up(&request(4, 1)), Known::Full { room_in_ms: 100 });
-        assert!(matches!(ledger.look_up(&request(1, 1)), Known::Done(_)));
+        assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::Full { retry_after_ms: 100 });
+        assert!(matches!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(_)));
     }
 
     #[test]
-    fn a_full_ledger_lets_go_of_what_is_over_by_its_stamps() {
+    fn a_full_ledger_evicts_records_with_expired_stamps() {
         let mut ledger = Ledger::new(LIMITS);
-        for name in 1..=3 {
-            ledger.keep(kept(name, 1, name.into(), 0));
+        for key in 1..=3 {
+            ledger.insert(kept(key, 1, key.into(), 0));
         }
-        ledger.forget(100, &VersionVector::new());
-        assert_eq!(ledger.look_up(&request(4, 1)), Known::Full { room_in_ms: 1 });
-        ledger.forget(101, &VersionVector::new());
-        assert_eq!(ledger.look_up(&request(4, 1)), Known::No);
-        assert!(matches!(ledger.look_up(&request(3, 1)), Known::Done(_)));
+        ledger.expire(100, &VersionVector::new());
+        assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::Full { retry_after_ms: 1 });
+        ledger.expire(101, &VersionVector::new());
+        assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::New);
+        assert!(matches!(ledger.look_up(&request(3, 1)), LedgerLookup::Done(_)));
     }
 
     #[test]
-    fn of_two_records_of_one_name_every_region_keeps_the_earlier() {
+    fn the_earlier_record_of_a_key_wins() {
         let (early, late) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 2, 20)));
-        assert_eq!(standing([&early, &late]), [early.clone(), early]);
+        assert_eq!(winners([&early, &late]), [early.clone(), early]);
     }
 
     #[test]
-    fn unless_that_was_over_when_the_later_was_given() {
-        let (over, late) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 2, 111)));
-        assert_eq!(standing([&over, &late]), [late.clone(), late]);
+    fn the_later_record_wins_if_the_earlier_had_expired() {
+        let (expired, late) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 2, 111)));
+        assert_eq!(winners([&expired, &late]), [late.clone(), late]);
         // A replica reuses a key only after its record expired, regardless of the stamps.
-        let (over, late) = (kept(1, 1, 1, 900), kept(1, 1, 2, 901));
-        assert_eq!(standing([&over, &late]), [late.clone(), late]);
+        let (expired, late) = (kept(1, 1, 1, 900), kept(1, 1, 2, 901));
+        assert_eq!(winners([&expired, &late]), [late.clone(), late]);
     }
 
     /// The loser may share the winner's position. Deleting it would lose the winner at the next restart.
     #[test]
-    fn what_has_lost_goes_from_what_is_stored_and_what_stands_does_not() {
+    fn only_losing_records_are_deleted_from_storage() {
         let mut ledger = Ledger::new(LIMITS);
-        let (stands, lost) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 1, 10)));
-        ledger.keep(lost.clone());
-        ledger.keep(stands.clone());
-        ledger.keep(lost);
-        assert_eq!(ledger.take_gone(), []);
+        let (wins, lost) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 1, 10)));
+        ledger.insert(lost.clone());
+        ledger.insert(wins.clone());
+        ledger.insert(lost);
+        assert_eq!(ledger.take_removed(), []);
         let later = of_b(kept(1, 1, 2, 20));
-        ledger.keep(later.clone());
-        assert_eq!(ledger.take_gone(), [RequestPlace::of(&later)]);
-        assert_eq!(ledger.look_up(&request(1, 1)), Known::Done(stands.into()));
+        ledger.insert(later.clone());
+        assert_eq!(ledger.take_removed(), [RecordPosition::of(&later)]);
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(wins.into()));
     }
 
-    fn of_b(kept: KeptRecord) -> KeptRecord {
+    fn of_b(kept: LedgerRecord) -> LedgerRecord {
         let replica = ReplicaId::new(RegionId::new("b").unwrap(), Incarnation(1));
-        KeptRecord { dot: Dot::new(replica, kept.dot.seq), ..kept }
+        LedgerRecord { dot: Dot::new(replica, kept.dot.seq), ..kept }
     }
 
     /// Returns the winner of two records for one key, for both orders of arrival.
-    fn standing([one, other]: [&KeptRecord; 2]) -> [KeptRecord; 2] {
+    fn winners([one, other]: [&LedgerRecord; 2]) -> [LedgerRecord; 2] {
         [[one, other], [other, one]].map(|order| {
             let mut ledger = Ledger::new(LIMITS);
             for record in order {
-                ledger.keep(record.clone());
+                ledger.insert(record.clone());
             }
-            let Known::Done(kept) = ledger.look_up(&one.record.request) else {
+            let LedgerLookup::Done(kept) = ledger.look_up(&one.record.request) else {
                 panic!("neither was kept")
             };
             Arc::unwrap_or_clone(kept)

@@ -12,25 +12,25 @@ use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 #[derive(Debug, Default)]
 pub(super) struct Holders {
     /// The last vector that each peer reported.
-    shown: BTreeMap<RegionId, VersionVector>,
+    visible: BTreeMap<RegionId, VersionVector>,
     /// For each stream and peer, the sequence whose successors the peer's log lacks.
     not_held: BTreeMap<ReplicaId, BTreeMap<RegionId, u64>>,
 }
 
 impl Holders {
     /// Records that `peer` has applied `vector`.
-    pub(super) fn shows(&mut self, peer: RegionId, vector: &VersionVector) {
-        self.shown.insert(peer, vector.clone());
+    pub(super) fn record_vector(&mut self, peer: RegionId, vector: &VersionVector) {
+        self.visible.insert(peer, vector.clone());
     }
 
     /// Records that the log of `peer` lacks the changes of `origin` after `after`.
-    pub(super) fn lacks(&mut self, peer: RegionId, origin: ReplicaId, after: u64) {
+    pub(super) fn record_truncation(&mut self, peer: RegionId, origin: ReplicaId, after: u64) {
         self.not_held.entry(origin).or_default().insert(peer, after);
     }
 
     /// Discards the reports of a disconnected peer.
-    pub(super) fn loses(&mut self, peer: RegionId) {
-        self.shown.remove(&peer);
+    pub(super) fn remove_peer(&mut self, peer: RegionId) {
+        self.visible.remove(&peer);
         for peers in self.not_held.values_mut() {
             peers.remove(&peer);
         }
@@ -38,12 +38,17 @@ impl Holders {
 
     /// Picks the peer for the rest of `origin`. It stays `peer`, unless that has nothing beyond `after` and
     /// so would not respond.
-    pub(super) fn go_on(&self, peer: RegionId, origin: ReplicaId, after: u64) -> RegionId {
-        let has_more = |shown: &VersionVector| shown.get(&origin) > after;
-        if self.shown.get(&peer).is_none_or(has_more) {
+    pub(super) fn choose_for_rest(
+        &self,
+        peer: RegionId,
+        origin: ReplicaId,
+        after: u64,
+    ) -> RegionId {
+        let has_more = |visible: &VersionVector| visible.get(&origin) > after;
+        if self.visible.get(&peer).is_none_or(has_more) {
             return peer;
         }
-        let other = self.shown.iter().find(|(_, shown)| has_more(shown));
+        let other = self.visible.iter().find(|(_, visible)| has_more(visible));
         other.map_or(peer, |(other, _)| *other)
     }
 
@@ -52,12 +57,13 @@ impl Holders {
     pub(super) fn choose(&mut self, peer: RegionId, origin: ReplicaId, after: u64) -> RegionId {
         let Some(peers) = self.not_held.get(&origin) else { return peer };
         // A log that lacks a later position lacks the earlier ones too.
-        let lacks_it = |peer: &RegionId| peers.get(peer).is_some_and(|at| *at >= after);
-        if !lacks_it(&peer) {
+        let is_truncated = |peer: &RegionId| peers.get(peer).is_some_and(|at| *at >= after);
+        if !is_truncated(&peer) {
             return peer;
         }
-        let mut others = self.shown.iter().filter(|(other, _)| !lacks_it(other));
-        let other = others.find(|(_, shown)| shown.get(&origin) > after).map(|(other, _)| *other);
+        let mut others = self.visible.iter().filter(|(other, _)| !is_truncated(other));
+        let other =
+            others.find(|(_, visible)| visible.get(&origin) > after).map(|(other, _)| *other);
         other.unwrap_or_else(|| {
             self.not_held.remove(&origin);
             peer

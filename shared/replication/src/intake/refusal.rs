@@ -7,7 +7,7 @@ use super::{Batch, Intake};
 /// The reason why a batch was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Refusal {
+pub enum BatchRefusal {
     /// The stream's history differs from the one known here.
     #[error("the history of {origin} differs from what is known here at or before {seq}")]
     Forked {
@@ -40,9 +40,9 @@ pub enum Refusal {
     },
 }
 
-impl Refusal {
+impl BatchRefusal {
     /// Returns true if the stream would be refused from any sender.
-    pub(super) fn is_of_the_stream(&self) -> bool {
+    pub(super) fn applies_to_any_sender(&self) -> bool {
         matches!(self, Self::TooManyStreams { .. })
     }
 }
@@ -50,7 +50,7 @@ impl Refusal {
 impl Intake {
     /// Pauses requests for `origin` after a refusal that applies to any sender, because a relay would lose
     /// its own connection. The stream resumes with its region's next connection.
-    pub fn refuses(&mut self, now_ms: u64, origin: ReplicaId) {
+    pub fn record_refusal(&mut self, now_ms: u64, origin: ReplicaId) {
         self.refused.retain(|_, until_ms| *until_ms > now_ms);
         self.refused.insert(origin, now_ms + self.limits.refused_ms);
     }
@@ -61,31 +61,33 @@ impl Intake {
     }
 
     /// Validates the whole batch.
-    pub(super) fn check(&self, batch: &Batch) -> Result<(), Refusal> {
+    pub(super) fn check(&self, batch: &Batch) -> Result<(), BatchRefusal> {
         let origin = batch.origin;
-        let Some(first) = batch.changes.first() else { return Err(Refusal::Malformed { origin }) };
+        let Some(first) = batch.changes.first() else {
+            return Err(BatchRefusal::Malformed { origin });
+        };
         let max = self.limits.streams_max;
         if self.streams.len() >= max && !self.streams.contains_key(&origin) {
-            return Err(Refusal::TooManyStreams { origin, max });
+            return Err(BatchRefusal::TooManyStreams { origin, max });
         }
         let mut hash = batch.hash_before;
         let here = self.stream_position(&origin);
         for (seq, sealed) in (first.change.dot.seq..).zip(&batch.changes) {
             let dot = sealed.change.dot;
             if dot.replica != origin || dot.seq != seq || seq == 0 {
-                return Err(Refusal::Malformed { origin });
+                return Err(BatchRefusal::Malformed { origin });
             }
             if seq == here.seq + 1 && hash != here.hash {
-                return Err(Refusal::Forked { origin, seq: here.seq });
+                return Err(BatchRefusal::Forked { origin, seq: here.seq });
             }
             if seq <= here.seq {
                 hash = hash.after(&sealed.bytes);
             }
             if seq == here.seq && hash != here.hash {
-                return Err(Refusal::Forked { origin, seq });
+                return Err(BatchRefusal::Forked { origin, seq });
             }
             if origin == self.own && seq > here.seq {
-                return Err(Refusal::OwnFuture { origin, seq });
+                return Err(BatchRefusal::OwnFuture { origin, seq });
             }
         }
         Ok(())

@@ -3,24 +3,24 @@
 use std::collections::VecDeque;
 
 use tombolo_causality::{Dot, RegionId};
-use tombolo_datatypes::{DeltaBody, Element, Touch};
+use tombolo_datatypes::{DeltaBody, Element, ElementDelta};
 
-use super::Handed;
+use super::DeliveredChange;
 use crate::{Body, Change, ItemDelta, SealedChange, StreamPosition};
 
 #[derive(Debug)]
-struct Held {
+struct HeldChange {
     sender: RegionId,
     sealed: SealedChange,
     /// The stream's position after this change.
     position: StreamPosition,
     bytes: usize,
-    causes: u128,
+    predecessors: u128,
 }
 
 /// Counts the causal predecessors of a change. Unlike a stamp, the count always exceeds that of any
 /// dependency.
-fn causes(change: &Change) -> u128 {
+fn predecessors(change: &Change) -> u128 {
     let seqs = change.deps.iter().map(|(_, seq)| u128::from(seq));
     seqs.sum::<u128>() + u128::from(change.dot.seq)
 }
@@ -34,27 +34,31 @@ pub(super) fn weight(SealedChange { change, bytes }: &SealedChange) -> usize {
             _ => None,
         };
         let touched = touched.into_iter().flatten();
-        let touched = touched.map(|t| size_of::<(Element, Touch)>() + dots(t.replaced.len()));
+        let touched =
+            touched.map(|t| size_of::<(Element, ElementDelta)>() + dots(t.replaced.len()));
         size_of::<ItemDelta>() + dots(delta.ctx.len()) + touched.sum::<usize>()
     };
     let items: usize = match &change.body {
         Body::Items(items) => items.iter().map(item).sum(),
         _ => 0,
     };
-    size_of::<Held>() + dots(change.deps.len() + change.cut.len()) + items + 2 * bytes.len()
+    size_of::<HeldChange>()
+        + dots(change.deps.len() + change.horizon.len())
+        + items
+        + 2 * bytes.len()
 }
 
 /// A contiguous stream: a delivered prefix followed by held-back changes.
 #[derive(Debug, Default)]
 pub(super) struct Stream {
-    handed: StreamPosition,
-    held: VecDeque<Held>,
+    delivered: StreamPosition,
+    held: VecDeque<HeldChange>,
     held_bytes: usize,
 }
 
 impl Stream {
-    pub(super) fn new(handed: StreamPosition) -> Self {
-        Self { handed, ..Self::default() }
+    pub(super) fn new(delivered: StreamPosition) -> Self {
+        Self { delivered, ..Self::default() }
     }
 
     pub(super) fn held_bytes(&self) -> usize {
@@ -63,12 +67,12 @@ impl Stream {
 
     /// Returns the position including held-back changes.
     pub(super) fn accepted(&self) -> StreamPosition {
-        self.held.back().map_or(self.handed, |held| held.position)
+        self.held.back().map_or(self.delivered, |held| held.position)
     }
 
     /// Returns the predecessor count of the last held-back change.
     pub(super) fn furthest(&self) -> Option<u128> {
-        self.held.back().map(|held| held.causes)
+        self.held.back().map(|held| held.predecessors)
     }
 
     /// Appends a change. The caller must rule out gaps.
@@ -77,8 +81,8 @@ impl Stream {
         debug_assert_eq!(position.seq, sealed.change.dot.seq, "a stream has no gaps");
         let bytes = weight(&sealed);
         self.held_bytes += bytes;
-        let causes = causes(&sealed.change);
-        self.held.push_back(Held { sender, sealed, position, bytes, causes });
+        let causes = predecessors(&sealed.change);
+        self.held.push_back(HeldChange { sender, sealed, position, bytes, predecessors: causes });
     }
 
     pub(super) fn head(&self) -> Option<&SealedChange> {
@@ -90,19 +94,19 @@ impl Stream {
     }
 
     /// Removes the head for delivery.
-    pub(super) fn pop(&mut self) -> Option<Handed> {
-        let Held { sender, sealed, position, bytes, .. } = self.held.pop_front()?;
+    pub(super) fn pop(&mut self) -> Option<DeliveredChange> {
+        let HeldChange { sender, sealed, position, bytes, .. } = self.held.pop_front()?;
         self.held_bytes -= bytes;
-        self.handed = position;
-        Some(Handed { sender, sealed })
+        self.delivered = position;
+        Some(DeliveredChange { sender, sealed })
     }
 
     /// Advances to `at`, which a state transfer has reached.
     pub(super) fn adopt(&mut self, at: StreamPosition) {
-        if at.seq <= self.handed.seq {
+        if at.seq <= self.delivered.seq {
             return;
         }
-        self.handed = at;
+        self.delivered = at;
         let known = self.held.iter().take_while(|held| held.position.seq <= at.seq).count();
         // Later changes belong to the adopted history only if the held-back prefix ends at the same hash.
         let follows = known > 0 && self.held[known - 1].position == at;
@@ -112,7 +116,7 @@ impl Stream {
 
     /// Drops the last held-back change and returns it with its sender.
     pub(super) fn drop_furthest(&mut self) -> Option<(RegionId, SealedChange)> {
-        let Held { sender, sealed, bytes, .. } = self.held.pop_back()?;
+        let HeldChange { sender, sealed, bytes, .. } = self.held.pop_back()?;
         self.held_bytes -= bytes;
         Some((sender, sealed))
     }

@@ -1,6 +1,6 @@
 //! These tests check the exact outputs of the intake.
 
-mod asking;
+mod requests;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation};
 
@@ -11,7 +11,7 @@ use crate::{Body, Change, StreamPosition};
 const LIMITS: Limits = Limits {
     held_back_bytes_max: 100_000,
     silence_ms_max: 1_000,
-    ask_again_ms: 1_000,
+    retry_ms: 1_000,
     refused_ms: 1_000,
     streams_max: 3,
 };
@@ -29,7 +29,7 @@ fn change(name: &str, seq: u64, deps: &[(&str, u64)]) -> SealedChange {
         dot: Dot::new(replica(name), seq),
         stamp: HybridTimestamp::new(1_000 + seq, 0),
         deps: Arc::new(deps.iter().map(|(n, s)| (replica(n), *s)).collect()),
-        cut: Arc::default(),
+        horizon: Arc::default(),
         body: Body::Stub(Vec::new()),
         idempotency: None,
         span: None,
@@ -54,8 +54,8 @@ fn received(peer: &str, changes: &[SealedChange]) -> Input {
     Input::Received { peer: region(peer), batch }
 }
 
-fn ask(peer: &str, origin: &str, after: u64, up_to: u64) -> Output {
-    Output::Ask { peer: region(peer), origin: replica(origin), after, up_to }
+fn request(peer: &str, origin: &str, after: u64, up_to: u64) -> Output {
+    Output::Request { peer: region(peer), origin: replica(origin), after, up_to }
 }
 
 fn intake(own: &str) -> Intake {
@@ -68,17 +68,18 @@ fn at(name: &str, seq: u64) -> StreamPosition {
     (1..=seq).fold(StreamPosition::default(), |at, seq| at.after(&bytes(seq)))
 }
 
-fn handed(sender: &str, changes: &[SealedChange]) -> Vec<Handed> {
-    let handed = |sealed: &SealedChange| Handed { sender: region(sender), sealed: sealed.clone() };
-    changes.iter().map(handed).collect()
+fn delivered(sender: &str, changes: &[SealedChange]) -> Vec<DeliveredChange> {
+    let delivered =
+        |sealed: &SealedChange| DeliveredChange { sender: region(sender), sealed: sealed.clone() };
+    changes.iter().map(delivered).collect()
 }
 
 fn apply(sender: &str, changes: &[SealedChange]) -> Output {
-    Output::Apply(handed(sender, changes))
+    Output::Apply(delivered(sender, changes))
 }
 
 /// Changes of several senders.
-fn apply_all(changes: &[Vec<Handed>; 2]) -> Output {
+fn apply_all(changes: &[Vec<DeliveredChange>; 2]) -> Output {
     Output::Apply(changes.concat())
 }
 
@@ -87,13 +88,13 @@ fn handle(intake: &mut Intake, input: Input) -> Vec<Output> {
 }
 
 #[test]
-fn an_answer_before_its_question_is_held_back_and_the_question_asked_for() {
+fn an_early_change_is_held_back_and_its_dependency_requested() {
     let mut c = intake("c");
     let question = change("a", 1, &[]);
     let answer = change("b", 1, &[("a", 1)]);
 
     let outputs = handle(&mut c, received("b", std::slice::from_ref(&answer)));
-    assert_eq!(outputs, [ask("b", "a", 0, 1)]);
+    assert_eq!(outputs, [request("b", "a", 0, 1)]);
     assert_eq!(c.held_bytes(), weight(&answer));
 
     // `b` relays the dependency, so a cut between `a` and `c` does not matter.
@@ -104,7 +105,7 @@ fn an_answer_before_its_question_is_held_back_and_the_question_asked_for() {
 
 /// The encoding alone is about a seventh of the memory.
 #[test]
-fn what_is_held_back_counts_by_the_memory_that_it_takes() {
+fn held_back_changes_count_by_memory_use() {
     let mut c = intake("c");
     let one = change("b", 1, &[("a", 1)]);
     handle(&mut c, received("b", std::slice::from_ref(&one)));
@@ -116,15 +117,15 @@ fn what_is_held_back_counts_by_the_memory_that_it_takes() {
 
 /// Otherwise a restarted region could reuse their dots.
 #[test]
-fn what_is_held_back_is_known_of_its_stream_also_when_its_region_is_gone() {
+fn the_position_includes_held_back_changes_after_a_disconnection() {
     let mut c = intake("c");
     handle(&mut c, received("b", &[change("b", 1, &[("a", 1)])]));
-    handle(&mut c, Input::Lost { peer: region("b") });
+    handle(&mut c, Input::Disconnected { peer: region("b") });
     assert_eq!(c.stream_position(&replica("b")), at("b", 1));
 }
 
 #[test]
-fn a_change_whose_deps_are_here_is_handed_over_at_once() {
+fn a_change_with_met_deps_is_delivered_at_once() {
     let mut c = intake("c");
     let changes = [change("a", 1, &[]), change("a", 2, &[("c", 5)])];
     let outputs = handle(&mut c, received("a", &changes));
@@ -132,7 +133,7 @@ fn a_change_whose_deps_are_here_is_handed_over_at_once() {
 }
 
 #[test]
-fn what_arrives_again_is_without_effect() {
+fn duplicates_are_ignored() {
     let mut c = intake("c");
     let [one, two, three] = [1, 2, 3].map(|seq| change("a", seq, &[]));
     handle(&mut c, received("a", &[one.clone(), two.clone()]));
@@ -146,22 +147,23 @@ fn what_arrives_again_is_without_effect() {
 fn a_gap_is_asked_for_and_nothing_beyond_it_is_kept() {
     let mut c = intake("c");
     let outputs = handle(&mut c, received("a", &[change("a", 3, &[])]));
-    assert_eq!(outputs, [ask("a", "a", 0, 3)]);
+    assert_eq!(outputs, [request("a", "a", 0, 3)]);
     assert_eq!(c.held_bytes(), 0);
     // The earlier changes may have been in flight. The dropped one is still requested.
     handle(&mut c, received("a", &[change("a", 1, &[]), change("a", 2, &[])]));
     let vector: VersionVector = [(replica("a"), 3)].into_iter().collect();
-    let outputs = c.handle(2_000, Input::Heard { peer: region("a"), vector });
-    assert_eq!(outputs, [ask("a", "a", 2, 3)]);
+    let outputs = c.handle(2_000, Input::Heartbeat { peer: region("a"), vector });
+    assert_eq!(outputs, [request("a", "a", 2, 3)]);
 }
 
 #[test]
-fn another_history_is_refused_before_and_at_the_seam() {
+fn forks_are_refused_in_adjacent_and_overlapping_batches() {
     let mut c = intake("c");
     let [one, two] = [1, 2].map(|seq| change("a", seq, &[]));
     handle(&mut c, received("a", std::slice::from_ref(&one)));
     let origin = replica("a");
-    let forked = Output::Refuse { peer: region("a"), reason: Refusal::Forked { origin, seq: 1 } };
+    let forked =
+        Output::Refuse { peer: region("a"), reason: BatchRefusal::Forked { origin, seq: 1 } };
 
     let batch = Batch { origin, hash_before: RunningHash([9; 16]), changes: vec![two] };
     let input = Input::Received { peer: region("a"), batch };
@@ -179,9 +181,9 @@ fn batches_with_gaps_are_refused() {
     let refuse = |reason| [Output::Refuse { peer: region("a"), reason }];
 
     let gap = [change("a", 1, &[]), change("a", 3, &[])];
-    assert_eq!(handle(&mut c, received("a", &gap)), refuse(Refusal::Malformed { origin }));
+    assert_eq!(handle(&mut c, received("a", &gap)), refuse(BatchRefusal::Malformed { origin }));
     let mixed = [change("a", 1, &[]), change("b", 2, &[])];
-    assert_eq!(handle(&mut c, received("a", &mixed)), refuse(Refusal::Malformed { origin }));
+    assert_eq!(handle(&mut c, received("a", &mixed)), refuse(BatchRefusal::Malformed { origin }));
 }
 
 #[test]
@@ -190,7 +192,7 @@ fn the_own_stream_is_never_taken_from_others() {
     let streams = [(own, StreamPosition::default().after(b"c1"))].into_iter().collect();
     let mut c = Intake::new(own, &streams, LIMITS);
     assert_eq!(handle(&mut c, received("a", &[change("c", 1, &[])])), []);
-    let reason = Refusal::OwnFuture { origin: own, seq: 2 };
+    let reason = BatchRefusal::OwnFuture { origin: own, seq: 2 };
     let refused = [Output::Refuse { peer: region("a"), reason }];
     assert_eq!(handle(&mut c, received("a", &[change("c", 2, &[])])), refused);
 }
@@ -200,17 +202,17 @@ fn past_the_bound_the_furthest_is_dropped_and_asked_for_again() {
     let waiting: Vec<_> = (1..=3).map(|seq| change("b", seq, &[("a", 1)])).collect();
     let limits = Limits { held_back_bytes_max: 2 * weight(&waiting[0]), ..LIMITS };
     let mut c = Intake::new(replica("c"), &Streams::default(), limits);
-    assert_eq!(handle(&mut c, received("b", &waiting)), [ask("b", "a", 0, 1)]);
+    assert_eq!(handle(&mut c, received("b", &waiting)), [request("b", "a", 0, 1)]);
     assert_eq!(c.held_bytes(), limits.held_back_bytes_max);
 
     let question = change("a", 1, &[]);
     let outputs = handle(&mut c, received("a", std::slice::from_ref(&question)));
-    let all = apply_all(&[handed("a", &[question]), handed("b", &waiting[..2])]);
-    assert_eq!(outputs, [all, ask("b", "b", 2, 3)]);
+    let all = apply_all(&[delivered("a", &[question]), delivered("b", &waiting[..2])]);
+    assert_eq!(outputs, [all, request("b", "b", 2, 3)]);
 }
 
 #[test]
-fn what_can_be_handed_over_next_is_never_dropped_for_what_waits_for_it() {
+fn dependants_are_dropped_before_their_dependencies() {
     let (first, next) = (change("d", 1, &[]), change("b", 1, &[("d", 1)]));
     let limits = Limits { held_back_bytes_max: weight(&next), ..LIMITS };
     let streams = [(replica("a"), at("a", 4))].into_iter().collect();
@@ -221,37 +223,37 @@ fn what_can_be_handed_over_next_is_never_dropped_for_what_waits_for_it() {
     let outputs = handle(&mut c, received("d", std::slice::from_ref(&first)));
     assert_eq!(
         outputs,
-        [apply_all(&[handed("d", &[first]), handed("b", &[next])]), ask("a", "a", 4, 5)]
+        [apply_all(&[delivered("d", &[first]), delivered("b", &[next])]), request("a", "a", 4, 5)]
     );
 }
 
 #[test]
-fn what_was_dropped_is_asked_for_though_nothing_more_arrives() {
+fn dropped_changes_are_requested_on_an_idle_stream() {
     let waiting: Vec<_> = (1..=3).map(|seq| change("b", seq, &[("a", 1)])).collect();
     let limits = Limits { held_back_bytes_max: 2 * weight(&waiting[0]), ..LIMITS };
     let mut c = Intake::new(replica("c"), &Streams::default(), limits);
     handle(&mut c, received("b", &waiting));
     // Delivery frees space.
     let outputs = handle(&mut c, received("a", &[change("a", 1, &[])]));
-    assert_eq!(outputs[1..], [ask("b", "b", 2, 3)]);
+    assert_eq!(outputs[1..], [request("b", "b", 2, 3)]);
     let vector: VersionVector = [(replica("b"), 3)].into_iter().collect();
-    let heard = || Input::Heard { peer: region("b"), vector: vector.clone() };
-    assert_eq!(c.handle(900, heard()), []);
-    assert_eq!(c.handle(1_010, heard()), [ask("b", "b", 2, 3)]);
+    let heartbeat = || Input::Heartbeat { peer: region("b"), vector: vector.clone() };
+    assert_eq!(c.handle(900, heartbeat()), []);
+    assert_eq!(c.handle(1_010, heartbeat()), [request("b", "b", 2, 3)]);
     let outputs = handle(&mut c, received("b", &waiting[2..]));
     assert_eq!(outputs, [apply("b", &waiting[2..])]);
-    assert_eq!(c.handle(9_000, heard()), []);
+    assert_eq!(c.handle(9_000, heartbeat()), []);
 }
 
 #[test]
-fn one_stream_more_than_there_may_be_is_refused_and_the_others_go_on() {
+fn only_the_stream_beyond_the_limit_is_refused() {
     let mut d = intake("d");
     for known in ["a", "b", "c"] {
         let first = change(known, 1, &[]);
         let outputs = handle(&mut d, received("a", std::slice::from_ref(&first)));
         assert_eq!(outputs, [apply("a", &[first])]);
     }
-    let reason = Refusal::TooManyStreams { origin: replica("e"), max: 3 };
+    let reason = BatchRefusal::TooManyStreams { origin: replica("e"), max: 3 };
     let refused = [Output::Refuse { peer: region("a"), reason }];
     assert_eq!(handle(&mut d, received("a", &[change("e", 1, &[])])), refused);
     let second = change("a", 2, &[]);
@@ -261,7 +263,7 @@ fn one_stream_more_than_there_may_be_is_refused_and_the_others_go_on() {
 
 /// The leader refuses the second change of `a`. Two changes of `b` depend on it.
 #[test]
-fn what_the_leader_does_not_take_is_given_up_with_what_rests_on_it_and_asked_for_again() {
+fn a_refused_change_and_its_dependants_are_requested_again() {
     let mut intake = intake("c");
     let [one, two, three] = [1, 2, 3].map(|seq| change("a", seq, &[]));
     let of_b = [change("b", 1, &[("a", 2)]), change("b", 2, &[("a", 9)])];
@@ -272,21 +274,21 @@ fn what_the_leader_does_not_take_is_given_up_with_what_rests_on_it_and_asked_for
 
     let mut streams = Streams::default();
     streams.advance(replica("a"), &one.bytes);
-    let asked = intake.go_back(10, (two.change.dot, region("a")), &streams);
-    assert_eq!((asked, intake.held_bytes()), (vec![ask("b", "b", 0, 2)], 0));
+    let asked = intake.rewind(10, (two.change.dot, region("a")), &streams);
+    assert_eq!((asked, intake.held_bytes()), (vec![request("b", "b", 0, 2)], 0));
 
     // Dependants do not request the refused stream repeatedly.
     assert_eq!(intake.handle(20, received("b", &of_b)), []);
     assert_eq!(intake.handle(900, received("b", &of_b)), []);
     let again = intake.handle(1_010, received("b", &of_b));
-    assert_eq!(again, [ask("b", "a", 1, 2)]);
+    assert_eq!(again, [request("b", "a", 1, 2)]);
     // The stream resumes from the leader's position.
     let again = intake.handle(1_020, received("a", &[two.clone(), three.clone()]));
-    assert_eq!(again[0], apply_all(&[handed("a", &[two, three]), handed("b", &of_b[..1])]));
+    assert_eq!(again[0], apply_all(&[delivered("a", &[two, three]), delivered("b", &of_b[..1])]));
 }
 
 #[test]
-fn a_stream_that_has_come_further_by_other_ways_goes_on_from_there() {
+fn a_stream_resumes_from_its_adopted_position() {
     let mut intake = intake("a");
     // Two changes of `b` wait for a change of `c` that no log holds.
     let held = [change("b", 1, &[("c", 5)]), change("b", 2, &[("c", 5)])];
@@ -310,29 +312,29 @@ fn a_stream_that_has_come_further_by_other_ways_goes_on_from_there() {
 
 /// The log would resurrect deleted data whose tombstones the transferred states lack.
 #[test]
-fn whoever_awaits_states_takes_nothing_of_the_log_before_and_then_asks_for_the_rest() {
-    let mut intake = intake("c").awaiting_states();
+fn an_awaited_transfer_defers_the_log_until_adoption() {
+    let mut intake = intake("c").awaiting_transfer();
     let changes: Vec<_> = (1..=4).map(|seq| change("a", seq, &[])).collect();
     assert_eq!(handle(&mut intake, received("a", &changes)), []);
     let vector = [(replica("a"), 4), (replica("b"), 1)].into_iter().collect();
-    assert_eq!(handle(&mut intake, Input::Heard { peer: region("a"), vector }), []);
+    assert_eq!(handle(&mut intake, Input::Heartbeat { peer: region("a"), vector }), []);
     assert_eq!(intake.held_bytes(), 0);
     let streams = [(replica("a"), at("a", 3))].into_iter().collect();
-    assert_eq!(handle(&mut intake, Input::Adopted { streams }), [ask("a", "a", 3, 4)]);
+    assert_eq!(handle(&mut intake, Input::Adopted { streams }), [request("a", "a", 3, 4)]);
     assert_eq!(handle(&mut intake, received("a", &changes[3..])), [apply("a", &changes[3..])]);
 }
 
 /// A region that lost its directory while isolated reads the log from the start until it meets a truncation.
 #[test]
-fn who_begins_to_take_states_takes_nothing_more_of_the_log_before_they_are_adopted() {
+fn starting_a_transfer_pauses_the_log_until_adoption() {
     let mut intake = intake("c");
     let changes: Vec<_> = (1..=4).map(|seq| change("a", seq, &[])).collect();
     assert_eq!(handle(&mut intake, received("a", &changes[..1])), [apply("a", &changes[..1])]);
     // An earlier request is still in flight.
-    assert_eq!(handle(&mut intake, received("a", &changes[3..])), [ask("a", "a", 1, 4)]);
-    assert_eq!(handle(&mut intake, Input::AwaitsStates), []);
+    assert_eq!(handle(&mut intake, received("a", &changes[3..])), [request("a", "a", 1, 4)]);
+    assert_eq!(handle(&mut intake, Input::TransferStarted), []);
     assert_eq!(handle(&mut intake, received("a", &changes[1..])), []);
     let streams = [(replica("a"), at("a", 3))].into_iter().collect();
-    assert_eq!(handle(&mut intake, Input::Adopted { streams }), [ask("a", "a", 3, 4)]);
+    assert_eq!(handle(&mut intake, Input::Adopted { streams }), [request("a", "a", 3, 4)]);
     assert_eq!(handle(&mut intake, received("a", &changes[3..])), [apply("a", &changes[3..])]);
 }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridClock, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::ItemState;
-use tombolo_resolvers::Written;
+use tombolo_resolvers::WriteId;
 
-use super::{AppliedChange, NotApplied};
-use crate::catch_up::RequestPlace;
-use crate::idempotency::{KeptRecord, Known, Ledger, LedgerLimits, RequestIdentity};
+use super::{AppliedChange, ApplyError};
+use crate::idempotency::{Ledger, LedgerLimits, LedgerLookup, LedgerRecord, RequestIdentity};
+use crate::state_transfer::RecordPosition;
 use crate::{
-    Body, Catalog, Change, Collected, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
-    SetAside, Streams, TableDefinition, TableId,
+    AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
+    QuarantineReason, Streams, TableDefinition, TableId,
 };
 
 /// A region's applied vector, clock, catalog, quarantine and idempotency ledger.
@@ -61,23 +61,23 @@ impl Applier {
     }
 
     /// Looks an idempotent request up.
-    pub(super) fn recognize(&mut self, request: &RequestIdentity) -> Known {
+    pub(super) fn recognize(&mut self, request: &RequestIdentity) -> LedgerLookup {
         self.ledger.recognize(request)
     }
 
-    /// Expires the idempotency records of the changes in `over`; see [`Ledger::forget`].
-    pub(super) fn forget_requests(
+    /// Expires the idempotency records of the changes in `over`; see [`Ledger::expire`].
+    pub(super) fn expire_requests(
         &mut self,
         now_ms: u64,
-        over: &VersionVector,
-    ) -> Vec<RequestPlace> {
-        self.ledger.forget(now_ms, over);
-        self.ledger.take_gone()
+        expired: &VersionVector,
+    ) -> Vec<RecordPosition> {
+        self.ledger.expire(now_ms, expired);
+        self.ledger.take_removed()
     }
 
     /// Adds the idempotency record, if any, of a change that was just decided here.
-    pub(super) fn remember(&mut self, change: &Change) {
-        self.ledger.give(change);
+    pub(super) fn record_response(&mut self, change: &Change) {
+        self.ledger.record_local(change);
     }
 
     /// Returns the applied changes.
@@ -114,23 +114,23 @@ impl Applier {
         &mut self,
         change: &Change,
         mut state: impl FnMut(&ItemKey) -> Result<Option<Arc<ItemState>>, E>,
-    ) -> Result<AppliedChange, NotApplied<E>> {
+    ) -> Result<AppliedChange, ApplyError<E>> {
         let dot = change.dot;
         if self.applied.contains(&dot) {
             return Ok(AppliedChange::default());
         }
         if dot.seq != self.applied.get(&dot.replica) + 1 || !self.applied.descends(&change.deps) {
-            return Err(NotApplied::OutOfOrder { dot });
+            return Err(ApplyError::OutOfOrder { dot });
         }
         // An agreed change touches no item, so it cannot bring a removed one back.
         let is_agreed = dot.replica.is_agreed() && !matches!(change.body, Body::Items(_));
-        if !is_agreed && !has_seen_all(change, self.cut()) {
-            return Err(NotApplied::BeforeTheCut { dot });
+        if !is_agreed && !has_seen_all(change, self.horizon()) {
+            return Err(ApplyError::BeforeHorizon { dot });
         }
         let mut applied = AppliedChange { is_new: true, ..AppliedChange::default() };
-        applied.set_aside = self.flaw(change);
-        match (applied.set_aside, &change.body) {
-            (Some(reason), _) => self.set_aside(dot, reason)?,
+        applied.quarantined = self.quarantine_reason(change);
+        match (applied.quarantined, &change.body) {
+            (Some(reason), _) => self.quarantine(dot, reason)?,
             (None, Body::Items(items)) => {
                 for item in items {
                     self.join(change, item, &mut state, &mut applied)?;
@@ -140,18 +140,20 @@ impl Applier {
             (None, Body::Redefine(definition)) => self.redefine(definition),
             (None, Body::Drop(table)) => self.drop_table(table),
             (None, Body::Alter { table, consistency }) => self.alter(table, *consistency, dot),
-            (None, Body::Members(members)) => self.take_members(members),
-            (None, Body::Collect(cut)) => self.collect(Collected { cut: cut.clone(), by: dot }),
+            (None, Body::Members(members)) => self.update_members(members),
+            (None, Body::Collect(horizon)) => {
+                self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot });
+            }
             (None, Body::Stub(_)) => {}
         }
-        self.ledger.take_in(change);
+        self.ledger.record_applied(change);
         self.observe(change.stamp);
         self.applied.learn(dot);
         Ok(applied)
     }
 
     /// Returns the reason to quarantine `change`, if there is one.
-    fn flaw(&self, change: &Change) -> Option<SetAside> {
+    fn quarantine_reason(&self, change: &Change) -> Option<QuarantineReason> {
         match &change.body {
             Body::Items(items) => {
                 let is_of_another_type = |item: &ItemDelta| {
@@ -160,18 +162,20 @@ impl Applier {
                 };
                 let has_seen = |named: &Dot| has_seen(change, named);
                 if items.iter().any(is_of_another_type) {
-                    Some(SetAside::WrongType)
-                } else if items.iter().all(|item| item.delta.names_only(has_seen)) {
+                    Some(QuarantineReason::WrongType)
+                } else if items.iter().all(|item| item.delta.references_only(has_seen)) {
                     None
                 } else {
-                    Some(SetAside::Unseen)
+                    Some(QuarantineReason::Unseen)
                 }
             }
             Body::Define(_) => {
                 let is_full = self.catalog.len() >= Catalog::TABLES_MAX;
-                is_full.then_some(SetAside::TooManyTables)
+                is_full.then_some(QuarantineReason::TooManyTables)
             }
-            Body::Collect(cut) => (!has_seen_all(change, cut)).then_some(SetAside::Unseen),
+            Body::Collect(horizon) => {
+                (!has_seen_all(change, horizon)).then_some(QuarantineReason::Unseen)
+            }
             Body::Redefine(_)
             | Body::Drop(_)
             | Body::Alter { .. }
@@ -180,10 +184,10 @@ impl Applier {
         }
     }
 
-    fn set_aside<E>(&mut self, dot: Dot, reason: SetAside) -> Result<(), NotApplied<E>> {
+    fn quarantine<E>(&mut self, dot: Dot, reason: QuarantineReason) -> Result<(), ApplyError<E>> {
         if self.exceptions.is_full() {
             let max = Exceptions::CHANGES_MAX;
-            return Err(NotApplied::TooManyExceptions { dot, reason, max });
+            return Err(ApplyError::TooManyExceptions { dot, reason, max });
         }
         self.exceptions.add(dot, reason);
         Ok(())
@@ -195,7 +199,7 @@ impl Applier {
         ItemDelta { table, key, delta }: &ItemDelta,
         state: &mut impl FnMut(&ItemKey) -> Result<Option<Arc<ItemState>>, E>,
         applied: &mut AppliedChange,
-    ) -> Result<(), NotApplied<E>> {
+    ) -> Result<(), ApplyError<E>> {
         let dot = change.dot;
         let Some(definition) = self.catalog.by_id(table) else {
             applied.of_dropped_tables += 1;
@@ -203,13 +207,14 @@ impl Applier {
         };
         let shape = &definition.shape;
         let item = ItemKey { table: *table, key: key.clone() };
-        let present = state(&item).map_err(NotApplied::State)?;
-        let present = present.and_then(|present| present.forgotten(self.catalog.cut_in(table)));
+        let present = state(&item).map_err(ApplyError::State)?;
+        let present =
+            present.and_then(|present| present.without_tombstones(self.catalog.horizon_in(table)));
         let mut next = match present {
             Some(present) => Arc::unwrap_or_clone(present),
             None => ItemState::new(shape.data_type),
         };
-        let written = Written { dot, stamp: change.stamp };
+        let written = WriteId { dot, stamp: change.stamp };
         if shape.resolver.resolver().join(&mut next, written, delta) {
             applied.states.push((item, next));
         }
@@ -222,12 +227,12 @@ impl Applier {
         replica: ReplicaId,
         now_ms: u64,
         seen: Option<HybridTimestamp>,
-    ) -> Written {
+    ) -> WriteId {
         let dot = Dot::new(replica, self.applied.get(&replica) + 1);
         self.applied.learn(dot);
         let stamp = self.clock.stamp(now_ms, seen);
         self.latest_stamp = self.latest_stamp.max(stamp.time());
-        Written { dot, stamp }
+        WriteId { dot, stamp }
     }
 
     /// Marks `streams` as applied by state transfer. None of their stamps exceeds `stamp_floor`.
@@ -244,13 +249,13 @@ impl Applier {
     }
 
     /// Replaces the catalog with one from a state transfer.
-    pub fn take_catalog(&mut self, catalog: Arc<Catalog>) {
+    pub fn replace_catalog(&mut self, catalog: Arc<Catalog>) {
         self.catalog = catalog;
     }
 
     /// Adds an idempotency record.
-    pub fn keep(&mut self, kept: KeptRecord) {
-        self.ledger.keep(kept);
+    pub fn insert_record(&mut self, kept: LedgerRecord) {
+        self.ledger.insert(kept);
     }
 
     pub(super) fn define(&mut self, definition: TableDefinition) {
@@ -265,16 +270,16 @@ impl Applier {
         Arc::make_mut(&mut self.catalog).alter(table, consistency, dot);
     }
 
-    pub(super) fn take_members(&mut self, members: &Membership) {
-        Arc::make_mut(&mut self.catalog).take_members(members.clone());
+    pub(super) fn update_members(&mut self, members: &Membership) {
+        Arc::make_mut(&mut self.catalog).update_members(members.clone());
     }
 
     /// Returns the collection horizon.
-    pub fn cut(&self) -> &VersionVector {
-        self.catalog.cut()
+    pub fn horizon(&self) -> &VersionVector {
+        self.catalog.horizon()
     }
 
-    pub(super) fn collect(&mut self, collected: Collected) {
+    pub(super) fn collect(&mut self, collected: AgreedHorizon) {
         Arc::make_mut(&mut self.catalog).collect(collected);
     }
 
@@ -291,6 +296,6 @@ fn has_seen(change: &Change, named: &Dot) -> bool {
 }
 
 /// Returns true if the author of `change` had applied all of `cut`.
-fn has_seen_all(change: &Change, cut: &VersionVector) -> bool {
-    cut.iter().all(|(replica, seq)| has_seen(change, &Dot::new(replica, seq)))
+fn has_seen_all(change: &Change, horizon: &VersionVector) -> bool {
+    horizon.iter().all(|(replica, seq)| has_seen(change, &Dot::new(replica, seq)))
 }

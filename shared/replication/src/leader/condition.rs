@@ -3,7 +3,7 @@
 use tombolo_causality::VersionVector;
 use tombolo_resolvers::ResolverKind;
 
-use super::{Condition, Refusal};
+use super::{Condition, WriteRefusal};
 
 /// A predicate that recognizes the item's current version.
 pub(super) type IsPresent<'a> = &'a dyn Fn(&VersionVector) -> bool;
@@ -16,7 +16,7 @@ pub(super) fn check(
     resolver: ResolverKind,
     (context, is_present): (&VersionVector, IsPresent<'_>),
     existed: bool,
-) -> Result<Option<VersionVector>, Refusal> {
+) -> Result<Option<VersionVector>, WriteRefusal> {
     match condition {
         None => Ok(None),
         Some(Condition::Absent) if !existed => Ok(None),
@@ -33,7 +33,7 @@ pub(super) fn check(
         Some(Condition::Versions(versions)) if existed && versions.iter().any(is_present) => {
             Ok(Some(context.clone()))
         }
-        Some(_) => Err(Refusal::VersionMismatch),
+        Some(_) => Err(WriteRefusal::VersionMismatch),
     }
 }
 
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_is_there_or_not() {
+    fn absent_and_present_check_existence() {
         let lww = ResolverKind::LastWriteWins;
         assert_eq!(checked(Condition::Absent, lww, false), Some(0));
         assert_eq!(checked(Condition::Absent, lww, true), None);
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn beside_siblings_a_stale_version_names_what_is_replaced() {
+    fn a_stale_version_selects_the_siblings_to_replace() {
         let stale = Condition::Versions(vec![version(3), version(4)]);
         assert_eq!(checked(stale.clone(), ResolverKind::Siblings, true), Some(4));
         assert_eq!(checked(stale, ResolverKind::Siblings, false), Some(4));

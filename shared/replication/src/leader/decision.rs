@@ -2,14 +2,14 @@
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{ItemState, Operation, OperationError};
-use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
-use crate::idempotency::{GivenAnswer, GivenRecord, RequestIdentity, Told};
-use crate::{Change, ConflictRecord, ItemKey, SetAside, SpanContext};
+use crate::idempotency::{RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity};
+use crate::{Change, ConflictRecord, ItemKey, QuarantineReason, SpanContext};
 
 /// A client's operation on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Command {
+pub struct ItemCommand {
     /// The target item.
     pub item: ItemKey,
     /// The operation.
@@ -24,7 +24,7 @@ pub struct Command {
     pub claim: u32,
 }
 
-impl Command {
+impl ItemCommand {
     /// Creates a command without a condition, idempotency key or span.
     pub fn new(item: ItemKey, operation: Operation) -> Self {
         Self { item, operation, condition: None, request: None, span: None, claim: 0 }
@@ -65,42 +65,42 @@ pub struct Decided {
     /// True if the item had a visible value before.
     pub existed: bool,
     /// True if the response includes the item's new value.
-    pub tells_value: bool,
+    pub returns_value: bool,
     /// The updated record of the conflict that the command settled.
     pub settled: Option<Box<ConflictRecord>>,
 }
 
 impl Decided {
     /// Returns the item's visible value after the command.
-    pub fn shown(&self) -> Shown<'_> {
-        self.resolver.resolver().shown(&self.state)
+    pub fn shown(&self) -> VisibleItem<'_> {
+        self.resolver.resolver().visible(&self.state)
     }
 
     /// Builds the response to record for an idempotent request.
-    pub(super) fn given(&self) -> GivenAnswer {
+    pub(super) fn recorded_response(&self) -> RecordedResponse {
         let context = self.state.context().clone();
-        GivenAnswer { existed: self.existed, context, told: self.told() }
+        RecordedResponse { existed: self.existed, context, body: self.recorded_body() }
     }
 
-    fn told(&self) -> Told {
+    fn recorded_body(&self) -> RecordedBody {
         if let Some(record) = &self.settled {
             let (item, record) = (self.item.clone(), (**record).clone());
-            return Told::Settled(Box::new(GivenRecord { item, record }));
+            return RecordedBody::Settled(Box::new(RecordedConflict { item, record }));
         }
         let shown = match self.shown() {
-            Shown::Siblings(siblings) if self.tells_value => {
-                return Told::Siblings(Box::new(siblings.to_register()));
+            VisibleItem::Siblings(siblings) if self.returns_value => {
+                return RecordedBody::Siblings(Box::new(siblings.to_register()));
             }
-            Shown::Value(ShownValue::Clamped(nearest), _) if self.tells_value => {
-                return Told::Clamped(nearest);
+            VisibleItem::Value(VisibleValue::Clamped(nearest), _) if self.returns_value => {
+                return RecordedBody::Clamped(nearest);
             }
-            shown => shown.value().filter(|_| self.tells_value).map(ShownValue::to_json),
+            shown => shown.value().filter(|_| self.returns_value).map(VisibleValue::to_json),
         };
-        let conflicts = self.resolver.resolver().conflicts(&self.state);
+        let conflicts = self.resolver.resolver().conflict_count(&self.state);
         match (u64::try_from(conflicts).unwrap_or(u64::MAX), shown) {
-            (0, None) => Told::Nothing,
-            (0, Some(shown)) => Told::Shown(shown),
-            (conflicts, shown) => Told::Contested { conflicts, shown },
+            (0, None) => RecordedBody::Empty,
+            (0, Some(shown)) => RecordedBody::Value(shown),
+            (conflicts, shown) => RecordedBody::Contested { conflicts, shown },
         }
     }
 }
@@ -108,7 +108,7 @@ impl Decided {
 /// The reason why a command was refused. A refused command never takes effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Refusal {
+pub enum WriteRefusal {
     /// The table does not exist.
     #[error("there is no such table")]
     NoSuchTable,
@@ -126,12 +126,12 @@ pub enum Refusal {
     VersionMismatch,
     /// A different request used the same idempotency key.
     #[error("the idempotency key was given to another request")]
-    RequestNameReused,
+    IdempotencyKeyReused,
     /// The idempotency ledger is full.
     #[error("there is no room to remember more idempotency keys")]
-    TooManyNamedRequests {
+    TooManyIdempotencyKeys {
         /// The time until space may be free, or 0 if unknown.
-        room_in_ms: u64,
+        retry_after_ms: u64,
     },
     /// A member of that name exists with a different address.
     #[error("a region of that name is a member and has another address")]
@@ -169,13 +169,13 @@ pub struct AppliedChange {
     /// The number of deltas for dropped tables.
     pub of_dropped_tables: usize,
     /// The reason for quarantine, if any. A quarantined change has no effect but must still be journaled.
-    pub set_aside: Option<SetAside>,
+    pub quarantined: Option<QuarantineReason>,
 }
 
 /// The reason why a remote change was not applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum NotApplied<E> {
+pub enum ApplyError<E> {
     /// A predecessor or dependency is missing, which indicates a bug in the intake.
     #[error("{dot} was handed over before what it depends on")]
     OutOfOrder {
@@ -196,7 +196,7 @@ pub enum NotApplied<E> {
     #[error(
         "{dot} was written by a region that had lost removals which all others have forgotten since"
     )]
-    BeforeTheCut {
+    BeforeHorizon {
         /// The change.
         dot: Dot,
     },
@@ -208,7 +208,7 @@ pub enum NotApplied<E> {
         /// The change.
         dot: Dot,
         /// The reason why it cannot be applied.
-        reason: SetAside,
+        reason: QuarantineReason,
         /// The maximum number of quarantined changes.
         max: usize,
     },

@@ -2,7 +2,7 @@
 
 use tombolo_causality::{Dot, RegionId};
 
-use super::{Leader, Refusal};
+use super::{Leader, WriteRefusal};
 use crate::membership::Plan;
 use crate::{Body, Change, MemberCommand, Membership};
 
@@ -12,7 +12,7 @@ pub enum MemberDecision {
     /// This change performs the command and must be journaled.
     Change(Box<Change>),
     /// The command has no effect. The dot is the change that performed it, or `None` for a founding member.
-    AsIs(Option<Dot>),
+    Unchanged(Option<Dot>),
 }
 
 impl Leader {
@@ -25,7 +25,7 @@ impl Leader {
 
     /// Returns true unless the removal of `sender` is applied. From then on all changes that it sends are
     /// refused, so its streams end with the changes that the remaining members already hold.
-    pub fn takes_from(&self, sender: RegionId) -> bool {
+    pub fn accepts_from(&self, sender: RegionId) -> bool {
         let members = self.catalog().members();
         members.is_none_or(|members| members.contains(sender))
     }
@@ -36,18 +36,18 @@ impl Leader {
         now_ms: u64,
         founding: &Membership,
         command: MemberCommand,
-    ) -> Result<MemberDecision, Refusal> {
+    ) -> Result<MemberDecision, WriteRefusal> {
         if !self.is_member() {
-            return Err(Refusal::NotAMember);
+            return Err(WriteRefusal::NotAMember);
         }
         let present = self.catalog().members().map_or(founding, |members| &**members);
         match present.plan(&command)? {
-            Plan::AsIs(by) => Ok(MemberDecision::AsIs(by)),
+            Plan::Unchanged(by) => Ok(MemberDecision::Unchanged(by)),
             Plan::Change => {
                 let present = present.clone();
-                let written = self.next_name(now_ms, None)?;
+                let written = self.allocate_dot(now_ms, None)?;
                 let members = present.after(command, written.dot);
-                self.applier.take_members(&members);
+                self.applier.update_members(&members);
                 let change = self.change(written, Body::Members(Box::new(members)));
                 Ok(MemberDecision::Change(Box::new(change)))
             }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_resolvers::ResolverKind;
 
-use super::{Condition, Leader, Refusal, condition};
-use crate::idempotency::{GivenAnswer, IdempotencyRecord, RequestIdentity, Told};
+use super::{Condition, Leader, WriteRefusal, condition};
+use crate::idempotency::{IdempotencyRecord, RecordedBody, RecordedResponse, RequestIdentity};
 use crate::{
     Body, Catalog, Change, Consistency, Reconfiguration, TableDefinition, TableId, TableName,
     TableShape,
@@ -61,15 +61,15 @@ impl Leader {
         &mut self,
         now_ms: u64,
         command: TableCommand,
-    ) -> Result<Option<Change>, Refusal> {
+    ) -> Result<Option<Change>, WriteRefusal> {
         if !self.is_member() {
-            return Err(Refusal::NotAMember);
+            return Err(WriteRefusal::NotAMember);
         }
         let TableCommand { name, operation, condition, request } = command;
         let present = self.catalog().by_name(name.as_str());
         let existed = present.is_some();
         if !existed && !matches!(operation, TableOperation::Define(_)) {
-            return Err(Refusal::NoSuchTable);
+            return Err(WriteRefusal::NoSuchTable);
         }
         let version = present.map(|table| table.version()).unwrap_or_default();
         // Tables have no siblings, so the version must match exactly.
@@ -90,10 +90,10 @@ impl Leader {
         let Some(mut change) = decided else { return Ok(None) };
         if let Some(RequestIdentity { request, .. }) = request {
             let table = self.catalog().by_name(name.as_str()).map(Arc::clone);
-            let told = table.map_or(Told::Nothing, Told::Table);
-            let answer = GivenAnswer { existed, told, ..GivenAnswer::default() };
-            change.idempotency = Some(IdempotencyRecord { request, answer });
-            self.applier.remember(&change);
+            let body = table.map_or(RecordedBody::Empty, RecordedBody::Table);
+            let response = RecordedResponse { existed, body, ..RecordedResponse::default() };
+            change.idempotency = Some(IdempotencyRecord { request, response });
+            self.applier.record_response(&change);
         }
         Ok(Some(change))
     }
@@ -104,14 +104,18 @@ impl Leader {
         now_ms: u64,
         name: &TableName,
         shape: &TableShape,
-    ) -> Result<Option<Change>, Refusal> {
+    ) -> Result<Option<Change>, WriteRefusal> {
         if let Some(existing) = self.catalog().by_name(name.as_str()) {
-            return if existing.shape == *shape { Ok(None) } else { Err(Refusal::TableExists) };
+            return if existing.shape == *shape {
+                Ok(None)
+            } else {
+                Err(WriteRefusal::TableExists)
+            };
         }
         if self.catalog().len() >= Catalog::TABLES_MAX {
-            return Err(Refusal::TooManyTables);
+            return Err(WriteRefusal::TooManyTables);
         }
-        let written = self.next_name(now_ms, None)?;
+        let written = self.allocate_dot(now_ms, None)?;
         let (id, name, shape) = (TableId(written.dot), name.clone(), shape.clone());
         let definition = TableDefinition::new(id, name, shape);
         self.applier.define(definition.clone());
@@ -124,16 +128,16 @@ impl Leader {
         now_ms: u64,
         name: &str,
         consistency: Consistency,
-    ) -> Result<Option<Change>, Refusal> {
-        let definition = self.catalog().by_name(name).ok_or(Refusal::NoSuchTable)?;
+    ) -> Result<Option<Change>, WriteRefusal> {
+        let definition = self.catalog().by_name(name).ok_or(WriteRefusal::NoSuchTable)?;
         if definition.shape.consistency == consistency {
             return Ok(None);
         }
         if !consistency.fits(definition.shape.strategy) {
-            return Err(Refusal::NoHome);
+            return Err(WriteRefusal::NoHome);
         }
         let table = definition.id;
-        let written = self.next_name(now_ms, None)?;
+        let written = self.allocate_dot(now_ms, None)?;
         self.applier.alter(&table, consistency, written.dot);
         Ok(Some(self.change(written, Body::Alter { table, consistency })))
     }
@@ -144,22 +148,22 @@ impl Leader {
         now_ms: u64,
         name: &str,
         change: Reconfiguration,
-    ) -> Result<Option<Change>, Refusal> {
-        let present = self.catalog().by_name(name).ok_or(Refusal::NoSuchTable)?;
+    ) -> Result<Option<Change>, WriteRefusal> {
+        let present = self.catalog().by_name(name).ok_or(WriteRefusal::NoSuchTable)?;
         let mut next = present.reconfigured(change)?;
         if next == **present {
             return Ok(None);
         }
-        let written = self.next_name(now_ms, None)?;
+        let written = self.allocate_dot(now_ms, None)?;
         next.altered = Some(written.dot);
         self.applier.redefine(&next);
         Ok(Some(self.change(written, Body::Redefine(Box::new(next)))))
     }
 
     /// Drops a table.
-    pub fn drop_table(&mut self, now_ms: u64, name: &str) -> Result<Change, Refusal> {
-        let id = self.catalog().by_name(name).ok_or(Refusal::NoSuchTable)?.id;
-        let written = self.next_name(now_ms, None)?;
+    pub fn drop_table(&mut self, now_ms: u64, name: &str) -> Result<Change, WriteRefusal> {
+        let id = self.catalog().by_name(name).ok_or(WriteRefusal::NoSuchTable)?.id;
+        let written = self.allocate_dot(now_ms, None)?;
         self.applier.drop_table(&id);
         Ok(self.change(written, Body::Drop(id)))
     }

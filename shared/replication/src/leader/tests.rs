@@ -1,6 +1,6 @@
 //! These tests check the exact outputs of the leader.
 
-mod collecting;
+mod horizon;
 mod members;
 mod tables;
 
@@ -8,12 +8,14 @@ use core::convert::Infallible;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId};
 use tombolo_datatypes::{DataType, DeltaBody, JsonText, OperationError, RegisterDelta};
-use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use super::*;
-use crate::idempotency::{Ledger, LedgerLimits, NamedRequest, RequestHash, RequestName, Told};
+use crate::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLimits, RecordedBody, RequestHash,
+};
 use crate::{
-    Consistency, Exceptions, Key, SetAside, Strategy, TableDefinition, TableId, TableName,
+    Consistency, Exceptions, Key, QuarantineReason, Strategy, TableDefinition, TableId, TableName,
     TableShape,
 };
 
@@ -29,7 +31,7 @@ fn leader(region: &str) -> Leader {
 fn shape(data_type: DataType) -> TableShape {
     TableShape {
         data_type,
-        resolver: ResolverKind::of(data_type)[0],
+        resolver: ResolverKind::for_type(data_type)[0],
         strategy: Strategy::MultiLeader,
         consistency: Consistency::Eventual,
     }
@@ -45,8 +47,8 @@ fn definition(seq: u64, name: &str) -> TableDefinition {
     TableDefinition::new(id, name, shape(DataType::Flag))
 }
 
-fn command(table: TableId, key: &str, operation: Operation) -> Command {
-    Command::new(ItemKey { table, key: Key::new(key).unwrap() }, operation)
+fn command(table: TableId, key: &str, operation: Operation) -> ItemCommand {
+    ItemCommand::new(ItemKey { table, key: Key::new(key).unwrap() }, operation)
 }
 
 fn put(text: &str) -> Operation {
@@ -58,7 +60,7 @@ fn no_state(_: &ItemKey) -> Result<Option<Arc<ItemState>>, Infallible> {
 }
 
 #[test]
-fn a_put_becomes_one_change_on_top_of_what_is_shown() {
+fn a_put_replaces_the_visible_write_in_one_change() {
     let mut a = leader("a");
     let table = TableId(define(&mut a, "users", DataType::Register).dot);
     let first = a.decide(1_000, command(table, "alice", put("1")), None).unwrap();
@@ -70,7 +72,7 @@ fn a_put_becomes_one_change_on_top_of_what_is_shown() {
             dot: Dot::new(replica("a"), 3),
             stamp: HybridTimestamp::new(1_000, 2),
             deps: Arc::default(),
-            cut: Arc::default(),
+            horizon: Arc::default(),
             body: Body::Items(vec![ItemDelta {
                 table,
                 key: Key::new("alice").unwrap(),
@@ -84,25 +86,28 @@ fn a_put_becomes_one_change_on_top_of_what_is_shown() {
         }
     );
     assert!(!first.existed && second.existed);
-    assert!(matches!(second.shown(), Shown::Value(ShownValue::Json(v), _) if *v == value));
+    assert!(matches!(second.shown(), VisibleItem::Value(VisibleValue::Json(v), _) if *v == value));
 }
 
 #[test]
-fn a_refused_command_takes_no_name() {
+fn a_refused_command_uses_no_dot() {
     let mut a = leader("a");
     let table = TableId(define(&mut a, "hits", DataType::Counter).dot);
     let before = a.applied().clone();
     let refused = a.decide(1_000, command(table, "k", put("1")), None);
-    assert!(matches!(refused, Err(Refusal::Operation(OperationError::NotOfThisType { .. }))));
+    assert!(matches!(refused, Err(WriteRefusal::Operation(OperationError::Unsupported { .. }))));
     let refused = a.decide(1_000, command(table, "k", Operation::Delete), None);
-    assert_eq!(refused, Err(Refusal::Operation(OperationError::NoSuchItem)));
+    assert_eq!(refused, Err(WriteRefusal::Operation(OperationError::NoSuchItem)));
     let unknown = TableId(Dot::new(replica("z"), 1));
-    assert_eq!(a.decide(1_000, command(unknown, "k", put("1")), None), Err(Refusal::NoSuchTable));
+    assert_eq!(
+        a.decide(1_000, command(unknown, "k", put("1")), None),
+        Err(WriteRefusal::NoSuchTable)
+    );
     assert_eq!(*a.applied(), before);
 }
 
 #[test]
-fn a_counter_refuses_what_leaves_its_range_and_only_that() {
+fn a_counter_refuses_only_steps_away_from_its_range() {
     let mut a = leader("a");
     let defined = define(&mut a, "hits", DataType::Counter);
     let table = TableId(defined.dot);
@@ -110,7 +115,7 @@ fn a_counter_refuses_what_leaves_its_range_and_only_that() {
     let full = a.decide(1, command(table, "k", Operation::Increment(max)), None).unwrap();
     let over = a.decide(1, command(table, "k", Operation::Increment(1)), Some(&full.state));
     let overflow = OperationError::CounterOverflow { value: max, by: 1 };
-    assert_eq!(over, Err(Refusal::Operation(overflow)));
+    assert_eq!(over, Err(WriteRefusal::Operation(overflow)));
     let less = command(table, "k", Operation::Increment(-1));
     assert!(a.decide(1, less, Some(&full.state)).is_ok());
 
@@ -121,23 +126,26 @@ fn a_counter_refuses_what_leaves_its_range_and_only_that() {
     let state = Arc::new(full.state);
     let applied = a.apply(&theirs.change, |_| Ok::<_, Infallible>(Some(Arc::clone(&state))));
     let (_, beyond) = &applied.unwrap().states[0];
-    let mut is_taken = |by| {
+    let mut is_accepted = |by| {
         let step = command(table, "k", Operation::Increment(by));
         a.decide(1, step, Some(beyond)).is_ok()
     };
-    assert_eq!([1, -1, -max].map(&mut is_taken), [false, true, true]);
+    assert_eq!([1, -1, -max].map(&mut is_accepted), [false, true, true]);
 
     // The recorded response reports the clamping too.
-    let request = NamedRequest { name: RequestName([1; 16]), hash: RequestHash([1; 16]) };
-    let step =
-        Command { request: Some(request.into()), ..command(table, "k", Operation::Increment(-1)) };
-    let answer = a.decide(1, step, Some(beyond)).unwrap().change.idempotency.unwrap().answer;
-    assert_eq!(answer.told, Told::Clamped(max));
+    let request =
+        IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
+    let step = ItemCommand {
+        request: Some(request.into()),
+        ..command(table, "k", Operation::Increment(-1))
+    };
+    let answer = a.decide(1, step, Some(beyond)).unwrap().change.idempotency.unwrap().response;
+    assert_eq!(answer.body, RecordedBody::Clamped(max));
 }
 
 /// The returned version covers all siblings, so the next write would replace them unseen.
 #[test]
-fn who_writes_beside_others_is_shown_all_that_stands_there() {
+fn a_write_that_leaves_siblings_returns_them_all() {
     let mut a = leader("a");
     let siblings = TableShape { resolver: ResolverKind::Siblings, ..shape(DataType::Register) };
     let defined = a.define(1_000, &TableName::new("notes").unwrap(), &siblings).unwrap().unwrap();
@@ -145,29 +153,32 @@ fn who_writes_beside_others_is_shown_all_that_stands_there() {
     let first = a.decide(1, command(table, "k", put("0")), None).unwrap();
     let on = |value, version: &VersionVector| {
         let condition = Some(Condition::Versions(vec![version.clone()]));
-        Command { condition, ..command(table, "k", put(value)) }
+        ItemCommand { condition, ..command(table, "k", put(value)) }
     };
     let second = a.decide(2, on("1", first.state.context()), Some(&first.state)).unwrap();
     let third = a.decide(3, on("2", first.state.context()), Some(&second.state)).unwrap();
-    assert_eq!([&first, &second, &third].map(|done| done.tells_value), [false, false, true]);
-    let Shown::Siblings(both) = third.shown() else { panic!("{third:?}") };
+    assert_eq!([&first, &second, &third].map(|done| done.returns_value), [false, false, true]);
+    let VisibleItem::Siblings(both) = third.shown() else { panic!("{third:?}") };
     let shown: Vec<_> = both.values().map(|(value, _)| value.as_str()).collect();
     assert_eq!(shown, ["1", "2"]);
 }
 
 #[test]
-fn a_named_request_is_done_once_also_under_a_clock_two_days_behind_and_with_a_full_ledger() {
+fn idempotency_survives_a_slow_clock_and_a_full_ledger() {
     const DAY_MS: u64 = 86_400_000;
     let limits = LedgerLimits { ttl_ms: DAY_MS, bytes_max: 600 };
     let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
     let mut a = Leader::resume(replica("a"), nothing.with_ledger(Ledger::new(limits)));
     let table = TableId(define(&mut a, "hits", DataType::Counter).dot);
-    let it_is = |a: &mut Leader, now_ms| {
-        a.forget(Aged { now_ms, ..Aged::default() });
+    let advance_to = |a: &mut Leader, now_ms| {
+        a.expire(ExpiredChanges { now_ms, ..ExpiredChanges::default() });
     };
-    it_is(&mut a, 10 * DAY_MS);
-    let request = |name| NamedRequest { name: RequestName([name; 16]), hash: RequestHash([1; 16]) };
-    let command = |name| Command {
+    advance_to(&mut a, 10 * DAY_MS);
+    let request = |name| IdempotentRequest {
+        key: IdempotencyKeyHash([name; 16]),
+        hash: RequestHash([1; 16]),
+    };
+    let command = |name| ItemCommand {
         request: Some(request(name).into()),
         ..command(table, "k", Operation::Increment(1))
     };
@@ -175,13 +186,13 @@ fn a_named_request_is_done_once_also_under_a_clock_two_days_behind_and_with_a_fu
     let is_done = |a: &mut Leader| a.repeated(&request(1).into()).unwrap().is_some();
     assert!(is_done(&mut a));
     let other = a.repeated(&request(2).into());
-    assert!(matches!(other, Err(Refusal::TooManyNamedRequests { .. })), "{other:?}");
+    assert!(matches!(other, Err(WriteRefusal::TooManyIdempotencyKeys { .. })), "{other:?}");
 
     // A clock step does not count as elapsed time.
-    it_is(&mut a, 15 * DAY_MS);
+    advance_to(&mut a, 15 * DAY_MS);
     assert!(is_done(&mut a));
     for hour in 1..=25 {
-        it_is(&mut a, 15 * DAY_MS + hour * DAY_MS / 24);
+        advance_to(&mut a, 15 * DAY_MS + hour * DAY_MS / 24);
     }
     assert!(!is_done(&mut a));
 }
@@ -194,7 +205,7 @@ fn a_change_is_applied_once_in_order_and_moves_the_clock() {
     let write = a.decide(9_000, command(table, "alice", put("1")), None).unwrap();
 
     let early = b.apply(&write.change, no_state);
-    assert_eq!(early, Err(NotApplied::OutOfOrder { dot: write.change.dot }));
+    assert_eq!(early, Err(ApplyError::OutOfOrder { dot: write.change.dot }));
     assert!(b.apply(&defined, no_state).unwrap().is_new);
     let applied = b.apply(&write.change, no_state).unwrap();
     assert_eq!(applied.states, vec![(write.item.clone(), write.state.clone())]);
@@ -207,7 +218,7 @@ fn a_change_is_applied_once_in_order_and_moves_the_clock() {
 
 /// A clock that is far ahead must block writes neither in its own region nor in others.
 #[test]
-fn a_write_wins_over_one_of_a_clock_a_month_ahead_and_other_items_have_the_time_of_today() {
+fn a_future_stamp_is_overwritten_and_does_not_spread() {
     const MONTH_MS: u64 = 30 * 86_400_000;
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "users", DataType::Register);
@@ -226,7 +237,7 @@ fn a_write_wins_over_one_of_a_clock_a_month_ahead_and_other_items_have_the_time_
 }
 
 #[test]
-fn what_rests_on_changes_that_this_replica_has_not_written_is_not_applied_and_writing_goes_on() {
+fn a_dependency_on_an_unwritten_local_change_is_refused() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "users", DataType::Register);
     let table = TableId(defined.dot);
@@ -234,7 +245,7 @@ fn what_rests_on_changes_that_this_replica_has_not_written_is_not_applied_and_wr
     let sound = b.decide(1, command(table, "k", put("1")), None).unwrap().change;
     let deps = Arc::new([(replica("a"), 2)].into_iter().collect());
     let forged = Change { deps, ..sound.clone() };
-    let refused = NotApplied::OwnFuture { dot: forged.dot, seq: 2 };
+    let refused = ApplyError::OwnFuture { dot: forged.dot, seq: 2 };
     assert_eq!(a.apply(&forged, no_state), Err(refused));
     let next = a.decide(2, command(table, "k", put("2")), None).unwrap().change;
     assert_eq!((next.dot.seq, next.deps.is_empty()), (2, true));
@@ -267,7 +278,7 @@ fn forged(a: &mut Leader, table: TableId, keys: [&str; 2]) -> Change {
 }
 
 #[test]
-fn a_change_with_a_delta_of_another_type_than_its_table_is_set_aside_whole() {
+fn a_mistyped_delta_quarantines_its_whole_change() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "users", DataType::Register);
     b.apply(&defined, no_state).unwrap();
@@ -275,7 +286,7 @@ fn a_change_with_a_delta_of_another_type_than_its_table_is_set_aside_whole() {
     let applied = b.apply(&forged, no_state).unwrap();
     let expected = AppliedChange {
         is_new: true,
-        set_aside: Some(SetAside::WrongType),
+        quarantined: Some(QuarantineReason::WrongType),
         ..AppliedChange::default()
     };
     assert_eq!(applied, expected);
@@ -284,13 +295,13 @@ fn a_change_with_a_delta_of_another_type_than_its_table_is_set_aside_whole() {
     // The stream and its dependants continue.
     let next = a.decide(2, command(TableId(defined.dot), "k", put("2")), None).unwrap();
     let applied = b.apply(&next.change, no_state).unwrap();
-    assert_eq!((applied.states.len(), applied.set_aside), (1, None));
+    assert_eq!((applied.states.len(), applied.quarantined), (1, None));
     let later = b.decide(3, command(TableId(defined.dot), "m", put("3")), None).unwrap();
     assert_eq!(*later.change.deps, [(replica("a"), 3)].into_iter().collect());
 }
 
 #[test]
-fn a_definition_beyond_what_there_may_be_is_set_aside() {
+fn a_definition_beyond_the_table_limit_is_quarantined() {
     let mut full = Catalog::default();
     for seq in 1..=10_000 {
         full.define(definition(seq, &format!("t{seq}")));
@@ -303,32 +314,32 @@ fn a_definition_beyond_what_there_may_be_is_set_aside() {
             dot,
             stamp: HybridTimestamp::ZERO,
             deps: Arc::default(),
-            cut: Arc::default(),
+            horizon: Arc::default(),
             body: Body::Define(Box::new(definition(seq, name))),
             idempotency: None,
             span: None,
         };
-        b.apply(&change, no_state).unwrap().set_aside
+        b.apply(&change, no_state).unwrap().quarantined
     };
-    assert_eq!(defined(10_001, "one-more"), Some(SetAside::TooManyTables));
-    assert_eq!(defined(10_002, "t7"), Some(SetAside::TooManyTables));
+    assert_eq!(defined(10_001, "one-more"), Some(QuarantineReason::TooManyTables));
+    assert_eq!(defined(10_002, "t7"), Some(QuarantineReason::TooManyTables));
 }
 
 #[test]
-fn as_many_are_set_aside_as_may_be_and_the_next_is_not_taken() {
+fn a_full_quarantine_refuses_the_next_bad_change() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "users", DataType::Register);
     b.apply(&defined, no_state).unwrap();
     let table = TableId(defined.dot);
     for _ in 0..Exceptions::CHANGES_MAX {
         let applied = b.apply(&forged(&mut a, table, ["k", "l"]), no_state).unwrap();
-        assert!(applied.set_aside.is_some());
+        assert!(applied.quarantined.is_some());
     }
     let before = b.applied().clone();
     let one_more = forged(&mut a, table, ["k", "l"]);
-    let refused = NotApplied::TooManyExceptions {
+    let refused = ApplyError::TooManyExceptions {
         dot: one_more.dot,
-        reason: SetAside::WrongType,
+        reason: QuarantineReason::WrongType,
         max: Exceptions::CHANGES_MAX,
     };
     assert_eq!(b.apply(&one_more, no_state), Err(refused));
@@ -337,7 +348,7 @@ fn as_many_are_set_aside_as_may_be_and_the_next_is_not_taken() {
 
 /// Its effect would depend on arrival order, so regions would diverge.
 #[test]
-fn a_change_that_replaces_what_its_author_has_not_seen_is_set_aside() {
+fn a_change_that_replaces_an_unseen_write_is_quarantined() {
     let (mut a, mut b, mut c) = (leader("a"), leader("b"), leader("c"));
     let defined = define(&mut a, "users", DataType::Register);
     let table = TableId(defined.dot);
@@ -350,11 +361,11 @@ fn a_change_that_replaces_what_its_author_has_not_seen_is_set_aside() {
         items[0].delta.ctx = ctx;
         change.deps = Arc::new(deps.iter().copied().collect());
         c.apply(&unseen, no_state).unwrap();
-        c.apply(&change, no_state).unwrap().set_aside
+        c.apply(&change, no_state).unwrap().quarantined
     };
-    assert_eq!(forge(vec![unseen.dot], &[]), Some(SetAside::Unseen));
+    assert_eq!(forge(vec![unseen.dot], &[]), Some(QuarantineReason::Unseen));
     assert_eq!(forge(vec![unseen.dot], &[(unseen.dot.replica, 1)]), None);
     // An author has seen only its earlier changes, and this is its fourth.
-    assert_eq!(forge(vec![Dot::new(replica("a"), 4)], &[]), Some(SetAside::Unseen));
+    assert_eq!(forge(vec![Dot::new(replica("a"), 4)], &[]), Some(QuarantineReason::Unseen));
     assert_eq!(forge(vec![Dot::new(replica("a"), 4)], &[]), None);
 }

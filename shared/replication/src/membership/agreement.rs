@@ -10,10 +10,10 @@ use super::{MemberCommand, Membership, Plan};
 
 /// An unmet prerequisite of a decision, with the members that block it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Before {
+pub enum Prerequisite {
     /// This incarnation has sequenced nothing yet, and these members have or may have earlier catalog changes
     /// that it lacks.
-    Settled(Vec<RegionId>),
+    CatalogConfirmed(Vec<RegionId>),
     /// These members lack the earlier removal of the region to be added.
     RemovalAgreed(Vec<RegionId>),
 }
@@ -24,31 +24,31 @@ impl Membership {
     /// `has_no_more` is given if this incarnation has sequenced nothing yet. It tests that a member has no
     /// catalog changes that are missing here. A member about to be removed counts too, because it may hold
     /// the only copy. `has` tests that a member is known to have a change.
-    pub fn before(
+    pub fn prerequisite(
         &self,
         own: RegionId,
         command: Option<&MemberCommand>,
         has_no_more: Option<impl Fn(RegionId) -> bool>,
         has: impl Fn(RegionId, &Dot) -> bool,
-    ) -> Option<Before> {
+    ) -> Option<Prerequisite> {
         if let Some(has_no_more) = has_no_more {
             let others = self.members.iter().map(|member| member.region);
             let others = others.filter(|region| *region != own);
-            let unsettled: Vec<_> = others.filter(|region| !has_no_more(*region)).collect();
-            if !unsettled.is_empty() {
-                return Some(Before::Settled(unsettled));
+            let unconfirmed: Vec<_> = others.filter(|region| !has_no_more(*region)).collect();
+            if !unconfirmed.is_empty() {
+                return Some(Prerequisite::CatalogConfirmed(unconfirmed));
             }
         }
         let removal = self.removal_before(command?)?;
         let lacking = self.lacking(&removal, has);
-        (!lacking.is_empty()).then_some(Before::RemovalAgreed(lacking))
+        (!lacking.is_empty()).then_some(Prerequisite::RemovalAgreed(lacking))
     }
 
     /// Returns the earlier removal, if any, of the region that `command` adds.
     pub fn removal_before(&self, command: &MemberCommand) -> Option<Dot> {
         let MemberCommand::Add { region, .. } = command else { return None };
         match self.plan(&MemberCommand::Remove { region: *region, is_lost: false }) {
-            Ok(Plan::AsIs(by)) => by,
+            Ok(Plan::Unchanged(by)) => by,
             Ok(Plan::Change) | Err(_) => None,
         }
     }
@@ -92,39 +92,43 @@ mod tests {
 
     /// The member to be removed may hold the only copy of a catalog change.
     #[test]
-    fn who_begins_anew_hears_all_also_whom_it_removes() {
+    fn a_new_sequencer_waits_even_for_the_member_it_removes() {
         let list = founding();
-        let before = |command: Option<&MemberCommand>, heard: &[&str]| {
+        let prerequisite = |command: Option<&MemberCommand>, heard: &[&str]| {
             let has_no_more = |peer| heard.iter().any(|name| region(name) == peer);
-            list.before(region("a"), command, Some(has_no_more), |_, _| true)
+            list.prerequisite(region("a"), command, Some(has_no_more), |_, _| true)
         };
-        let unheard =
-            |names: &[&str]| Some(Before::Settled(names.iter().map(|name| region(name)).collect()));
+        let unheard = |names: &[&str]| {
+            Some(Prerequisite::CatalogConfirmed(names.iter().map(|name| region(name)).collect()))
+        };
         for command in [None, Some(&add("d")), Some(&remove("c"))] {
-            assert_eq!(before(command, &[]), unheard(&["b", "c"]));
-            assert_eq!(before(command, &["b"]), unheard(&["c"]));
-            assert_eq!(before(command, &["b", "c"]), None);
+            assert_eq!(prerequisite(command, &[]), unheard(&["b", "c"]));
+            assert_eq!(prerequisite(command, &["b"]), unheard(&["c"]));
+            assert_eq!(prerequisite(command, &["b", "c"]), None);
         }
-        assert_eq!(list.before(region("a"), None, NO_NEED, |_, _| false), None);
+        assert_eq!(list.prerequisite(region("a"), None, NO_NEED, |_, _| false), None);
     }
 
     #[test]
-    fn who_was_removed_is_added_once_all_know_of_the_removal() {
+    fn a_region_is_added_again_only_after_its_removal_is_agreed() {
         let list = founding().after(remove("c"), by(4));
-        let before = |command, knows: &str| {
-            let has = |who: RegionId, dot: &Dot| who == region(knows) && *dot == by(4);
-            list.before(region("a"), Some(&command), NO_NEED, has)
+        let prerequisite = |command, knows: &str| {
+            let has = |peer: RegionId, dot: &Dot| peer == region(knows) && *dot == by(4);
+            list.prerequisite(region("a"), Some(&command), NO_NEED, has)
         };
-        assert_eq!(before(add("c"), "a"), Some(Before::RemovalAgreed(vec![region("b")])));
-        assert_eq!(list.before(region("a"), Some(&add("c")), NO_NEED, |_, _| true), None);
-        assert_eq!(before(add("d"), "a"), None);
-        assert_eq!(before(remove("b"), "a"), None);
+        assert_eq!(
+            prerequisite(add("c"), "a"),
+            Some(Prerequisite::RemovalAgreed(vec![region("b")]))
+        );
+        assert_eq!(list.prerequisite(region("a"), Some(&add("c")), NO_NEED, |_, _| true), None);
+        assert_eq!(prerequisite(add("d"), "a"), None);
+        assert_eq!(prerequisite(remove("b"), "a"), None);
     }
 
     #[test]
-    fn an_addition_is_not_waited_for_by_who_was_added() {
+    fn an_addition_does_not_wait_for_the_added_region() {
         let list = founding().after(add("d"), by(4));
         assert_eq!(list.lacking(&by(4), |_, _| false), ["a", "b", "c"].map(region));
-        assert_eq!(list.lacking(&by(5), |who, _| who < region("d")), [region("d")]);
+        assert_eq!(list.lacking(&by(5), |peer, _| peer < region("d")), [region("d")]);
     }
 }

@@ -3,7 +3,7 @@
 use tombolo_causality::{Dot, RegionId};
 
 use super::{Member, MemberAddress, Membership, Removed};
-use crate::leader::Refusal;
+use crate::leader::WriteRefusal;
 
 /// An operator's request to change the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,30 +28,34 @@ pub enum MemberCommand {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Plan {
     /// The command has no effect. The dot is the change that performed it, or `None` for a founding member.
-    AsIs(Option<Dot>),
+    Unchanged(Option<Dot>),
     /// The command changes the list.
     Change,
 }
 
 impl Membership {
     /// Validates `command` and returns its effect.
-    pub fn plan(&self, command: &MemberCommand) -> Result<Plan, Refusal> {
+    pub fn plan(&self, command: &MemberCommand) -> Result<Plan, WriteRefusal> {
         match command {
             MemberCommand::Add { region, address } => match self.member(*region) {
-                Some(member) if member.address == *address => Ok(Plan::AsIs(member.since)),
-                Some(_) => Err(Refusal::MemberExists),
-                None if self.members.len() >= Self::MEMBERS_MAX => Err(Refusal::TooManyMembers),
+                Some(member) if member.address == *address => Ok(Plan::Unchanged(member.since)),
+                Some(_) => Err(WriteRefusal::MemberExists),
+                None if self.members.len() >= Self::MEMBERS_MAX => {
+                    Err(WriteRefusal::TooManyMembers)
+                }
                 None => Ok(Plan::Change),
             },
             MemberCommand::Remove { region, .. } if self.contains(*region) => {
                 if self.members.len() == 1 {
-                    return Err(Refusal::LastMember);
+                    return Err(WriteRefusal::LastMember);
                 }
                 Ok(Plan::Change)
             }
             MemberCommand::Remove { region, .. } => {
                 let removed = self.removed.iter().find(|removed| removed.region == *region);
-                removed.map(|removed| Plan::AsIs(Some(removed.by))).ok_or(Refusal::NoSuchMember)
+                removed
+                    .map(|removed| Plan::Unchanged(Some(removed.by)))
+                    .ok_or(WriteRefusal::NoSuchMember)
             }
         }
     }

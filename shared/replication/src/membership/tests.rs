@@ -3,7 +3,7 @@
 use tombolo_causality::{Incarnation, ReplicaId};
 
 use super::*;
-use crate::leader::Refusal;
+use crate::leader::WriteRefusal;
 
 fn region(name: &str) -> RegionId {
     RegionId::new(name).unwrap()
@@ -13,8 +13,8 @@ fn address(host: &str) -> MemberAddress {
     MemberAddress::new(&format!("{host}:1")).unwrap()
 }
 
-fn dot(orderer: &str, seq: u64) -> Dot {
-    Dot::new(ReplicaId::new(region(orderer), Incarnation(1)), seq)
+fn dot(sequencer: &str, seq: u64) -> Dot {
+    Dot::new(ReplicaId::new(region(sequencer), Incarnation(1)), seq)
 }
 
 fn founding(names: &[&str]) -> Membership {
@@ -51,36 +51,36 @@ fn each_change_raises_the_epoch_by_one_and_keeps_the_order() {
 }
 
 #[test]
-fn what_is_so_already_is_named_by_the_change_that_made_it_so() {
+fn a_redundant_command_returns_the_original_change() {
     let list = founding(&["a", "b"]).after(add("c"), dot("a", 3)).after(remove("b"), dot("a", 5));
-    assert_eq!(list.plan(&add("c")), Ok(Plan::AsIs(Some(dot("a", 3)))));
-    assert_eq!(list.plan(&add("a")), Ok(Plan::AsIs(None)));
-    assert_eq!(list.plan(&remove("b")), Ok(Plan::AsIs(Some(dot("a", 5)))));
-    assert_eq!(list.plan(&remove("x")), Err(Refusal::NoSuchMember));
+    assert_eq!(list.plan(&add("c")), Ok(Plan::Unchanged(Some(dot("a", 3)))));
+    assert_eq!(list.plan(&add("a")), Ok(Plan::Unchanged(None)));
+    assert_eq!(list.plan(&remove("b")), Ok(Plan::Unchanged(Some(dot("a", 5)))));
+    assert_eq!(list.plan(&remove("x")), Err(WriteRefusal::NoSuchMember));
     let elsewhere = MemberCommand::Add { region: region("c"), address: address("other") };
-    assert_eq!(list.plan(&elsewhere), Err(Refusal::MemberExists));
+    assert_eq!(list.plan(&elsewhere), Err(WriteRefusal::MemberExists));
 }
 
 #[test]
 fn the_last_member_stays_and_there_are_not_too_many() {
-    assert_eq!(founding(&["a"]).plan(&remove("a")), Err(Refusal::LastMember));
+    assert_eq!(founding(&["a"]).plan(&remove("a")), Err(WriteRefusal::LastMember));
     let many: Vec<_> = (0..Membership::MEMBERS_MAX).map(|n| format!("r{n}")).collect();
     let many: Vec<_> = many.iter().map(String::as_str).collect();
-    assert_eq!(founding(&many).plan(&add("x")), Err(Refusal::TooManyMembers));
+    assert_eq!(founding(&many).plan(&add("x")), Err(WriteRefusal::TooManyMembers));
     assert_eq!(founding(&many[1..]).plan(&add("x")), Ok(Plan::Change));
 }
 
 #[test]
-fn who_orders_is_the_first_that_is_left() {
+fn the_first_remaining_member_is_the_sequencer() {
     let list = founding(&["b", "c", "a"]);
-    assert_eq!(list.orderer(), Some(region("b")));
+    assert_eq!(list.sequencer(), Some(region("b")));
     let list = list.after(remove("b"), dot("b", 4));
-    assert_eq!(list.orderer(), Some(region("c")));
+    assert_eq!(list.sequencer(), Some(region("c")));
     let list = list.after(remove("c"), dot("c", 2));
-    assert_eq!(list.orderer(), Some(region("a")));
+    assert_eq!(list.sequencer(), Some(region("a")));
     // Removing another member keeps the sequencer.
     let list = founding(&["a", "b"]).after(remove("b"), dot("a", 1));
-    assert_eq!(list.orderer(), Some(region("a")));
+    assert_eq!(list.sequencer(), Some(region("a")));
 }
 
 #[test]
@@ -92,12 +92,12 @@ fn the_earliest_of_too_many_removed_regions_is_forgotten() {
         list = list.after(remove(&name), dot("a", 2 * seq + 2));
     }
     assert_eq!(list.removed().len(), Membership::REMOVED_MAX);
-    assert_eq!(list.plan(&remove("r0")), Err(Refusal::NoSuchMember));
-    assert_eq!(list.plan(&remove("r1")), Ok(Plan::AsIs(Some(dot("a", 4)))));
+    assert_eq!(list.plan(&remove("r0")), Err(WriteRefusal::NoSuchMember));
+    assert_eq!(list.plan(&remove("r1")), Ok(Plan::Unchanged(Some(dot("a", 4)))));
 }
 
 #[test]
-fn a_founder_is_let_in_whatever_it_has_and_a_stranger_is_not() {
+fn founders_are_admitted_and_unknown_regions_are_not() {
     let list = founding(&["a", "b"]).after(add("c"), dot("a", 1));
     for vector in [has(&[]), has(&[dot("b", 9)])] {
         assert_eq!(list.admission(region("b"), &vector), Admission::Member);
@@ -106,16 +106,16 @@ fn a_founder_is_let_in_whatever_it_has_and_a_stranger_is_not() {
 }
 
 #[test]
-fn who_was_added_begins_with_nothing_and_takes_part_once_it_knows_of_it() {
+fn an_added_region_must_be_empty_or_have_its_addition() {
     let list = founding(&["a", "b"]).after(add("c"), dot("a", 5));
-    assert_eq!(list.admission(region("c"), &has(&[])), Admission::Newcomer);
+    assert_eq!(list.admission(region("c"), &has(&[])), Admission::Joining);
     assert_eq!(list.admission(region("c"), &has(&[dot("a", 4)])), Admission::Removed);
     assert_eq!(list.admission(region("c"), &has(&[dot("a", 5)])), Admission::Member);
     assert_eq!(list.admission(region("c"), &has(&[dot("c", 1)])), Admission::Removed);
 }
 
 #[test]
-fn who_was_removed_is_told_so_unless_it_knows_or_has_begun_anew() {
+fn a_removed_region_returns_only_with_a_new_directory() {
     let list = founding(&["a", "b"]).after(remove("b"), dot("a", 5));
     let stranded = has(&[dot("a", 4), dot("b", 9)]);
     assert_eq!(list.admission(region("b"), &stranded), Admission::Removed);
@@ -124,7 +124,7 @@ fn who_was_removed_is_told_so_unless_it_knows_or_has_begun_anew() {
     // The region is added again and connects with a new or an old directory.
     let list = list.after(add("b"), dot("a", 8));
     assert!(list.removed().is_empty());
-    assert_eq!(list.admission(region("b"), &has(&[])), Admission::Newcomer);
+    assert_eq!(list.admission(region("b"), &has(&[])), Admission::Joining);
     for old in [stranded, has(&[dot("a", 7)])] {
         assert_eq!(list.admission(region("b"), &old), Admission::Removed);
     }
@@ -132,7 +132,7 @@ fn who_was_removed_is_told_so_unless_it_knows_or_has_begun_anew() {
 }
 
 #[test]
-fn a_list_that_breaks_a_rule_is_none() {
+fn invalid_lists_are_refused() {
     let list = founding(&["a", "b"]).after(remove("b"), dot("a", 5));
     let parts = || (list.members.clone(), list.removed.clone());
     let (members, removed) = parts();
@@ -154,7 +154,7 @@ fn a_list_that_breaks_a_rule_is_none() {
 }
 
 #[test]
-fn an_address_is_kept_as_it_was_given_and_nothing_else_is_one() {
+fn addresses_are_validated_and_kept_verbatim() {
     for text in ["eu.example.com:7403", "[::1]:65535", "10.0.0.1:1", "own:0"] {
         assert_eq!(MemberAddress::new(text).unwrap().as_str(), text);
     }

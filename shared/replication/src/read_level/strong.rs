@@ -3,7 +3,7 @@
 use tombolo_causality::{Session, VersionVector};
 
 use super::session::WholeSession;
-use super::{ReadLevel, Source};
+use super::{ReadLevel, ReadSource};
 use crate::Strategy;
 
 pub(super) struct Strong;
@@ -13,7 +13,7 @@ impl ReadLevel for Strong {
         WholeSession.required(session)
     }
 
-    fn source(&self, _strategy: Strategy, _members: usize) -> Source {
-        Source::Home
+    fn source(&self, _strategy: Strategy, _members: usize) -> ReadSource {
+        ReadSource::Home
     }
 }

@@ -8,20 +8,20 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-use super::{Peer, ReadRouter};
+use super::{ReadCandidate, ReadRouter};
 use crate::Membership;
 
 /// The serving region's knowledge of the cluster.
 #[derive(Clone, Debug)]
-pub struct Here<'a> {
+pub struct RoutingContext<'a> {
     /// The local replica.
     pub own: ReplicaId,
     /// The changes visible here.
-    pub shown: &'a VersionVector,
+    pub visible: &'a VersionVector,
     /// The current membership.
     pub members: &'a Membership,
     /// All other members.
-    pub peers: Vec<Peer>,
+    pub peers: Vec<ReadCandidate>,
 }
 
 impl ReadRouter {
@@ -29,9 +29,9 @@ impl ReadRouter {
     ///
     /// Call this when no region is known to have the required changes. Delayed changes arrive during the
     /// preceding wait.
-    pub fn let_go(&mut self, here: &Here<'_>) -> bool {
-        let lost = here.ends_before(&self.required);
-        self.required.end_at(&lost);
+    pub fn waive_lost(&mut self, context: &RoutingContext<'_>) -> bool {
+        let lost = context.ends_before(&self.required);
+        self.required.truncate(&lost);
         let is_any = !lost.is_empty();
         self.ends.extend(lost);
         is_any
@@ -43,20 +43,20 @@ impl ReadRouter {
     }
 }
 
-impl Here<'_> {
+impl RoutingContext<'_> {
     fn ends_before(&self, required: &VersionVector) -> BTreeMap<ReplicaId, u64> {
         let mut members = self.members.members().iter();
-        let are_all_heard = self.members.contains(self.own.region)
-            && members.all(|member| self.life(member.region).is_some());
-        let lost = required.iter().filter(|_| are_all_heard).filter_map(|(replica, seq)| {
+        let are_all_reachable = self.members.contains(self.own.region)
+            && members.all(|member| self.incarnation(member.region).is_some());
+        let lost = required.iter().filter(|_| are_all_reachable).filter_map(|(replica, seq)| {
             let end = self.end(&replica);
-            (seq > end && self.is_over(&replica)).then_some((replica, end))
+            (seq > end && self.has_ended(&replica)).then_some((replica, end))
         });
         lost.collect()
     }
 
     /// Returns the current replica of `region`, if it is reachable.
-    fn life(&self, region: RegionId) -> Option<ReplicaId> {
+    fn incarnation(&self, region: RegionId) -> Option<ReplicaId> {
         if region == self.own.region {
             return Some(self.own);
         }
@@ -64,21 +64,21 @@ impl Here<'_> {
         peers.find(|peer| peer.region == region && peer.is_usable)?.replica
     }
 
-    fn is_over(&self, replica: &ReplicaId) -> bool {
-        if let Some(life) = self.life(replica.region) {
-            return life.incarnation != replica.incarnation;
+    fn has_ended(&self, replica: &ReplicaId) -> bool {
+        if let Some(incarnation) = self.incarnation(replica.region) {
+            return incarnation.incarnation != replica.incarnation;
         }
         let mut removed = self.members.removed().iter();
         removed.find(|removed| removed.region == replica.region).is_some_and(|removed| {
             let know = |vector: &VersionVector| vector.contains(&removed.by);
-            know(self.shown) && self.peers.iter().all(|peer| know(&peer.vector))
+            know(self.visible) && self.peers.iter().all(|peer| know(&peer.vector))
         })
     }
 
     /// Returns the highest sequence of `replica` that any region has.
     fn end(&self, replica: &ReplicaId) -> u64 {
         let theirs = self.peers.iter().map(|peer| peer.vector.get(replica));
-        theirs.fold(self.shown.get(replica), u64::max)
+        theirs.fold(self.visible.get(replica), u64::max)
     }
 }
 
@@ -87,11 +87,11 @@ mod tests {
     use tombolo_causality::{Dot, Incarnation};
 
     use super::*;
-    use crate::read_router::{Hop, Route, Shown};
+    use crate::read_router::{Hop, LocalView, RoutingDecision};
     use crate::{MemberAddress, MemberCommand};
 
-    fn replica(name: &str, life: u64) -> ReplicaId {
-        ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(life))
+    fn replica(name: &str, incarnation: u64) -> ReplicaId {
+        ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(incarnation))
     }
 
     fn vector(entries: &[(ReplicaId, u64)]) -> VersionVector {
@@ -99,10 +99,10 @@ mod tests {
     }
 
     /// Returns a peer in the given incarnation that has applied `has`.
-    fn peer(name: &str, life: u64, has: &[(ReplicaId, u64)]) -> Peer {
-        let replica = replica(name, life);
+    fn peer(name: &str, incarnation: u64, has: &[(ReplicaId, u64)]) -> ReadCandidate {
+        let replica = replica(name, incarnation);
         let (region, vector) = (replica.region, vector(has));
-        Peer { region, replica: Some(replica), vector, is_usable: true, rtt_us: None }
+        ReadCandidate { region, replica: Some(replica), vector, is_usable: true, rtt_us: None }
     }
 
     fn members() -> Membership {
@@ -115,69 +115,89 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_has_of_an_earlier_life_is_required_no_longer() {
-        let (lost, lives) = (replica("a", 1), replica("a", 2));
-        let (shown, members) = (vector(&[(lost, 3), (lives, 1)]), members());
+    fn lost_changes_of_an_earlier_incarnation_are_waived() {
+        let (lost, current) = (replica("a", 1), replica("a", 2));
+        let (visible, members) = (vector(&[(lost, 3), (current, 1)]), members());
         let peers = vec![peer("b", 1, &[(lost, 5)]), peer("c", 1, &[(lost, 4)])];
-        let here = Here { own: lives, shown: &shown, members: &members, peers: peers.clone() };
+        let context = RoutingContext {
+            own: current,
+            visible: &visible,
+            members: &members,
+            peers: peers.clone(),
+        };
         let mut router = router(&[(lost, 9)]);
         assert_eq!(
-            router.route(0, Shown { vector: &shown, staleness_ms: 0 }, peers.clone()),
-            Route::Refuse
+            router.route(0, LocalView { vector: &visible, staleness_ms: 0 }, peers.clone()),
+            RoutingDecision::Refuse
         );
-        assert!(router.let_go(&here) && !router.let_go(&here));
+        assert!(router.waive_lost(&context) && !router.waive_lost(&context));
         assert_eq!(router.ends(), &[(lost, 5)].into());
         // The surviving changes have not arrived here yet.
         assert_eq!(
-            router.route(0, Shown { vector: &shown, staleness_ms: 0 }, peers),
-            Route::Forward { to: replica("b", 1).region }
+            router.route(0, LocalView { vector: &visible, staleness_ms: 0 }, peers),
+            RoutingDecision::Forward { to: replica("b", 1).region }
         );
     }
 
     #[test]
-    fn another_region_knows_it_too_once_it_has_met_the_new_life() {
+    fn a_peer_waives_lost_changes_after_meeting_the_new_incarnation() {
         let lost = replica("a", 1);
-        let (shown, members) = (vector(&[]), members());
-        let lets_go = |a: Peer| {
+        let (visible, members) = (vector(&[]), members());
+        let waives = |a: ReadCandidate| {
             let peers = vec![a, peer("c", 1, &[])];
-            let here = Here { own: replica("b", 1), shown: &shown, members: &members, peers };
-            router(&[(lost, 9)]).let_go(&here)
+            let context = RoutingContext {
+                own: replica("b", 1),
+                visible: &visible,
+                members: &members,
+                peers,
+            };
+            router(&[(lost, 9)]).waive_lost(&context)
         };
-        assert!(lets_go(peer("a", 2, &[])));
-        assert!(!lets_go(peer("a", 1, &[])));
-        assert!(!lets_go(Peer { replica: None, ..peer("a", 2, &[]) }));
+        assert!(waives(peer("a", 2, &[])));
+        assert!(!waives(peer("a", 1, &[])));
+        assert!(!waives(ReadCandidate { replica: None, ..peer("a", 2, &[]) }));
     }
 
     #[test]
-    fn nothing_is_lost_while_a_member_cannot_be_heard_or_is_not_known_yet() {
-        let (shown, members) = (vector(&[]), members());
-        let lets_go = |required: ReplicaId, peers: Vec<Peer>| {
-            let here = Here { own: replica("a", 2), shown: &shown, members: &members, peers };
-            router(&[(required, 9)]).let_go(&here)
+    fn nothing_is_waived_while_a_member_is_unreachable_or_unknown() {
+        let (visible, members) = (vector(&[]), members());
+        let waives = |required: ReplicaId, peers: Vec<ReadCandidate>| {
+            let context = RoutingContext {
+                own: replica("a", 2),
+                visible: &visible,
+                members: &members,
+                peers,
+            };
+            router(&[(required, 9)]).waive_lost(&context)
         };
         let (b, c) = (peer("b", 1, &[]), peer("c", 1, &[]));
-        let silent = Peer { is_usable: false, ..c.clone() };
-        assert!(lets_go(replica("a", 1), vec![b.clone(), c.clone()]));
-        assert!(!lets_go(replica("a", 1), vec![b.clone(), silent]));
-        assert!(!lets_go(replica("a", 1), vec![b.clone()]));
+        let silent = ReadCandidate { is_usable: false, ..c.clone() };
+        assert!(waives(replica("a", 1), vec![b.clone(), c.clone()]));
+        assert!(!waives(replica("a", 1), vec![b.clone(), silent]));
+        assert!(!waives(replica("a", 1), vec![b.clone()]));
         // Its addition may not have arrived here.
-        assert!(!lets_go(replica("d", 1), vec![b, c]));
+        assert!(!waives(replica("d", 1), vec![b, c]));
     }
 
     #[test]
-    fn of_a_removed_region_what_it_shipped_to_nobody_is_lost_once_all_know_of_the_removal() {
+    fn stranded_changes_are_waived_once_all_apply_the_removal() {
         let (gone, by) = (replica("c", 1), Dot::new(replica("a", 1), 8));
         let members =
             members().after(MemberCommand::Remove { region: gone.region, is_lost: false }, by);
-        let shown = vector(&[(by.replica, 8), (gone, 2)]);
-        let lets_go = |b: Peer| {
-            let here = Here { own: by.replica, shown: &shown, members: &members, peers: vec![b] };
+        let visible = vector(&[(by.replica, 8), (gone, 2)]);
+        let waives = |b: ReadCandidate| {
+            let context = RoutingContext {
+                own: by.replica,
+                visible: &visible,
+                members: &members,
+                peers: vec![b],
+            };
             let mut router = router(&[(gone, 3)]);
-            router.let_go(&here).then(|| router.ends().clone())
+            router.waive_lost(&context).then(|| router.ends().clone())
         };
-        assert_eq!(lets_go(peer("b", 1, &[(by.replica, 7)])), None);
-        assert_eq!(lets_go(peer("b", 1, &[(by.replica, 8)])), Some([(gone, 2)].into()));
+        assert_eq!(waives(peer("b", 1, &[(by.replica, 7)])), None);
+        assert_eq!(waives(peer("b", 1, &[(by.replica, 8)])), Some([(gone, 2)].into()));
         // A peer has the change.
-        assert_eq!(lets_go(peer("b", 1, &[(by.replica, 8), (gone, 3)])), None);
+        assert_eq!(waives(peer("b", 1, &[(by.replica, 8), (gone, 3)])), None);
     }
 }

@@ -13,12 +13,18 @@ fn vector(entries: &[(&str, u64)]) -> VersionVector {
     entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
 }
 
-fn peer(name: &str, rtt_us: Option<u64>, shows: &[(&str, u64)]) -> Peer {
-    Peer { region: region(name), replica: None, vector: vector(shows), is_usable: true, rtt_us }
+fn peer(name: &str, rtt_us: Option<u64>, visible: &[(&str, u64)]) -> ReadCandidate {
+    ReadCandidate {
+        region: region(name),
+        replica: None,
+        vector: vector(visible),
+        is_usable: true,
+        rtt_us,
+    }
 }
 
-fn fresh(vector: &VersionVector) -> Shown<'_> {
-    Shown { vector, staleness_ms: 0 }
+fn fresh(vector: &VersionVector) -> LocalView<'_> {
+    LocalView { vector, staleness_ms: 0 }
 }
 
 fn router(required: &[(&str, u64)], hop: Hop) -> ReadRouter {
@@ -26,8 +32,8 @@ fn router(required: &[(&str, u64)], hop: Hop) -> ReadRouter {
 }
 
 #[test]
-fn each_consistency_requires_its_own() {
-    let session = Session::of(vector(&[("a", 5), ("b", 1)]), vector(&[("b", 3)]));
+fn each_level_requires_its_part_of_the_session() {
+    let session = Session::from_parts(vector(&[("a", 5), ("b", 1)]), vector(&[("b", 3)]));
     let required = |consistency| required(consistency, &session);
     assert_eq!(required(Consistency::Eventual), vector(&[]));
     assert_eq!(required(Consistency::ReadYourWrites), vector(&[("a", 5), ("b", 1)]));
@@ -36,24 +42,24 @@ fn each_consistency_requires_its_own() {
 }
 
 #[test]
-fn what_is_here_is_served_whatever_the_time() {
+fn a_met_requirement_is_served_even_after_the_deadline() {
     let router = router(&[("a", 5)], Hop::First);
-    assert_eq!(router.route(0, fresh(&vector(&[("a", 5), ("b", 1)])), []), Route::Serve);
-    assert_eq!(router.route(1_000, fresh(&vector(&[("a", 6)])), []), Route::Serve);
+    assert_eq!(router.route(0, fresh(&vector(&[("a", 5), ("b", 1)])), []), RoutingDecision::Serve);
+    assert_eq!(router.route(1_000, fresh(&vector(&[("a", 6)])), []), RoutingDecision::Serve);
 }
 
 #[test]
-fn what_is_not_here_is_waited_for_though_a_peer_has_it() {
+fn a_request_waits_before_it_is_forwarded() {
     let router = router(&[("a", 5)], Hop::First);
     let near = peer("c", Some(1), &[("a", 5)]);
     assert_eq!(
         router.route(99, fresh(&vector(&[("a", 4)])), [near]),
-        Route::Wait { until_ms: 100 }
+        RoutingDecision::Wait { until_ms: 100 }
     );
 }
 
 #[test]
-fn after_the_wait_the_nearest_that_has_it_is_asked() {
+fn a_request_is_forwarded_to_the_nearest_eligible_peer() {
     let router = router(&[("a", 5)], Hop::First);
     let peers = || {
         [
@@ -64,31 +70,44 @@ fn after_the_wait_the_nearest_that_has_it_is_asked() {
         ]
     };
     let nothing = vector(&[]);
-    assert_eq!(router.route(100, fresh(&nothing), peers()), Route::Forward { to: region("d") });
-    let unusable = peers().map(|peer| Peer { is_usable: peer.region == region("e"), ..peer });
-    assert_eq!(router.route(100, fresh(&nothing), unusable), Route::Forward { to: region("e") });
+    assert_eq!(
+        router.route(100, fresh(&nothing), peers()),
+        RoutingDecision::Forward { to: region("d") }
+    );
+    let unusable =
+        peers().map(|peer| ReadCandidate { is_usable: peer.region == region("e"), ..peer });
+    assert_eq!(
+        router.route(100, fresh(&nothing), unusable),
+        RoutingDecision::Forward { to: region("e") }
+    );
 }
 
 #[test]
-fn a_region_is_taken_to_have_what_it_wrote() {
+fn a_region_is_assumed_to_have_its_own_writes() {
     let of_a = router(&[("a", 5)], Hop::First);
     assert_eq!(
         of_a.route(100, fresh(&vector(&[])), [peer("a", None, &[])]),
-        Route::Forward { to: region("a") }
+        RoutingDecision::Forward { to: region("a") }
     );
     let of_both = router(&[("a", 5), ("b", 1)], Hop::First);
-    assert_eq!(of_both.route(100, fresh(&vector(&[])), [peer("a", None, &[])]), Route::Refuse);
+    assert_eq!(
+        of_both.route(100, fresh(&vector(&[])), [peer("a", None, &[])]),
+        RoutingDecision::Refuse
+    );
 }
 
 #[test]
-fn who_was_asked_in_vain_is_not_asked_again() {
+fn a_failed_peer_is_not_retried() {
     let mut router = router(&[("a", 5)], Hop::First);
     let peers = || [peer("c", Some(1), &[("a", 5)]), peer("d", Some(2), &[("a", 5)])];
     let nothing = vector(&[]);
     router.failed(region("c"));
-    assert_eq!(router.route(100, fresh(&nothing), peers()), Route::Forward { to: region("d") });
+    assert_eq!(
+        router.route(100, fresh(&nothing), peers()),
+        RoutingDecision::Forward { to: region("d") }
+    );
     router.failed(region("d"));
-    assert_eq!(router.route(100, fresh(&nothing), peers()), Route::Refuse);
+    assert_eq!(router.route(100, fresh(&nothing), peers()), RoutingDecision::Refuse);
 }
 
 #[test]
@@ -97,23 +116,23 @@ fn a_forwarded_request_goes_no_further() {
     let able = peer("a", Some(1), &[("a", 5)]);
     assert_eq!(
         router.route(99, fresh(&vector(&[])), [able.clone()]),
-        Route::Wait { until_ms: 100 }
+        RoutingDecision::Wait { until_ms: 100 }
     );
-    assert_eq!(router.route(100, fresh(&vector(&[])), [able]), Route::Refuse);
+    assert_eq!(router.route(100, fresh(&vector(&[])), [able]), RoutingDecision::Refuse);
 }
 
 #[test]
-fn what_is_too_old_is_waited_for_then_asked_of_the_nearest_and_never_served() {
+fn a_stale_view_is_never_served() {
     let mut router = router(&[("a", 5)], Hop::First).no_staler_than(50);
     let vector = vector(&[("a", 5)]);
-    let shown = |staleness_ms| Shown { vector: &vector, staleness_ms };
+    let view = |staleness_ms| LocalView { vector: &vector, staleness_ms };
     let peers = || [peer("c", Some(9), &[("a", 5)]), peer("d", Some(7), &[("a", 5)])];
-    assert_eq!(router.route(0, shown(50), peers()), Route::Serve);
-    assert_eq!(router.route(99, shown(51), peers()), Route::Wait { until_ms: 100 });
-    assert_eq!(router.route(100, shown(51), peers()), Route::Forward { to: region("d") });
+    assert_eq!(router.route(0, view(50), peers()), RoutingDecision::Serve);
+    assert_eq!(router.route(99, view(51), peers()), RoutingDecision::Wait { until_ms: 100 });
+    assert_eq!(router.route(100, view(51), peers()), RoutingDecision::Forward { to: region("d") });
     router.failed(region("c"));
     router.failed(region("d"));
-    assert_eq!(router.route(100, shown(u64::MAX), peers()), Route::Refuse);
-    let behind = Shown { vector: &VersionVector::new(), staleness_ms: 0 };
-    assert_eq!(router.route(100, behind, peers()), Route::Refuse);
+    assert_eq!(router.route(100, view(u64::MAX), peers()), RoutingDecision::Refuse);
+    let behind = LocalView { vector: &VersionVector::new(), staleness_ms: 0 };
+    assert_eq!(router.route(100, behind, peers()), RoutingDecision::Refuse);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::ItemState;
 
-use super::span::{Listed, Span};
+use super::span::{ItemDigest, Span};
 use crate::{Digest, Key, TableId};
 
 /// A request to compare the digest of a span.
@@ -40,7 +40,7 @@ pub enum Comparison {
     /// The digests differ, so the responder lists its items.
     Differs {
         /// All items, in the order of their keys.
-        items: Vec<Listed>,
+        items: Vec<ItemDigest>,
         /// The last key that the list covers, or `None` if it covers the whole span.
         up_to: Option<Key>,
     },
@@ -56,14 +56,14 @@ pub struct Offer {
     /// The initiator's visible changes when it read the states.
     pub vector: VersionVector,
     /// The initiator's collection horizon.
-    pub cut: VersionVector,
+    pub horizon: VersionVector,
     /// The table.
     pub table: TableId,
     /// The regions that back the initiator: normally itself and the peers that matched it in a full
     /// comparison.
-    pub speaks_for: Vec<RegionId>,
+    pub authority: Vec<RegionId>,
     /// The items, in the order of their keys.
-    pub items: Vec<(Key, Held)>,
+    pub items: Vec<(Key, ItemCopy)>,
 }
 
 /// The response to an [`Offer`], sent once the joins are durable.
@@ -74,28 +74,28 @@ pub struct Offered {
     /// The responder's visible changes when it read the states.
     pub vector: VersionVector,
     /// Its collection horizon at that time.
-    pub cut: VersionVector,
+    pub horizon: VersionVector,
     /// Its states before the joins, for a prefix of the offered items.
-    pub items: Vec<Held>,
+    pub items: Vec<ItemCopy>,
 }
 
 /// A region's copy of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Held {
+pub enum ItemCopy {
     /// The region has no state for the item.
-    Nothing,
+    Absent,
     /// The item's state.
     State(Arc<ItemState>),
     /// The state does not fit in a frame.
     TooLarge,
 }
 
-impl Held {
+impl ItemCopy {
     /// Returns the state, if it is included.
     pub fn state(&self) -> Option<&Arc<ItemState>> {
         match self {
             Self::State(state) => Some(state),
-            Self::Nothing | Self::TooLarge => None,
+            Self::Absent | Self::TooLarge => None,
         }
     }
 }

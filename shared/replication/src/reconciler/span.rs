@@ -16,7 +16,7 @@ pub struct Span {
 }
 
 /// An item's key and the digest of its whole state.
-pub type Listed = (Key, Digest);
+pub type ItemDigest = (Key, Digest);
 
 impl Span {
     /// Returns the span of a whole table.
@@ -32,7 +32,7 @@ impl Span {
 
     /// Ends the span at `key`, which must lie in it. Returns the remainder, or `None` if it already ended
     /// there.
-    pub fn cut(&mut self, key: &Key) -> Option<Self> {
+    pub fn split_after(&mut self, key: &Key) -> Option<Self> {
         if self.to.as_ref() == Some(key) {
             return None;
         }
@@ -48,7 +48,7 @@ impl Digest {
     }
 
     /// Hashes a list of items.
-    pub fn of_items(items: &[Listed]) -> Self {
+    pub fn of_items(items: &[ItemDigest]) -> Self {
         let mut hasher = blake3::Hasher::new();
         for (key, digest) in items {
             // The length prefix makes the encoding unambiguous.
@@ -67,7 +67,7 @@ impl Digest {
 }
 
 /// Returns the keys that differ between two sorted lists, and the number of distinct keys.
-pub(super) fn differing(ours: &[Listed], theirs: &[Listed]) -> (Vec<Key>, u64) {
+pub(super) fn differing(ours: &[ItemDigest], theirs: &[ItemDigest]) -> (Vec<Key>, u64) {
     let (mut ours, mut theirs) = (ours.iter().peekable(), theirs.iter().peekable());
     let (mut keys, mut all) = (Vec::new(), 0);
     loop {
@@ -102,12 +102,12 @@ mod tests {
         Span { table, after: after.map(key), to: to.map(key) }
     }
 
-    fn listed(items: &[(&str, u8)]) -> Vec<Listed> {
+    fn listed(items: &[(&str, u8)]) -> Vec<ItemDigest> {
         items.iter().map(|(text, digest)| (key(text), Digest([*digest; 16]))).collect()
     }
 
     #[test]
-    fn it_lies_behind_its_beginning_and_reaches_its_end() {
+    fn a_span_excludes_its_start_and_includes_its_end() {
         let within = |span: &Span| ["a", "b", "c", "d"].map(|text| span.contains(&key(text)));
         assert_eq!(within(&span(None, None)), [true; 4]);
         assert_eq!(within(&span(Some("a"), Some("c"))), [false, true, true, false]);
@@ -116,9 +116,9 @@ mod tests {
     #[test]
     fn two_halves_are_the_whole() {
         let mut whole = span(Some("a"), None);
-        assert_eq!(whole.cut(&key("c")), Some(span(Some("c"), None)));
+        assert_eq!(whole.split_after(&key("c")), Some(span(Some("c"), None)));
         assert_eq!(whole, span(Some("a"), Some("c")));
-        assert_eq!(whole.cut(&key("c")), None);
+        assert_eq!(whole.split_after(&key("c")), None);
     }
 
     /// An XOR of leaf hashes can hide missing rows, and a hash of keys alone hides changed values.
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_lacks_or_has_otherwise_is_found() {
+    fn missing_and_changed_items_are_found() {
         let ours = listed(&[("a", 1), ("b", 2), ("c", 3), ("e", 5)]);
         let theirs = listed(&[("b", 2), ("c", 9), ("d", 4), ("f", 6)]);
         let keys = ["a", "c", "d", "e", "f"].map(key).to_vec();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 
-use super::{Compare, Compared, Findings, Held, Listed, Offer, Offered, Span};
+use super::{Compare, Compared, Findings, ItemCopy, ItemDigest, Offer, Offered, Span};
 use crate::{Key, TableId};
 
 /// The bounds of a reconciler.
@@ -39,9 +39,9 @@ pub enum Input {
         /// The changes visible in the view that was read.
         vector: VersionVector,
         /// The collection horizon of that view.
-        cut: VersionVector,
+        horizon: VersionVector,
         /// The local copies of the items.
-        items: Vec<Held>,
+        items: Vec<ItemCopy>,
     },
     /// The peer has answered an [`Offer`].
     Offered(Offered),
@@ -58,7 +58,7 @@ pub struct Listing {
     /// The span.
     pub span: Span,
     /// Its items, in the order of their keys.
-    pub items: Vec<Listed>,
+    pub items: Vec<ItemDigest>,
     /// The changes visible in the view that was read.
     pub vector: VersionVector,
 }

@@ -16,9 +16,9 @@ use tombolo_causality::RegionId;
 
 /// The outcome of a comparison with one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum ComparisonOutcome {
     /// Both regions now hold the same data.
-    Level,
+    Converged,
     /// Some differences remain.
     Different,
     /// Not everything was compared.
@@ -31,21 +31,21 @@ pub struct Survey {
     own: RegionId,
     peers: Vec<RegionId>,
     /// The outcome of each peer's first round.
-    ended: Vec<Ended>,
+    ended: Vec<ComparisonOutcome>,
     /// The number of peers that have had a second round or need none.
-    again: usize,
+    revisited: usize,
 }
 
 impl Survey {
     /// Creates a survey in which `own` visits `peers` in order.
     pub fn new(own: RegionId, peers: Vec<RegionId>) -> Self {
-        Self { own, peers, ended: Vec::new(), again: 0 }
+        Self { own, peers, ended: Vec::new(), revisited: 0 }
     }
 
     /// Returns the next peer and the regions that back this one against it.
     pub fn next_peer(&mut self) -> Option<(RegionId, Vec<RegionId>)> {
         if let Some(peer) = self.peers.get(self.ended.len()) {
-            let agree = self.who_agree();
+            let agree = self.agreeing_regions();
             // Claiming the peer's own authority leaves every dispute open.
             let alone = if self.peers.len() == 1 { self.own } else { *peer };
             return Some((*peer, if agree.len() > 1 { agree } else { vec![alone] }));
@@ -53,28 +53,33 @@ impl Survey {
         if self.peers.len() == 1 {
             return None;
         }
-        let left = self.ended.iter().skip(self.again);
-        self.again += left.take_while(|ended| **ended != Ended::Different).count();
-        let peer = *self.peers.get(self.again)?;
-        let different = self.ended.iter().filter(|ended| **ended == Ended::Different).count();
-        let agree = self.who_agree();
+        let left = self.ended.iter().skip(self.revisited);
+        self.revisited += left.take_while(|ended| **ended != ComparisonOutcome::Different).count();
+        let peer = *self.peers.get(self.revisited)?;
+        let different =
+            self.ended.iter().filter(|ended| **ended == ComparisonOutcome::Different).count();
+        let agree = self.agreeing_regions();
         let is_alone = agree.len() == 1 && different > 1;
         Some((peer, if is_alone { Vec::new() } else { agree }))
     }
 
     /// Records the outcome for the peer that [`Self::next_peer`] returned.
-    pub fn ended(&mut self, ended: Ended) {
+    pub fn ended(&mut self, ended: ComparisonOutcome) {
         if self.ended.len() < self.peers.len() {
             self.ended.push(ended);
         } else {
-            self.again += 1;
+            self.revisited += 1;
         }
     }
 
     /// Returns this region and the peers that hold the same data.
-    fn who_agree(&self) -> Vec<RegionId> {
-        let level = self.peers.iter().zip(&self.ended).filter(|(_, ended)| **ended == Ended::Level);
-        core::iter::once(self.own).chain(level.map(|(peer, _)| *peer)).collect()
+    fn agreeing_regions(&self) -> Vec<RegionId> {
+        let converged = self
+            .peers
+            .iter()
+            .zip(&self.ended)
+            .filter(|(_, ended)| **ended == ComparisonOutcome::Converged);
+        core::iter::once(self.own).chain(converged.map(|(peer, _)| *peer)).collect()
     }
 }
 
@@ -87,29 +92,32 @@ mod tests {
     }
 
     /// Returns the peer and authority of each round of `a`, given the first-round outcomes.
-    fn turns(ends: &[(&str, Ended)]) -> Vec<String> {
+    fn rounds(ends: &[(&str, ComparisonOutcome)]) -> Vec<String> {
         let peers = ends.iter().map(|(name, _)| region(name)).collect();
         let mut survey = Survey::new(region("a"), peers);
-        let mut turns = Vec::new();
-        while let Some((peer, speaks_for)) = survey.next_peer() {
-            let names: Vec<_> = speaks_for.iter().map(RegionId::to_string).collect();
-            turns.push(format!("{peer} for {}", names.join("")));
-            survey.ended(ends.get(turns.len() - 1).map_or(Ended::Different, |(_, ended)| *ended));
+        let mut rounds = Vec::new();
+        while let Some((peer, authority)) = survey.next_peer() {
+            let names: Vec<_> = authority.iter().map(RegionId::to_string).collect();
+            rounds.push(format!("{peer} for {}", names.join("")));
+            survey.ended(
+                ends.get(rounds.len() - 1)
+                    .map_or(ComparisonOutcome::Different, |(_, ended)| *ended),
+            );
         }
-        turns
+        rounds
     }
 
     #[test]
-    fn those_who_agree_are_spoken_for_and_who_is_alone_settles_nothing_of_its_own() {
-        use Ended::{Different, Incomplete, Level};
-        assert_eq!(turns(&[("b", Different)]), ["b for a"]);
-        assert_eq!(turns(&[("b", Level), ("c", Level)]), ["b for b", "c for ab"]);
-        let ends = [("b", Different), ("c", Level), ("d", Incomplete)];
-        assert_eq!(turns(&ends), ["b for b", "c for c", "d for ac", "b for ac"]);
+    fn authority_comes_from_agreeing_peers() {
+        use ComparisonOutcome::{Converged, Different, Incomplete};
+        assert_eq!(rounds(&[("b", Different)]), ["b for a"]);
+        assert_eq!(rounds(&[("b", Converged), ("c", Converged)]), ["b for b", "c for ab"]);
+        let ends = [("b", Different), ("c", Converged), ("d", Incomplete)];
+        assert_eq!(rounds(&ends), ["b for b", "c for c", "d for ac", "b for ac"]);
         // An incomplete comparison leaves the same authority as a single peer does.
         let ends = [("b", Different), ("c", Incomplete)];
-        assert_eq!(turns(&ends), ["b for b", "c for c", "b for a"]);
+        assert_eq!(rounds(&ends), ["b for b", "c for c", "b for a"]);
         let ends = [("b", Different), ("c", Different)];
-        assert_eq!(turns(&ends), ["b for b", "c for c", "b for ", "c for "]);
+        assert_eq!(rounds(&ends), ["b for b", "c for c", "b for ", "c for "]);
     }
 }

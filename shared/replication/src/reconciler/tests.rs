@@ -11,7 +11,7 @@ use crate::Key;
 const LIMITS: Limits = Limits { spans_max: 2, rounds_max: 2 };
 
 /// The horizon before any garbage collection.
-static NOTHING: VersionVector = VersionVector::new();
+static EMPTY_HORIZON: VersionVector = VersionVector::new();
 
 fn region(name: &str) -> RegionId {
     RegionId::new(name).unwrap()
@@ -34,7 +34,7 @@ fn key(text: &str) -> Key {
 }
 
 /// Returns a register that these changes of one region overwrote in sequence.
-fn written(name: &str, seqs: impl IntoIterator<Item = u64>) -> Held {
+fn written(name: &str, seqs: impl IntoIterator<Item = u64>) -> ItemCopy {
     let mut state = ItemState::new(DataType::Register);
     let mut before = Vec::new();
     for seq in seqs {
@@ -44,15 +44,15 @@ fn written(name: &str, seqs: impl IntoIterator<Item = u64>) -> Held {
         let delta = Delta::new(core::mem::replace(&mut before, vec![dot]), body);
         state.apply(dot, HybridTimestamp::new(seq, 0), &delta);
     }
-    Held::State(Arc::new(state))
+    ItemCopy::State(Arc::new(state))
 }
 
-fn state(held: &Held) -> Arc<ItemState> {
+fn state(held: &ItemCopy) -> Arc<ItemState> {
     Arc::clone(held.state().unwrap())
 }
 
 /// Lists items by key, with a number in place of each digest.
-fn listed(items: &[(&str, u8)]) -> Vec<Listed> {
+fn listed(items: &[(&str, u8)]) -> Vec<ItemDigest> {
     items.iter().map(|(text, digest)| (key(text), Digest([*digest; 16]))).collect()
 }
 
@@ -85,20 +85,25 @@ fn differs(items: &[(&str, u8)], up_to: Option<&str>) -> Comparison {
     Comparison::Differs { items: listed(items), up_to: up_to.map(key) }
 }
 
-fn offer(request: u64, vector: &VersionVector, items: &[(&str, &Held)]) -> Output {
+fn offer(request: u64, vector: &VersionVector, items: &[(&str, &ItemCopy)]) -> Output {
     Output::Offer(Offer {
         request,
         vector: vector.clone(),
-        cut: VersionVector::new(),
+        horizon: VersionVector::new(),
         table: table(1),
-        speaks_for: vec![region("a")],
+        authority: vec![region("a")],
         items: items.iter().map(|(text, held)| (key(text), (*held).clone())).collect(),
     })
 }
 
-fn offered(request: u64, vector: &VersionVector, items: &[&Held]) -> Input {
+fn offered(request: u64, vector: &VersionVector, items: &[&ItemCopy]) -> Input {
     let items = items.iter().map(|held| (*held).clone()).collect();
-    Input::Offered(Offered { request, vector: vector.clone(), cut: VersionVector::new(), items })
+    Input::Offered(Offered {
+        request,
+        vector: vector.clone(),
+        horizon: VersionVector::new(),
+        items,
+    })
 }
 
 fn load(keys: &[&str], vector: &VersionVector) -> Output {
@@ -106,38 +111,42 @@ fn load(keys: &[&str], vector: &VersionVector) -> Output {
     Output::Load { table: table(1), keys, vector: vector.clone() }
 }
 
-fn loaded(vector: &VersionVector, items: &[&Held]) -> Input {
+fn loaded(vector: &VersionVector, items: &[&ItemCopy]) -> Input {
     let items = items.iter().map(|held| (*held).clone()).collect();
-    Input::Loaded { vector: vector.clone(), cut: VersionVector::new(), items }
+    Input::Loaded { vector: vector.clone(), horizon: VersionVector::new(), items }
 }
 
 /// Returns a reconciler of one table after the peer has reported a difference.
-fn doubting(ours: &[(&str, u8)], theirs: &[(&str, u8)], shown: &VersionVector) -> Reconciler {
+fn after_mismatch(
+    ours: &[(&str, u8)],
+    theirs: &[(&str, u8)],
+    visible: &VersionVector,
+) -> Reconciler {
     let mut reconciler = Reconciler::new(LIMITS, [table(1)], vec![region("a")]);
     reconciler.begin();
-    let listing = listing(span(None, None), ours, shown);
+    let listing = listing(span(None, None), ours, visible);
     reconciler.handle(read(listing, None)).unwrap();
-    reconciler.handle(compared(1, shown, differs(theirs, None))).unwrap();
+    reconciler.handle(compared(1, visible, differs(theirs, None))).unwrap();
     reconciler
 }
 
 #[test]
-fn what_is_the_same_is_read_span_by_span_and_nothing_else_is_done() {
-    let shown = vector(&[("a", 9)]);
+fn equal_spans_are_only_read_and_compared() {
+    let visible = vector(&[("a", 9)]);
     let mut reconciler = Reconciler::new(LIMITS, [table(1), table(2)], vec![region("a")]);
     assert_eq!(reconciler.begin(), [Output::Read(span(None, None))]);
 
-    let first = listing(span(None, Some("b")), &[("a", 1), ("b", 2)], &shown);
+    let first = listing(span(None, Some("b")), &[("a", 1), ("b", 2)], &visible);
     let rest = span(Some("b"), None);
     let outputs = reconciler.handle(read(first.clone(), Some(rest.clone()))).unwrap();
     assert_eq!(outputs, [compare(1, &first), Output::Read(rest.clone())]);
 
     // Two spans are outstanding, so the next read waits for a response.
-    let second = listing(rest, &[("c", 3)], &shown);
+    let second = listing(rest, &[("c", 3)], &visible);
     assert_eq!(reconciler.handle(read(second.clone(), None)).unwrap(), [compare(2, &second)]);
-    let outputs = reconciler.handle(compared(1, &shown, Comparison::Same)).unwrap();
+    let outputs = reconciler.handle(compared(1, &visible, Comparison::Same)).unwrap();
     assert_eq!(outputs, [Output::Read(Span::of(table(2)))]);
-    assert_eq!(reconciler.handle(compared(2, &shown, Comparison::Same)).unwrap(), []);
+    assert_eq!(reconciler.handle(compared(2, &visible, Comparison::Same)).unwrap(), []);
 
     // The second table was dropped meanwhile.
     let gone = Input::Read { listing: None, rest: None };
@@ -147,25 +156,26 @@ fn what_is_the_same_is_read_span_by_span_and_nothing_else_is_done() {
 }
 
 #[test]
-fn what_differs_is_offered_and_joined_on_both_sides() {
-    let shown = vector(&[("a", 9), ("b", 9)]);
+fn differing_items_are_joined_on_both_sides() {
+    let visible = vector(&[("a", 9), ("b", 9)]);
     let mut reconciler = Reconciler::new(LIMITS, [table(1)], vec![region("a")]);
     reconciler.begin();
-    let ours = listing(span(None, None), &[("here", 1), ("same", 2), ("older", 3)], &shown);
+    let ours = listing(span(None, None), &[("here", 1), ("same", 2), ("older", 3)], &visible);
     let ours = Listing { items: listed(&[("here", 1), ("older", 3), ("same", 2)]), ..ours };
     reconciler.handle(read(ours, None)).unwrap();
     let theirs = differs(&[("older", 4), ("same", 2), ("there", 5)], None);
-    let outputs = reconciler.handle(compared(1, &shown, theirs)).unwrap();
-    assert_eq!(outputs, [load(&["here", "older", "there"], &shown)]);
+    let outputs = reconciler.handle(compared(1, &visible, theirs)).unwrap();
+    assert_eq!(outputs, [load(&["here", "older", "there"], &visible)]);
 
     let (one, older, newer) = (written("a", [2]), written("b", [4]), written("b", [4, 5]));
-    let outputs = reconciler.handle(loaded(&shown, &[&one, &older, &Held::Nothing])).unwrap();
-    let items = [("here", &one), ("older", &older), ("there", &Held::Nothing)];
-    assert_eq!(outputs, [offer(2, &shown, &items)]);
+    let outputs = reconciler.handle(loaded(&visible, &[&one, &older, &ItemCopy::Absent])).unwrap();
+    let items = [("here", &one), ("older", &older), ("there", &ItemCopy::Absent)];
+    assert_eq!(outputs, [offer(2, &visible, &items)]);
 
-    let outputs = reconciler.handle(offered(2, &shown, &[&Held::Nothing, &newer, &older])).unwrap();
+    let outputs =
+        reconciler.handle(offered(2, &visible, &[&ItemCopy::Absent, &newer, &older])).unwrap();
     let items = vec![(key("older"), state(&newer)), (key("there"), state(&older))];
-    let join = Output::Join { table: table(1), items, vector: shown.clone() };
+    let join = Output::Join { table: table(1), items, vector: visible.clone() };
     assert_eq!(outputs, [join]);
     let findings = Findings {
         spans: 1,
@@ -180,9 +190,9 @@ fn what_differs_is_offered_and_joined_on_both_sides() {
 }
 
 #[test]
-fn what_is_on_its_way_is_looked_at_again_and_is_no_difference() {
+fn in_flight_items_are_rechecked_and_do_not_differ() {
     let (behind, ahead) = (vector(&[("a", 4)]), vector(&[("a", 5)]));
-    let mut reconciler = doubting(&[("k", 1)], &[("k", 2)], &ahead);
+    let mut reconciler = after_mismatch(&[("k", 1)], &[("k", 2)], &ahead);
     let (old, new, newest) = (written("a", [4]), written("a", [4, 5]), written("a", [4, 5, 6]));
     // The peer is one change behind in every round.
     reconciler.handle(loaded(&ahead, &[&new])).unwrap();
@@ -197,68 +207,72 @@ fn what_is_on_its_way_is_looked_at_again_and_is_no_difference() {
 }
 
 #[test]
-fn what_has_come_to_rest_when_it_is_looked_at_again_is_the_same() {
-    let shown = vector(&[("a", 5)]);
-    let mut reconciler = doubting(&[("k", 1)], &[("k", 2)], &shown);
+fn an_item_that_converges_before_its_recheck_is_equal() {
+    let visible = vector(&[("a", 5)]);
+    let mut reconciler = after_mismatch(&[("k", 1)], &[("k", 2)], &visible);
     let (old, new) = (written("a", [4]), written("a", [4, 5]));
-    reconciler.handle(loaded(&shown, &[&new])).unwrap();
+    reconciler.handle(loaded(&visible, &[&new])).unwrap();
     reconciler.handle(offered(2, &vector(&[("a", 4)]), &[&old])).unwrap();
-    reconciler.handle(loaded(&shown, &[&new])).unwrap();
+    reconciler.handle(loaded(&visible, &[&new])).unwrap();
     let findings = Findings { spans: 1, compared_items: 1, ..Findings::default() };
-    let outputs = reconciler.handle(offered(3, &shown, &[&new])).unwrap();
+    let outputs = reconciler.handle(offered(3, &visible, &[&new])).unwrap();
     assert_eq!(outputs, [Output::Done(findings)]);
 }
 
 #[test]
-fn a_change_that_is_shown_and_lacks_is_a_difference_also_while_others_are_on_their_way() {
-    let (asker, answerer) = (vector(&[("a", 9), ("b", 3)]), vector(&[("a", 9), ("b", 4)]));
+fn in_flight_changes_do_not_hide_a_lost_write() {
+    let (initiator, responder) = (vector(&[("a", 9), ("b", 3)]), vector(&[("a", 9), ("b", 4)]));
     // The peer's item lacks an applied change, and has one that is still in flight.
     let (ours, theirs) = (written("a", [9]), written("b", [4]));
-    let seen = verdict((&ours, &asker), (&theirs, &answerer), &NOTHING);
-    assert_eq!(seen, Verdict::Different);
+    let seen = verdict((&ours, &initiator), (&theirs, &responder), &EMPTY_HORIZON);
+    assert_eq!(seen, ItemVerdict::Different);
     // The peer has not applied all changes in the offered state, so the join must wait.
     let mut both = ItemState::clone(&state(&written("a", [10])));
     both.join(&state(&written("b", [2])));
     let ahead = vector(&[("a", 10), ("b", 9)]);
-    let ours = Held::State(Arc::new(both));
-    let seen = verdict((&ours, &ahead), (&Held::Nothing, &answerer), &NOTHING);
-    assert_eq!(seen, Verdict::DifferentYetAhead);
+    let ours = ItemCopy::State(Arc::new(both));
+    let seen = verdict((&ours, &ahead), (&ItemCopy::Absent, &responder), &EMPTY_HORIZON);
+    assert_eq!(seen, ItemVerdict::DifferentYetAhead);
 }
 
 /// Otherwise a lagging region's state could resurrect an item whose tombstone is collected.
 #[test]
-fn what_lies_within_a_cut_that_one_side_has_yet_to_show_is_on_its_way() {
-    let (cut, behind) = (vector(&[("a", 5)]), vector(&[("a", 3)]));
-    let (old, new, shown) = (written("a", [3]), written("a", [6]), vector(&[("a", 6)]));
-    let asked = verdict((&old, &behind), (&new, &shown), &cut);
-    assert_eq!((asked, verdict((&new, &shown), (&old, &behind), &cut)), (Verdict::InFlight, asked));
+fn differences_are_in_flight_while_one_side_is_behind_the_horizon() {
+    let (horizon, behind) = (vector(&[("a", 5)]), vector(&[("a", 3)]));
+    let (old, new, visible) = (written("a", [3]), written("a", [6]), vector(&[("a", 6)]));
+    let asked = verdict((&old, &behind), (&new, &visible), &horizon);
+    assert_eq!(
+        (asked, verdict((&new, &visible), (&old, &behind), &horizon)),
+        (ItemVerdict::InFlight, asked)
+    );
     // Once both have applied the horizon, a missing write is a real difference.
-    assert_eq!(verdict((&old, &shown), (&new, &shown), &cut), Verdict::Different);
+    assert_eq!(verdict((&old, &visible), (&new, &visible), &horizon), ItemVerdict::Different);
 }
 
 #[test]
 fn states_of_the_same_changes_that_differ_are_different() {
-    let shown = vector(&[("a", 9)]);
-    let other = Held::State(Arc::new(ItemState::from_parts(
+    let visible = vector(&[("a", 9)]);
+    let other = ItemCopy::State(Arc::new(ItemState::from_parts(
         vector(&[("a", 9)]),
         ItemState::new(DataType::Register).value().clone(),
     )));
-    let seen = verdict((&written("a", [9]), &shown), (&other, &shown), &NOTHING);
-    assert_eq!(seen, Verdict::Different);
+    let seen = verdict((&written("a", [9]), &visible), (&other, &visible), &EMPTY_HORIZON);
+    assert_eq!(seen, ItemVerdict::Different);
     // A state that is ahead of its own region is damaged, not in flight.
-    let seen = verdict((&written("a", [9]), &shown), (&written("a", [10]), &shown), &NOTHING);
-    assert_eq!(seen, Verdict::DifferentYetAhead);
-    let seen = verdict((&Held::TooLarge, &shown), (&other, &shown), &NOTHING);
-    assert_eq!(seen, Verdict::Untold);
+    let seen =
+        verdict((&written("a", [9]), &visible), (&written("a", [10]), &visible), &EMPTY_HORIZON);
+    assert_eq!(seen, ItemVerdict::DifferentYetAhead);
+    let seen = verdict((&ItemCopy::TooLarge, &visible), (&other, &visible), &EMPTY_HORIZON);
+    assert_eq!(seen, ItemVerdict::TooLarge);
 }
 
 #[test]
-fn what_is_too_large_to_be_sent_is_told_as_a_difference_that_stays() {
-    let shown = vector(&[("a", 5)]);
-    let mut reconciler = doubting(&[("k", 1)], &[("k", 2)], &shown);
+fn an_oversized_item_is_reported_as_unrepaired() {
+    let visible = vector(&[("a", 5)]);
+    let mut reconciler = after_mismatch(&[("k", 1)], &[("k", 2)], &visible);
     for request in [2, 3] {
-        reconciler.handle(loaded(&shown, &[&Held::TooLarge])).unwrap();
-        let outputs = reconciler.handle(offered(request, &shown, &[&Held::Nothing])).unwrap();
+        reconciler.handle(loaded(&visible, &[&ItemCopy::TooLarge])).unwrap();
+        let outputs = reconciler.handle(offered(request, &visible, &[&ItemCopy::Absent])).unwrap();
         if request == 3 {
             let findings =
                 Findings { spans: 1, compared_items: 1, differing_items: 1, ..Findings::default() };
@@ -269,14 +283,14 @@ fn what_is_too_large_to_be_sent_is_told_as_a_difference_that_stays() {
 
 /// A join would bypass the peer's quarantine.
 #[test]
-fn what_the_peer_has_set_aside_is_told_as_a_difference_that_stays() {
-    let shown = vector(&[("a", 3)]);
+fn an_item_with_a_quarantined_change_is_reported_as_unrepaired() {
+    let visible = vector(&[("a", 3)]);
     let (seen, earlier, later) = (written("a", [2]), written("a", [1]), written("a", [2, 3]));
-    let mut reconciler = doubting(&[("k", 1), ("l", 1), ("m", 1)], &[("m", 2)], &shown)
-        .with_unwelcome(vec![Dot::new(replica("a"), 2)]);
-    reconciler.handle(loaded(&shown, &[&seen, &earlier, &later])).unwrap();
-    let theirs = [&Held::Nothing, &Held::Nothing, &earlier];
-    let outputs = reconciler.handle(offered(2, &shown, &theirs)).unwrap();
+    let mut reconciler = after_mismatch(&[("k", 1), ("l", 1), ("m", 1)], &[("m", 2)], &visible)
+        .with_peer_only_quarantined(vec![Dot::new(replica("a"), 2)]);
+    reconciler.handle(loaded(&visible, &[&seen, &earlier, &later])).unwrap();
+    let theirs = [&ItemCopy::Absent, &ItemCopy::Absent, &earlier];
+    let outputs = reconciler.handle(offered(2, &visible, &theirs)).unwrap();
     let findings = Findings {
         spans: 1,
         compared_items: 3,
@@ -288,18 +302,18 @@ fn what_the_peer_has_set_aside_is_told_as_a_difference_that_stays() {
 }
 
 #[test]
-fn what_finds_no_room_in_a_frame_goes_with_the_next() {
-    let shown = vector(&[("a", 9)]);
-    let mut reconciler = doubting(&[("a", 1), ("b", 1), ("c", 1)], &[], &shown);
+fn items_that_overflow_a_frame_go_in_the_next() {
+    let visible = vector(&[("a", 9)]);
+    let mut reconciler = after_mismatch(&[("a", 1), ("b", 1), ("c", 1)], &[], &visible);
     let one = written("a", [2]);
     // Two fit into the offer, one into its answer.
-    let outputs = reconciler.handle(loaded(&shown, &[&one, &one])).unwrap();
-    assert_eq!(outputs, [offer(2, &shown, &[("a", &one), ("b", &one)])]);
-    let outputs = reconciler.handle(offered(2, &shown, &[&Held::Nothing])).unwrap();
-    assert_eq!(outputs, [load(&["b", "c"], &shown)]);
-    reconciler.handle(loaded(&shown, &[&one, &one])).unwrap();
-    let nothing = [&Held::Nothing, &Held::Nothing];
-    let outputs = reconciler.handle(offered(3, &shown, &nothing)).unwrap();
+    let outputs = reconciler.handle(loaded(&visible, &[&one, &one])).unwrap();
+    assert_eq!(outputs, [offer(2, &visible, &[("a", &one), ("b", &one)])]);
+    let outputs = reconciler.handle(offered(2, &visible, &[&ItemCopy::Absent])).unwrap();
+    assert_eq!(outputs, [load(&["b", "c"], &visible)]);
+    reconciler.handle(loaded(&visible, &[&one, &one])).unwrap();
+    let nothing = [&ItemCopy::Absent, &ItemCopy::Absent];
+    let outputs = reconciler.handle(offered(3, &visible, &nothing)).unwrap();
     let findings = Findings {
         spans: 1,
         compared_items: 3,
@@ -311,15 +325,15 @@ fn what_finds_no_room_in_a_frame_goes_with_the_next() {
 }
 
 #[test]
-fn what_the_peer_did_not_list_is_compared_anew() {
-    let shown = vector(&[("a", 9)]);
+fn the_unlisted_rest_of_a_span_is_compared_again() {
+    let visible = vector(&[("a", 9)]);
     let mut reconciler = Reconciler::new(LIMITS, [table(1)], vec![region("a")]);
     reconciler.begin();
-    let ours = listing(span(None, None), &[("a", 1), ("c", 1)], &shown);
+    let ours = listing(span(None, None), &[("a", 1), ("c", 1)], &visible);
     reconciler.handle(read(ours, None)).unwrap();
     let theirs = differs(&[("a", 1), ("b", 1)], Some("b"));
-    let outputs = reconciler.handle(compared(1, &shown, theirs)).unwrap();
-    assert_eq!(outputs, [Output::Read(span(Some("b"), None)), load(&["b"], &shown)]);
+    let outputs = reconciler.handle(compared(1, &visible, theirs)).unwrap();
+    assert_eq!(outputs, [Output::Read(span(Some("b"), None)), load(&["b"], &visible)]);
 }
 
 #[test]
@@ -358,49 +372,51 @@ fn a_table_that_the_peer_lacks_is_waited_for_before_it_is_missing() {
 }
 
 #[test]
-fn an_answer_that_does_not_fit_its_question_is_refused() {
-    let shown = vector(&[("a", 9)]);
+fn unexpected_responses_are_refused() {
+    let visible = vector(&[("a", 9)]);
     let part = || {
         let mut reconciler = Reconciler::new(LIMITS, [table(1)], vec![region("a")]);
         reconciler.begin();
-        let ours = listing(span(None, Some("m")), &[("a", 1)], &shown);
+        let ours = listing(span(None, Some("m")), &[("a", 1)], &visible);
         reconciler.handle(read(ours, None)).unwrap();
         reconciler
     };
     for answer in [
-        compared(2, &shown, Comparison::Same),
+        compared(2, &visible, Comparison::Same),
         // These responses have keys outside the span, or invalid bounds.
-        compared(1, &shown, differs(&[("z", 1)], None)),
-        compared(1, &shown, differs(&[("b", 1)], Some("z"))),
-        compared(1, &shown, differs(&[("c", 1)], Some("b"))),
-        compared(1, &shown, differs(&[], Some("z"))),
-        offered(1, &shown, &[]),
-        loaded(&shown, &[]),
+        compared(1, &visible, differs(&[("z", 1)], None)),
+        compared(1, &visible, differs(&[("b", 1)], Some("z"))),
+        compared(1, &visible, differs(&[("c", 1)], Some("b"))),
+        compared(1, &visible, differs(&[], Some("z"))),
+        offered(1, &visible, &[]),
+        loaded(&visible, &[]),
     ] {
         assert!(part().handle(answer.clone()).is_err(), "{answer:?}");
     }
-    for items in [&[][..], &[&Held::Nothing, &Held::Nothing]] {
-        let mut reconciler = doubting(&[("k", 1)], &[("k", 2)], &shown);
-        reconciler.handle(loaded(&shown, &[&Held::Nothing])).unwrap();
-        assert!(reconciler.handle(offered(2, &shown, items)).is_err());
+    for items in [&[][..], &[&ItemCopy::Absent, &ItemCopy::Absent]] {
+        let mut reconciler = after_mismatch(&[("k", 1)], &[("k", 2)], &visible);
+        reconciler.handle(loaded(&visible, &[&ItemCopy::Absent])).unwrap();
+        assert!(reconciler.handle(offered(2, &visible, items)).is_err());
     }
 }
 
 #[test]
-fn the_answering_region_joins_what_differs_and_nothing_else() {
-    let shown = vector(&[("a", 5)]);
+fn the_responder_joins_only_differing_items() {
+    let visible = vector(&[("a", 5)]);
     let (old, new) = (written("a", [4]), written("a", [4, 5]));
-    let nothing = Held::Nothing;
+    let nothing = ItemCopy::Absent;
     let Output::Offer(asked) =
-        offer(1, &shown, &[("a", &new), ("b", &new), ("c", &new), ("d", &nothing)])
+        offer(1, &visible, &[("a", &new), ("b", &new), ("c", &new), ("d", &nothing)])
     else {
         unreachable!("an offer is an offer");
     };
     let ours = [old.clone(), new.clone(), nothing, old];
-    let joined = |shows: &VersionVector| -> Vec<String> {
-        to_join(&asked, &ours, (shows, &NOTHING)).map(|(key, _)| key.as_str().to_owned()).collect()
+    let joined = |applied: &VersionVector| -> Vec<String> {
+        to_join(&asked, &ours, (applied, &EMPTY_HORIZON))
+            .map(|(key, _)| key.as_str().to_owned())
+            .collect()
     };
-    assert_eq!(joined(&shown), ["a", "c", "d"]);
+    assert_eq!(joined(&visible), ["a", "c", "d"]);
     // The change is in flight until the responder has applied it.
     assert_eq!(joined(&vector(&[("a", 4)])), ["d"]);
 }

@@ -6,12 +6,12 @@
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 
-use super::messages::{Held, Offer};
+use super::messages::{ItemCopy, Offer};
 use crate::Key;
 
 /// The result of comparing two states of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ItemVerdict {
     /// They are the same.
     Same,
     /// Each state lacks only changes that its region has not applied yet.
@@ -22,68 +22,72 @@ pub enum Verdict {
     /// region, has not applied.
     DifferentYetAhead,
     /// A state was too large to send.
-    Untold,
+    TooLarge,
 }
 
 /// A region's copy of an item, and the changes visible with it.
-pub type Seen<'a> = (&'a Held, &'a VersionVector);
+pub type ObservedCopy<'a> = (&'a ItemCopy, &'a VersionVector);
 
 /// Returns the later of two collection horizons, which are totally ordered.
-pub(super) fn common_cut(one: &VersionVector, other: &VersionVector) -> VersionVector {
-    let mut cut = one.clone();
-    cut.join(other);
-    cut
+pub(super) fn common_horizon(one: &VersionVector, other: &VersionVector) -> VersionVector {
+    let mut horizon = one.clone();
+    horizon.join(other);
+    horizon
 }
 
 /// Compares two copies of an item. Both regions use the same inputs and reach the same verdict.
 pub fn verdict(
-    (asker, asker_shows): Seen<'_>,
-    (answerer, answerer_shows): Seen<'_>,
-    cut: &VersionVector,
-) -> Verdict {
-    if matches!((asker, answerer), (Held::TooLarge, _) | (_, Held::TooLarge)) {
-        return Verdict::Untold;
+    (initiator, initiator_visible): ObservedCopy<'_>,
+    (responder, responder_visible): ObservedCopy<'_>,
+    horizon: &VersionVector,
+) -> ItemVerdict {
+    if matches!((initiator, responder), (ItemCopy::TooLarge, _) | (_, ItemCopy::TooLarge)) {
+        return ItemVerdict::TooLarge;
     }
-    let [as_asker, as_answerer] = [asker, answerer].map(|held| held.state()?.compared(cut));
-    if as_asker == as_answerer {
-        return Verdict::Same;
+    let [initiator_state, responder_state] =
+        [initiator, responder].map(|held| held.state()?.normalized(horizon));
+    if initiator_state == responder_state {
+        return ItemVerdict::Same;
     }
-    if !asker_shows.descends(cut) || !answerer_shows.descends(cut) {
+    if !initiator_visible.descends(horizon) || !responder_visible.descends(horizon) {
         // Changes within the horizon can be ignored only after both sides have applied all of them.
-        return Verdict::InFlight;
+        return ItemVerdict::InFlight;
     }
-    let (of_asker, of_answerer) = (context(asker), context(answerer));
+    let (initiator_context, responder_context) = (context(initiator), context(responder));
     // An item that has seen more than its region has applied is damaged.
-    let are_sound = asker_shows.descends(&of_asker) && answerer_shows.descends(&of_answerer);
+    let are_sound = initiator_visible.descends(&initiator_context)
+        && responder_visible.descends(&responder_context);
     let beyond =
         |state: Option<ItemState>| state.map(|state| state.context().clone()).unwrap_or_default();
-    let (in_asker, in_answerer) = (beyond(as_asker), beyond(as_answerer));
-    let lacks =
-        [lack(&in_asker, &in_answerer, asker_shows), lack(&in_answerer, &in_asker, answerer_shows)];
-    if are_sound && !lacks.contains(&Lack::Shown) && lacks.contains(&Lack::Hidden) {
-        Verdict::InFlight
-    } else if are_sound && answerer_shows.descends(&of_asker) {
-        Verdict::Different
+    let (in_initiator, in_responder) = (beyond(initiator_state), beyond(responder_state));
+    let lacks = [
+        lack(&in_initiator, &in_responder, initiator_visible),
+        lack(&in_responder, &in_initiator, responder_visible),
+    ];
+    if are_sound && !lacks.contains(&Lack::Applied) && lacks.contains(&Lack::InFlight) {
+        ItemVerdict::InFlight
+    } else if are_sound && responder_visible.descends(&initiator_context) {
+        ItemVerdict::Different
     } else {
-        Verdict::DifferentYetAhead
+        ItemVerdict::DifferentYetAhead
     }
 }
 
-fn context(held: &Held) -> VersionVector {
+fn context(held: &ItemCopy) -> VersionVector {
     held.state().map(|state| state.context().clone()).unwrap_or_default()
 }
 
 /// Returns the offered states that the responder must join, given its copies, visible changes and horizon.
 pub fn to_join<'a>(
     offer: &'a Offer,
-    ours: &'a [Held],
-    (shows, cut): (&'a VersionVector, &VersionVector),
-) -> impl Iterator<Item = (&'a Key, &'a Held)> {
+    ours: &'a [ItemCopy],
+    (visible, horizon): (&'a VersionVector, &VersionVector),
+) -> impl Iterator<Item = (&'a Key, &'a ItemCopy)> {
     let both = offer.items.iter().zip(ours);
-    let cut = common_cut(&offer.cut, cut);
+    let horizon = common_horizon(&offer.horizon, horizon);
     both.filter_map(move |((key, theirs), ours)| {
-        let verdict = verdict((theirs, &offer.vector), (ours, shows), &cut);
-        (verdict == Verdict::Different).then_some((key, theirs))
+        let verdict = verdict((theirs, &offer.vector), (ours, visible), &horizon);
+        (verdict == ItemVerdict::Different).then_some((key, theirs))
     })
 }
 
@@ -91,15 +95,19 @@ pub fn to_join<'a>(
 enum Lack {
     None,
     /// The item lacks only changes that its region has not applied.
-    Hidden,
+    InFlight,
     /// The item lacks a change that its region has applied.
-    Shown,
+    Applied,
 }
 
 /// Classifies the changes in `theirs` that the context `ours` lacks, in a region that has applied `shows`.
-fn lack(ours: &VersionVector, theirs: &VersionVector, shows: &VersionVector) -> Lack {
+fn lack(ours: &VersionVector, theirs: &VersionVector, visible: &VersionVector) -> Lack {
     let missing = theirs.iter().filter(|(replica, seq)| *seq > ours.get(replica));
     missing.fold(Lack::None, |lack, (replica, seq)| {
-        if lack == Lack::Shown || seq <= shows.get(&replica) { Lack::Shown } else { Lack::Hidden }
+        if lack == Lack::Applied || seq <= visible.get(&replica) {
+            Lack::Applied
+        } else {
+            Lack::InFlight
+        }
     })
 }

@@ -20,6 +20,7 @@ pub fn successor(
     if suspects.len() < needed.max(members.len().div_ceil(2)) {
         return None;
     }
-    let may_stand = |region: &RegionId| reign.takeover.is_some() || !reign.deposed.contains(region);
-    members.iter().map(|member| member.region).filter(may_stand).find(|it| suspects.contains(it))
+    let is_eligible =
+        |region: &RegionId| reign.takeover.is_some() || !reign.deposed.contains(region);
+    members.iter().map(|member| member.region).filter(is_eligible).find(|it| suspects.contains(it))
 }

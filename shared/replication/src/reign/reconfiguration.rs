@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tombolo_causality::{RegionId, ReplicaId};
 
 use super::{Holder, Redundancy, Reign, ReignEnd, Takeover};
-use crate::leader::Refusal;
+use crate::leader::WriteRefusal;
 use crate::{Consistency, LeaderFollower, Strategy, TableDefinition};
 
 /// A change to a table's replication. A home requests one on the condition that the table's version is
@@ -39,9 +39,9 @@ pub struct Opening {
 
 impl TableDefinition {
     /// The table after `change`.
-    pub fn reconfigured(&self, change: Reconfiguration) -> Result<Self, Refusal> {
+    pub fn reconfigured(&self, change: Reconfiguration) -> Result<Self, WriteRefusal> {
         let mut table = self.clone();
-        let settings = self.shape.strategy.leader_follower().ok_or(Refusal::NoHome);
+        let settings = self.shape.strategy.leader_follower().ok_or(WriteRefusal::NoHome);
         match change {
             Reconfiguration::Strategy(strategy, consistency) => {
                 table.set_strategy(strategy, consistency)?;
@@ -60,7 +60,7 @@ impl TableDefinition {
                 table.reign.deposed.remove(&region);
             }
             Reconfiguration::Replicated(redundancy) => {
-                table.reign.holder.as_mut().ok_or(Refusal::NoHome)?.redundancy = redundancy;
+                table.reign.holder.as_mut().ok_or(WriteRefusal::NoHome)?.redundancy = redundancy;
             }
         }
         Ok(table)
@@ -70,14 +70,14 @@ impl TableDefinition {
         &mut self,
         strategy: Strategy,
         consistency: Option<Consistency>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), WriteRefusal> {
         let before = core::mem::replace(&mut self.shape.strategy, strategy);
         if self.shape.consistency == Consistency::default_of(before) {
             self.shape.consistency = Consistency::default_of(strategy);
         }
         self.shape.consistency = consistency.unwrap_or(self.shape.consistency);
         if !self.shape.consistency.fits(strategy) {
-            return Err(Refusal::NoHome);
+            return Err(WriteRefusal::NoHome);
         }
         let promise = |of: Strategy| of.leader_follower().map(|it| (it.home, it.acks));
         if promise(before) == promise(strategy) {

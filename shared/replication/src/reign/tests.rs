@@ -5,7 +5,7 @@ use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
 use super::*;
-use crate::leader::Refusal;
+use crate::leader::WriteRefusal;
 use crate::{
     Consistency, LeaderFollower, MemberAddress, Preset, Quorum, SemiSync, Strategy,
     TableDefinition, TableId, TableName, TableShape,
@@ -100,7 +100,7 @@ fn a_readmitted_home_counts_for_writes_before_it_counts_for_takeovers() {
 }
 
 #[test]
-fn one_cut_link_moves_no_home_and_a_deposed_home_does_not_stand() {
+fn one_cut_link_moves_no_home_and_a_deposed_home_is_ineligible() {
     let of = |table: &TableDefinition, suspects: &[&str]| {
         successor(&table.reign, &members(), &suspects.iter().copied().map(region).collect())
     };
@@ -119,5 +119,5 @@ fn the_epoch_outlives_the_home_and_the_default_read_follows_the_strategy() {
     let table = to_quorum(None).unwrap();
     assert_eq!((table.reign.epoch, table.shape.consistency), (2, Consistency::Quorum));
     assert!(table.is_writable_by(replica("c")));
-    assert_eq!(to_quorum(Some(Consistency::Strong)), Err(Refusal::NoHome));
+    assert_eq!(to_quorum(Some(Consistency::Strong)), Err(WriteRefusal::NoHome));
 }

@@ -6,9 +6,12 @@ use std::sync::Arc;
 
 use tombolo_causality::{HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    DataType, Element, ItemLimits, ItemState, JsonText, Operation, Outcome, Settlement, Verdict,
+    DataType, Element, ItemLimits, ItemState, JsonText, Operation, Outcome, SettleAction,
+    Settlement,
 };
-use tombolo_replication::leader::{Aged, Applier, Command, Condition, Leader, Refusal};
+use tombolo_replication::leader::{
+    Applier, Condition, ExpiredChanges, ItemCommand, Leader, WriteRefusal,
+};
 use tombolo_replication::{
     Catalog, Change, ConflictRecord, Consistency, Digester, ItemKey, Key, Strategy, TableId,
     TableName, TableShape, conflicts,
@@ -43,7 +46,7 @@ pub(crate) fn pair(data_type: DataType, resolver: ResolverKind, limits: ItemLimi
     let shape = TableShape { data_type, resolver, strategy, consistency };
     let name = TableName::new("t").unwrap();
     let defined = a.leader.define(a.now_ms, &name, &shape).unwrap().unwrap();
-    b.take(&defined);
+    b.apply(&defined);
     let item = ItemKey { table: TableId(defined.dot), key: Key::new("k").unwrap() };
     Pair { a, b, item, resolver }
 }
@@ -55,17 +58,17 @@ impl Region {
     }
 
     pub(crate) fn write(&mut self, item: &ItemKey, operation: Operation) -> Change {
-        self.decide(Command::new(item.clone(), operation))
+        self.decide(ItemCommand::new(item.clone(), operation))
     }
 
     /// Writes on the condition of the item's current version.
-    fn write_on_it(&mut self, item: &ItemKey, operation: Operation) -> Change {
+    fn write_conditionally(&mut self, item: &ItemKey, operation: Operation) -> Change {
         let version = self.states[item].context().clone();
         let condition = Some(Condition::Versions(vec![version]));
-        self.decide(Command { condition, ..Command::new(item.clone(), operation) })
+        self.decide(ItemCommand { condition, ..ItemCommand::new(item.clone(), operation) })
     }
 
-    fn decide(&mut self, command: Command) -> Change {
+    fn decide(&mut self, command: ItemCommand) -> Change {
         let item = command.item.clone();
         let state = self.states.get(&item).map(|state| &**state);
         let decided = self.leader.decide(self.now_ms, command, state).unwrap();
@@ -73,7 +76,7 @@ impl Region {
         decided.change
     }
 
-    pub(crate) fn take(&mut self, change: &Change) {
+    pub(crate) fn apply(&mut self, change: &Change) {
         let states = &self.states;
         let state = |item: &ItemKey| Ok::<_, Infallible>(states.get(item).cloned());
         let applied = self.leader.apply(change, state).unwrap();
@@ -83,9 +86,9 @@ impl Region {
     }
 
     /// Expires the conflicts of all applied changes.
-    pub(crate) fn ages(&mut self) {
+    pub(crate) fn expire_conflicts(&mut self) {
         let conflicts = self.leader.applied().clone();
-        self.leader.forget(Aged { conflicts, ..Aged::default() });
+        self.leader.expire(ExpiredChanges { conflicts, ..ExpiredChanges::default() });
     }
 
     pub(crate) fn digest(&self) -> (String, u64) {
@@ -102,19 +105,19 @@ impl Pair {
     pub(crate) fn contend(&mut self, at_a: Operation, at_b: Operation) {
         let one = self.a.write(&self.item, at_a);
         let other = self.b.write(&self.item, at_b);
-        self.b.take(&one);
-        self.a.take(&other);
+        self.b.apply(&one);
+        self.a.apply(&other);
     }
 
     pub(crate) fn at_a(&mut self, operation: Operation) {
         let change = self.a.write(&self.item, operation);
-        self.b.take(&change);
+        self.b.apply(&change);
     }
 
     /// Writes at `a` on the condition of the item's current version.
-    pub(crate) fn at_a_on_it(&mut self, operation: Operation) {
-        let change = self.a.write_on_it(&self.item, operation);
-        self.b.take(&change);
+    pub(crate) fn at_a_conditionally(&mut self, operation: Operation) {
+        let change = self.a.write_conditionally(&self.item, operation);
+        self.b.apply(&change);
     }
 
     /// The records, which are the same in both regions.
@@ -131,10 +134,10 @@ impl Pair {
 
     /// Returns the path, losing value and winning value of each open conflict.
     #[track_caller]
-    pub(crate) fn told(&self) -> Vec<(String, Option<String>, Option<String>)> {
+    pub(crate) fn summary(&self) -> Vec<(String, Option<String>, Option<String>)> {
         let text = |value: Option<JsonText>| value.map(|value| value.as_str().to_owned());
-        let told = self.records().into_iter().filter(|r| r.outcome == Outcome::Open);
-        told.map(|r| (r.path, text(r.lost.value), text(r.kept.value))).collect()
+        let summary = self.records().into_iter().filter(|r| r.outcome == Outcome::Open);
+        summary.map(|r| (r.path, text(r.lost.value), text(r.kept.value))).collect()
     }
 
     /// Returns the losing value, winning value and outcome of each conflict.
@@ -143,23 +146,23 @@ impl Pair {
         let text = |value: Option<JsonText>| {
             value.map_or_else(|| "-".to_owned(), |value| value.as_str().to_owned())
         };
-        let told = self.records().into_iter();
-        told.map(|r| (text(r.lost.value), text(r.kept.value), r.outcome.name())).collect()
+        let summary = self.records().into_iter();
+        summary.map(|r| (text(r.lost.value), text(r.kept.value), r.outcome.name())).collect()
     }
 
     /// Settles the first conflict in both regions.
     #[track_caller]
-    pub(crate) fn settle_first(&mut self, verdict: Verdict) {
+    pub(crate) fn settle_first(&mut self, verdict: SettleAction) {
         let record = self.records().remove(0);
         self.at_a(settle(&record, verdict));
     }
 
     /// Returns the refusal of an attempt to settle the first conflict.
     #[track_caller]
-    pub(crate) fn refused(&mut self, verdict: Verdict) -> Refusal {
+    pub(crate) fn refused(&mut self, verdict: SettleAction) -> WriteRefusal {
         let operation = settle(&self.records()[0], verdict);
         let state = &self.a.states[&self.item];
-        let command = Command::new(self.item.clone(), operation);
+        let command = ItemCommand::new(self.item.clone(), operation);
         self.a.leader.decide(self.a.now_ms, command, Some(state)).unwrap_err()
     }
 }
@@ -180,12 +183,12 @@ pub(crate) fn remove(text: &str) -> Operation {
     Operation::Elements { added: vec![], removed: vec![element(text)] }
 }
 
-pub(crate) fn settle(record: &ConflictRecord, verdict: Verdict) -> Operation {
+pub(crate) fn settle(record: &ConflictRecord, action: SettleAction) -> Operation {
     let (element, dot) = (record.element.clone(), record.lost.written.dot);
-    Operation::Settle(Settlement { element, dot, verdict })
+    Operation::Settle(Settlement { element, dot, action })
 }
 
-pub(crate) fn told(
+pub(crate) fn summary(
     path: &str,
     lost: Option<&str>,
     kept: Option<&str>,

@@ -1,7 +1,7 @@
 //! Each test guards against a merge bug known from other systems.
 
 use tombolo_datatypes::{DataType, Element, ItemState, JsonText, Operation, TypeState};
-use tombolo_resolvers::{ResolverKind, Shown, ShownValue};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use crate::history::{Change, Region, region};
 use crate::joined;
@@ -26,33 +26,33 @@ fn put(number: i64) -> Operation {
     Operation::Put(JsonText::from(number))
 }
 
-pub(crate) fn do_it(region: &mut Region, operation: Operation) -> Change {
+pub(crate) fn perform(region: &mut Region, operation: Operation) -> Change {
     region.operate(operation, false).unwrap()
 }
 
 pub(crate) fn elements(kind: ResolverKind, state: &ItemState) -> Vec<String> {
-    let Shown::Value(ShownValue::Set(set), _) = kind.resolver().shown(state) else {
+    let VisibleItem::Value(VisibleValue::Set(set), _) = kind.resolver().visible(state) else {
         return vec!["(no set)".to_owned()];
     };
     set.elements().map(|element| element.text().as_str().to_owned()).collect()
 }
 
 pub(crate) fn number(kind: ResolverKind, state: &ItemState) -> Option<String> {
-    match kind.resolver().shown(state) {
-        Shown::Value(ShownValue::Json(value), _) => Some(value.as_str().to_owned()),
+    match kind.resolver().visible(state) {
+        VisibleItem::Value(VisibleValue::Json(value), _) => Some(value.as_str().to_owned()),
         _ => None,
     }
 }
 
 /// Bug 2.
 #[test]
-fn a_late_tombstone_does_not_eat_a_key_written_anew() {
+fn a_late_tombstone_does_not_delete_a_rewritten_key() {
     for kind in [ResolverKind::LastWriteWins, ResolverKind::Siblings, ResolverKind::Max] {
         let (mut a, mut b) = pair(DataType::Register, kind);
-        let first = do_it(&mut a, put(1));
+        let first = perform(&mut a, put(1));
         b.receive(&first);
-        let deleted = do_it(&mut a, Operation::Delete);
-        let again = do_it(&mut a, put(2));
+        let deleted = perform(&mut a, Operation::Delete);
+        let again = perform(&mut a, put(2));
         b.receive(&deleted);
         b.receive(&again);
         // Deliver the same tombstone again.
@@ -63,40 +63,44 @@ fn a_late_tombstone_does_not_eat_a_key_written_anew() {
 
 /// Bug 2 with collection. The leader must ensure that no tombstone is delivered twice.
 #[test]
-fn a_key_written_anew_stands_whether_the_deletion_is_forgotten_or_not() {
+fn a_rewritten_key_converges_with_or_without_collection() {
     for kind in [ResolverKind::LastWriteWins, ResolverKind::Siblings, ResolverKind::Max] {
         let (mut a, mut b) = pair(DataType::Register, kind);
-        b.receive(&do_it(&mut a, put(1)));
-        b.receive(&do_it(&mut a, Operation::Delete));
+        b.receive(&perform(&mut a, put(1)));
+        b.receive(&perform(&mut a, Operation::Delete));
         // Only one region has collected the item. A lower value than before wins in both.
-        a.cut = a.applied.clone();
-        assert!(!a.state.clone().forget(&a.cut), "nothing is left");
-        let (one, other) = (do_it(&mut a, put(0)), do_it(&mut b, put(-1)));
+        a.horizon = a.applied.clone();
+        assert!(!a.state.clone().collect_tombstones(&a.horizon), "nothing is left");
+        let (one, other) = (perform(&mut a, put(0)), perform(&mut b, put(-1)));
         b.receive(&one);
         a.receive(&other);
-        assert_eq!(kind.resolver().shown(&a.state), kind.resolver().shown(&b.state), "{kind}");
-        assert_eq!(a.state.compared(&a.cut), b.state.compared(&a.cut), "{kind}");
-        assert_eq!(kind.resolver().records(&a.state), kind.resolver().records(&b.state), "{kind}");
+        assert_eq!(kind.resolver().visible(&a.state), kind.resolver().visible(&b.state), "{kind}");
+        assert_eq!(a.state.normalized(&a.horizon), b.state.normalized(&a.horizon), "{kind}");
+        assert_eq!(
+            kind.resolver().all_conflicts(&a.state),
+            kind.resolver().all_conflicts(&b.state),
+            "{kind}"
+        );
     }
 }
 
 /// Bug 1 with collection: only one region has collected the totals.
 #[test]
-fn a_counter_that_was_forgotten_counts_on_exactly_wherever_it_is_remembered() {
+fn a_counter_collected_in_one_region_stays_exact() {
     let (mut a, mut b) = pair(DataType::Counter, ResolverKind::Merge);
-    b.receive(&do_it(&mut a, Operation::Increment(5)));
-    a.receive(&do_it(&mut b, Operation::Delete));
-    let cut = a.applied.clone();
+    b.receive(&perform(&mut a, Operation::Increment(5)));
+    a.receive(&perform(&mut b, Operation::Delete));
+    let horizon = a.applied.clone();
     // `b` increments before it learns the horizon, so it keeps the old totals.
-    let added = do_it(&mut b, Operation::Increment(2));
-    a.cut.clone_from(&cut);
-    let anew = do_it(&mut a, Operation::Increment(1));
+    let added = perform(&mut b, Operation::Increment(2));
+    a.horizon.clone_from(&horizon);
+    let anew = perform(&mut a, Operation::Increment(1));
     assert_eq!(sum(&a.state), 1);
     a.receive(&added);
     b.receive(&anew);
     assert_eq!((sum(&a.state), sum(&b.state)), (3, 3));
-    a.receive(&do_it(&mut b, Operation::Delete));
-    b.receive(&do_it(&mut a, Operation::Increment(4)));
+    a.receive(&perform(&mut b, Operation::Delete));
+    b.receive(&perform(&mut a, Operation::Increment(4)));
     assert_eq!((sum(&a.state), sum(&b.state)), (4, 4));
 }
 
@@ -109,13 +113,13 @@ fn sum(state: &ItemState) -> i128 {
 
 /// Bug 3.
 #[test]
-fn what_is_present_on_both_sides_is_not_removed_by_the_merge() {
+fn an_element_present_on_both_sides_survives_the_merge() {
     let kind = ResolverKind::AddWins;
     let (mut a, mut b) = pair(DataType::Set, kind);
-    b.receive(&do_it(&mut a, add("1")));
+    b.receive(&perform(&mut a, add("1")));
     // Both add the element again, each replacing the original dot.
-    do_it(&mut a, add("1"));
-    do_it(&mut b, add("1"));
+    perform(&mut a, add("1"));
+    perform(&mut b, add("1"));
     for state in [joined(kind, &a.state, &b.state), joined(kind, &b.state, &a.state)] {
         assert_eq!(elements(kind, &state), ["1"]);
     }
@@ -123,12 +127,12 @@ fn what_is_present_on_both_sides_is_not_removed_by_the_merge() {
 
 /// Bug 4.
 #[test]
-fn equal_contexts_tell_nothing_new_of_each_other() {
+fn joining_equal_contexts_changes_nothing() {
     let kind = ResolverKind::AddWins;
     let (mut a, mut b) = pair(DataType::Set, kind);
-    b.receive(&do_it(&mut a, add("1")));
+    b.receive(&perform(&mut a, add("1")));
     assert_eq!(joined(kind, &a.state, &b.state), a.state);
-    b.receive(&do_it(&mut a, remove("1")));
+    b.receive(&perform(&mut a, remove("1")));
     assert_eq!(a.state, b.state);
     assert_eq!(joined(kind, &a.state, &b.state), a.state);
     assert_eq!(elements(kind, &a.state), [""; 0]);
@@ -139,10 +143,10 @@ fn equal_contexts_tell_nothing_new_of_each_other() {
 fn every_element_is_merged_by_the_contexts_before_the_merge() {
     let kind = ResolverKind::AddWins;
     let (mut a, mut b) = pair(DataType::Set, kind);
-    b.receive(&do_it(&mut a, Operation::Put(JsonText::parse(b"[1,2,3]").unwrap())));
-    do_it(&mut a, remove("1"));
-    do_it(&mut b, remove("3"));
-    do_it(&mut b, add("4"));
+    b.receive(&perform(&mut a, Operation::Put(JsonText::parse(b"[1,2,3]").unwrap())));
+    perform(&mut a, remove("1"));
+    perform(&mut b, remove("3"));
+    perform(&mut b, add("4"));
     let merged = joined(kind, &a.state, &b.state);
     assert_eq!(elements(kind, &merged), ["2", "4"]);
     assert_eq!(merged, joined(kind, &b.state, &a.state));
@@ -153,7 +157,7 @@ fn every_element_is_merged_by_the_contexts_before_the_merge() {
 fn equality_does_not_depend_on_the_order_of_arrival() {
     let kind = ResolverKind::Siblings;
     let (mut a, mut b) = pair(DataType::Register, kind);
-    let (one, other) = (do_it(&mut a, put(1)), do_it(&mut b, put(2)));
+    let (one, other) = (perform(&mut a, put(1)), perform(&mut b, put(2)));
     a.receive(&other);
     b.receive(&one);
     assert_eq!(a.state, b.state);
@@ -165,35 +169,35 @@ fn equality_does_not_depend_on_the_order_of_arrival() {
 fn on_equal_stamps_all_regions_show_the_same_write() {
     for kind in [ResolverKind::LastWriteWins, ResolverKind::FirstWriteWins] {
         let (mut a, mut b) = pair(DataType::Register, kind);
-        let (one, other) = (do_it(&mut a, put(1)), do_it(&mut b, put(2)));
+        let (one, other) = (perform(&mut a, put(1)), perform(&mut b, put(2)));
         assert_eq!(one.written.stamp, other.written.stamp);
         a.receive(&other);
         b.receive(&one);
-        let stands = if kind == ResolverKind::LastWriteWins { "2" } else { "1" };
+        let winner = if kind == ResolverKind::LastWriteWins { "2" } else { "1" };
         for region in [&a, &b] {
-            assert_eq!(number(kind, &region.state).as_deref(), Some(stands), "{kind}");
+            assert_eq!(number(kind, &region.state).as_deref(), Some(winner), "{kind}");
         }
     }
 }
 
 /// Bug 21.
 #[test]
-fn a_write_that_loses_by_its_clock_is_in_the_log_until_somebody_names_it() {
+fn a_lost_write_stays_in_the_log_until_explicitly_replaced() {
     let kind = ResolverKind::LastWriteWins;
     let (mut a, mut b) = pair(DataType::Register, kind);
     b.wall_ms += 1;
-    let (lost, stands) = (do_it(&mut a, put(1)), do_it(&mut b, put(2)));
-    a.receive(&stands);
+    let (lost, winner) = (perform(&mut a, put(1)), perform(&mut b, put(2)));
+    a.receive(&winner);
     b.receive(&lost);
     // An ordinary overwrite does not remove the lost write.
-    b.receive(&do_it(&mut a, put(3)));
+    b.receive(&perform(&mut a, put(3)));
     for region in [&a, &b] {
-        let log = kind.resolver().lost(&region.state);
+        let log = kind.resolver().open_conflicts(&region.state);
         assert_eq!(log.len(), 1);
         assert_eq!(log[0].lost.written, lost.written);
         assert_eq!(number(kind, &region.state).as_deref(), Some("3"));
     }
     let settled = a.operate(put(4), true).unwrap();
     b.receive(&settled);
-    assert_eq!(kind.resolver().lost(&b.state), []);
+    assert_eq!(kind.resolver().open_conflicts(&b.state), []);
 }

@@ -5,10 +5,10 @@ use tombolo_causality::{
     Dot, HybridClock, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    DataType, Delta, Element, ItemLimits, ItemState, JsonText, Operation, Outcome, Settlement,
-    Verdict,
+    DataType, Delta, Element, ItemLimits, ItemState, JsonText, Operation, Outcome, SettleAction,
+    Settlement,
 };
-use tombolo_resolvers::{ResolverKind, Written};
+use tombolo_resolvers::{ResolverKind, WriteId};
 
 const REGIONS: usize = 3;
 
@@ -25,7 +25,7 @@ pub(crate) enum Step {
     /// The first region sets a collection horizon.
     Agree,
     /// A region learns the horizons whose dependencies it has applied.
-    Hear(usize),
+    LearnHorizons(usize),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -41,33 +41,33 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// Generates steps in which each region collects tombstones once it learns a horizon.
-pub(crate) fn steps_with_cuts() -> impl Strategy<Value = Vec<Step>> {
+pub(crate) fn steps_with_gc() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         6 => step(),
         1 => (0..REGIONS, any::<u8>(), any::<u8>())
             .prop_map(|(at, op, version)| Step::OperateOn(at, op, version)),
         1 => Just(Step::Agree),
-        1 => (0..REGIONS).prop_map(Step::Hear),
+        1 => (0..REGIONS).prop_map(Step::LearnHorizons),
     ];
     prop::collection::vec(step, 1..60)
 }
 
 /// A region that has applied `deps` may collect up to `cut`.
 #[derive(Clone, Debug)]
-pub(crate) struct Cut {
-    pub(crate) cut: VersionVector,
+pub(crate) struct HorizonChange {
+    pub(crate) horizon: VersionVector,
     pub(crate) deps: VersionVector,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Change {
-    pub(crate) written: Written,
+    pub(crate) written: WriteId,
     /// Everything that the author had applied, including its own changes.
     pub(crate) deps: VersionVector,
     pub(crate) operation: Operation,
     pub(crate) delta: Delta,
     /// The author's collection horizon, which every receiver adopts.
-    pub(crate) cut: VersionVector,
+    pub(crate) horizon: VersionVector,
 }
 
 /// Collects up to `cut`, then joins the change.
@@ -75,9 +75,9 @@ pub(crate) fn join(
     kind: ResolverKind,
     state: &mut ItemState,
     change: &Change,
-    cut: &VersionVector,
+    horizon: &VersionVector,
 ) -> bool {
-    state.forget(cut);
+    state.collect_tombstones(horizon);
     kind.resolver().join(state, change.written, &change.delta)
 }
 
@@ -87,9 +87,9 @@ pub(crate) struct Region {
     pub(crate) wall_ms: u64,
     pub(crate) applied: VersionVector,
     /// Every vector that the region has acknowledged.
-    said: Vec<VersionVector>,
+    acknowledged: Vec<VersionVector>,
     /// The collection horizon.
-    pub(crate) cut: VersionVector,
+    pub(crate) horizon: VersionVector,
     pub(crate) log: Vec<Change>,
     pub(crate) state: ItemState,
     /// The state after each change.
@@ -104,8 +104,8 @@ pub(crate) fn region(n: usize, data_type: DataType, kind: ResolverKind) -> Regio
         clock: HybridClock::resume(HybridTimestamp::ZERO),
         wall_ms: 1_000,
         applied: VersionVector::new(),
-        said: Vec::new(),
-        cut: VersionVector::new(),
+        acknowledged: Vec::new(),
+        horizon: VersionVector::new(),
         log: Vec::new(),
         state: ItemState::new(data_type),
         snapshots: Vec::new(),
@@ -115,27 +115,27 @@ pub(crate) fn region(n: usize, data_type: DataType, kind: ResolverKind) -> Regio
 
 impl Region {
     /// Writes, unless the operation is refused.
-    pub(crate) fn operate(&mut self, operation: Operation, lets_go: bool) -> Option<Change> {
-        self.operate_on(operation, None, lets_go)
+    pub(crate) fn operate(&mut self, operation: Operation, drops_conflict: bool) -> Option<Change> {
+        self.operate_on(operation, None, drops_conflict)
     }
 
     fn operate_on(
         &mut self,
         operation: Operation,
         version: Option<&VersionVector>,
-        lets_go: bool,
+        drops_conflict: bool,
     ) -> Option<Change> {
         let limits = ItemLimits::default();
         let resolver = self.kind.resolver();
-        self.state.forget(&self.cut);
+        self.state.collect_tombstones(&self.horizon);
         let delta =
             resolver.operate(&self.state, self.replica, operation.clone(), version, &limits);
         let mut delta = delta.ok()?;
-        if let Some(lost) = resolver.records(&self.state).first().filter(|_| lets_go) {
-            delta.end(lost.element, lost.lost.written.dot);
+        if let Some(lost) = resolver.all_conflicts(&self.state).first().filter(|_| drops_conflict) {
+            delta.supersede(lost.element, lost.lost.written.dot);
         }
-        if self.cut.get(&self.replica) > 0 {
-            delta.begin_anew(&self.state, &self.replica);
+        if self.horizon.get(&self.replica) > 0 {
+            delta.restart_unknown_tally(&self.state, &self.replica);
         }
         Some(self.write(operation, delta))
     }
@@ -144,9 +144,9 @@ impl Region {
     pub(crate) fn write(&mut self, operation: Operation, delta: Delta) -> Change {
         let dot = Dot::new(self.replica, self.applied.get(&self.replica) + 1);
         let written =
-            Written { stamp: self.clock.stamp(self.wall_ms, self.state.latest_stamp()), dot };
-        let (deps, cut) = (self.applied.clone(), self.cut.clone());
-        let change = Change { written, deps, operation, delta, cut };
+            WriteId { stamp: self.clock.stamp(self.wall_ms, self.state.latest_stamp()), dot };
+        let (deps, horizon) = (self.applied.clone(), self.horizon.clone());
+        let change = Change { written, deps, operation, delta, horizon };
         self.receive(&change);
         change
     }
@@ -154,13 +154,13 @@ impl Region {
     pub(crate) fn receive(&mut self, change: &Change) {
         assert!(self.applied.descends(&change.deps), "causal delivery");
         self.clock.observe(change.written.stamp);
-        self.cut.join(&change.cut);
+        self.horizon.join(&change.horizon);
         let mut had_seen = change.deps.clone();
         had_seen.learn(change.written.dot);
-        assert!(had_seen.descends(&self.cut), "who writes has what was forgotten");
-        assert!(join(self.kind, &mut self.state, change, &self.cut));
+        assert!(had_seen.descends(&self.horizon), "who writes has what was forgotten");
+        assert!(join(self.kind, &mut self.state, change, &self.horizon));
         self.applied.learn(change.written.dot);
-        self.said.push(self.applied.clone());
+        self.acknowledged.push(self.applied.clone());
         self.log.push(change.clone());
         self.snapshots.push(self.state.clone());
     }
@@ -174,9 +174,11 @@ impl Region {
     }
 
     /// Adopts the horizons whose dependencies are applied.
-    fn hear(&mut self, cuts: &[Cut]) {
-        for Cut { cut, .. } in cuts.iter().filter(|cut| self.applied.descends(&cut.deps)) {
-            self.cut.join(cut);
+    fn learn_horizons(&mut self, horizons: &[HorizonChange]) {
+        for HorizonChange { horizon, .. } in
+            horizons.iter().filter(|horizon| self.applied.descends(&horizon.deps))
+        {
+            self.horizon.join(horizon);
         }
     }
 
@@ -184,15 +186,15 @@ impl Region {
         let (kind, rest) = (choice % 8, choice / 8);
         if kind == 1 || kind == 2 {
             let resolver = self.kind.resolver();
-            if let Some(lost) = resolver.records(&self.state).get(usize::from(rest % 3)) {
-                let verdict = match lost.outcome {
-                    Outcome::Open if kind == 1 => Verdict::Dismiss,
-                    Outcome::Open => Verdict::Restore,
-                    _ => Verdict::Undo,
+            if let Some(lost) = resolver.all_conflicts(&self.state).get(usize::from(rest % 3)) {
+                let action = match lost.outcome {
+                    Outcome::Open if kind == 1 => SettleAction::Dismiss,
+                    Outcome::Open => SettleAction::Restore,
+                    _ => SettleAction::Undo,
                 };
                 let element = lost.element.cloned();
                 let dot = lost.lost.written.dot;
-                return Operation::Settle(Settlement { element, dot, verdict });
+                return Operation::Settle(Settlement { element, dot, action });
             }
         }
         match (self.state.data_type(), kind) {
@@ -223,17 +225,17 @@ fn some_of(bits: u8) -> Vec<Element> {
 
 /// Runs `steps` and returns the regions, which may not have converged.
 pub(crate) fn run(data_type: DataType, kind: ResolverKind, steps: &[Step]) -> Vec<Region> {
-    run_with_cuts(data_type, kind, steps).0
+    run_with_gc(data_type, kind, steps).0
 }
 
 /// Runs `steps` and returns the regions and the agreed horizons.
-pub(crate) fn run_with_cuts(
+pub(crate) fn run_with_gc(
     data_type: DataType,
     kind: ResolverKind,
     steps: &[Step],
-) -> (Vec<Region>, Vec<Cut>) {
+) -> (Vec<Region>, Vec<HorizonChange>) {
     let mut regions: Vec<_> = (0..REGIONS).map(|n| region(n, data_type, kind)).collect();
-    let mut cuts = Vec::new();
+    let mut horizons = Vec::new();
     for step in steps {
         match *step {
             Step::Tick(at, ms) => regions[at].wall_ms += ms,
@@ -247,31 +249,31 @@ pub(crate) fn run_with_cuts(
             }
             Step::OperateOn(at, choice, nth) => {
                 let region = &mut regions[at];
-                let shown = region.snapshots.iter().rev().cycle().nth(nth.into());
-                let version = match (kind, shown) {
-                    (ResolverKind::Siblings, Some(shown)) => shown.context().clone(),
+                let snapshot = region.snapshots.iter().rev().cycle().nth(nth.into());
+                let version = match (kind, snapshot) {
+                    (ResolverKind::Siblings, Some(snapshot)) => snapshot.context().clone(),
                     _ => region.state.context().clone(),
                 };
                 let operation = region.operation(choice);
                 region.operate_on(operation, Some(&version), false);
             }
             // Registers with generations are never collected.
-            Step::Agree if kind.ranks() => {}
-            Step::Agree => cuts.extend(agree(&regions)),
-            Step::Hear(at) => regions[at].hear(&cuts),
+            Step::Agree if kind.ranks_values() => {}
+            Step::Agree => horizons.extend(agree(&regions)),
+            Step::LearnHorizons(at) => regions[at].learn_horizons(&horizons),
         }
     }
-    (regions, cuts)
+    (regions, horizons)
 }
 
 /// Takes the meet of each region's latest acknowledgement that the first region has fully applied.
-fn agree(regions: &[Region]) -> Option<Cut> {
+fn agree(regions: &[Region]) -> Option<HorizonChange> {
     let deps = regions[0].applied.clone();
-    let mut cut = deps.clone();
+    let mut horizon = deps.clone();
     for region in regions {
-        cut.meet(region.said.iter().rfind(|said| deps.descends(said))?);
+        horizon.meet(region.acknowledged.iter().rfind(|acknowledged| deps.descends(acknowledged))?);
     }
-    Some(Cut { cut, deps })
+    Some(HorizonChange { horizon, deps })
 }
 
 /// Returns every change once, in a causal order.

@@ -7,12 +7,12 @@ use proptest::prelude::*;
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
     CounterDelta, DataType, Delta, DeltaBody, Element, ItemState, JsonText, Operation, Outcome,
-    Presence, Settlement, TypeState, Verdict, Write,
+    Presence, SettleAction, Settlement, TypeState, Write,
 };
-use tombolo_resolvers::{ResolverKind, Shown, ShownValue, Written};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue, WriteId};
 
 use crate::deliver;
-use crate::history::{Change, ELEMENTS, Step, all_changes, run, steps_with_cuts};
+use crate::history::{Change, ELEMENTS, Step, all_changes, run, steps_with_gc};
 
 /// Returns the state after all changes of a history.
 fn outcome(data_type: DataType, kind: ResolverKind, changes: &[Change]) -> ItemState {
@@ -40,9 +40,9 @@ fn sees(later: &Change, earlier: &Change) -> bool {
     later.deps.contains(&earlier.written.dot)
 }
 
-fn shown_number(kind: ResolverKind, state: &ItemState) -> Option<i64> {
-    match kind.resolver().shown(state) {
-        Shown::Value(ShownValue::Json(value), _) => Some(value.as_str().parse().unwrap()),
+fn visible_number(kind: ResolverKind, state: &ItemState) -> Option<i64> {
+    match kind.resolver().visible(state) {
+        VisibleItem::Value(VisibleValue::Json(value), _) => Some(value.as_str().parse().unwrap()),
         _ => None,
     }
 }
@@ -59,10 +59,10 @@ fn last_decided(
     changes: &[Change],
     element: Option<&Element>,
     dot: &Dot,
-) -> Option<(Written, Outcome)> {
+) -> Option<(WriteId, Outcome)> {
     let decided = changes.iter().filter_map(|change| {
-        let settling = change.delta.settling.as_ref()?;
-        let outcome = settling.outcomes.get(dot).filter(|_| settling.element.as_ref() == element);
+        let decisions = change.delta.decisions.as_ref()?;
+        let outcome = decisions.outcomes.get(dot).filter(|_| decisions.element.as_ref() == element);
         Some((change.written, *outcome?))
     });
     decided.max()
@@ -74,7 +74,7 @@ fn outcome_of(changes: &[Change], element: Option<&Element>, dot: &Dot) -> Outco
 
 /// Returns the writes that count as restored despite a concurrent decision, because their restoring write is
 /// in effect. Among equal values, the one settled first counts.
-fn restored_all_the_same(changes: &[Change]) -> BTreeSet<Dot> {
+fn concurrently_restored(changes: &[Change]) -> BTreeSet<Dot> {
     let writes = || changes.iter().filter(|c| written(c).is_some());
     let left: Vec<_> = writes().filter(|c| !is_replaced(changes, &c.written.dot)).collect();
     let decided: Vec<_> = left
@@ -100,19 +100,19 @@ fn restored_all_the_same(changes: &[Change]) -> BTreeSet<Dot> {
 }
 
 fn undoes(change: &Change) -> bool {
-    let undoes = |settlement: &Settlement| settlement.verdict == Verdict::Undo;
+    let undoes = |settlement: &Settlement| settlement.action == SettleAction::Undo;
     matches!(&change.operation, Operation::Settle(settlement) if undoes(settlement))
 }
 
 /// True if an undo removed the change's write, which then counts as never made.
-fn is_taken_back(changes: &[Change], element: Option<&Element>, change: &Change) -> bool {
-    let ends = |undo: &&Change| undo.delta.ended(element).contains(&change.written.dot);
+fn is_undone(changes: &[Change], element: Option<&Element>, change: &Change) -> bool {
+    let ends = |undo: &&Change| undo.delta.superseded(element).contains(&change.written.dot);
     changes.iter().filter(|change| undoes(change)).any(|undo| ends(&undo))
 }
 
 fn is_in_effect(changes: &[Change], element: Option<&Element>, change: &Change) -> bool {
     outcome_of(changes, element, &change.written.dot) == Outcome::Open
-        && !is_taken_back(changes, element, change)
+        && !is_undone(changes, element, change)
 }
 
 fn is_replaced(changes: &[Change], dot: &Dot) -> bool {
@@ -144,7 +144,7 @@ fn model_set(changes: &[Change], wins: Presence) -> Option<Vec<Element>> {
     let present = all.into_iter().filter(|element| {
         let of = |presence| {
             let touching = changes.iter().filter(move |c| touches(c, element, presence));
-            touching.filter(|change| !is_taken_back(changes, Some(element), change))
+            touching.filter(|change| !is_undone(changes, Some(element), change))
         };
         let in_effect = |presence| of(presence).filter(|c| is_in_effect(changes, Some(element), c));
         match wins {
@@ -157,7 +157,7 @@ fn model_set(changes: &[Change], wins: Presence) -> Option<Vec<Element>> {
             }
         }
     });
-    exists.then(|| Element::each_once(present.cloned()).into_iter().collect())
+    exists.then(|| Element::distinct(present.cloned()).into_iter().collect())
 }
 
 /// Models `add_wins` from the operations alone, ignoring spellings: an element is present if it has an add
@@ -180,33 +180,33 @@ fn model_numbers(changes: &[Change]) -> BTreeSet<Element> {
         let of = |presence| changes.iter().filter(move |change| says(change, element, presence));
         of(Presence::Added).any(|add| of(Presence::Removed).all(|remove| !sees(remove, add)))
     });
-    Element::each_once(present)
+    Element::distinct(present)
 }
 
 proptest! {
     #[test]
-    fn every_write_stands_or_is_replaced_or_covered_or_is_named_as_lost(
-        steps in steps_with_cuts(),
+    fn every_write_wins_or_is_replaced_covered_or_listed_as_lost(
+        steps in steps_with_gc(),
     ) {
         let data_type = DataType::Register;
-        for kind in ResolverKind::of(data_type).iter().copied() {
+        for kind in ResolverKind::for_type(data_type).iter().copied() {
             let changes = all_changes(&run(data_type, kind, &steps));
             let state = outcome(data_type, kind, &changes);
-            let standing = kind.resolver().replaces(&state);
-            let records = kind.resolver().records(&state);
-            let restored = restored_all_the_same(&changes);
+            let winners = kind.resolver().replaces(&state);
+            let records = kind.resolver().all_conflicts(&state);
+            let restored = concurrently_restored(&changes);
             for change in changes.iter().filter(|change| written(change).is_some()) {
                 let dot = change.written.dot;
                 let replaced = is_replaced(&changes, &dot);
                 let outcome = outcome_of(&changes, None, &dot);
                 let named = records.iter().find(|record| record.lost.written == change.written);
                 let named = named.map(|record| record.outcome);
-                let stands = standing.contains(&dot);
-                prop_assert!(!(named.is_some() && stands));
+                let winning = winners.contains(&dot);
+                prop_assert!(!(named.is_some() && winning));
                 let expected = match outcome {
                     _ if replaced => None,
                     _ if restored.contains(&dot) => Some(Outcome::Restored),
-                    Outcome::Open if stands => None,
+                    Outcome::Open if winning => None,
                     Outcome::Covered => None,
                     outcome => Some(outcome),
                 };
@@ -216,14 +216,14 @@ proptest! {
     }
 
     #[test]
-    fn of_last_write_wins_the_last_stands_and_of_first_write_wins_the_first(
-        steps in steps_with_cuts(),
+    fn last_and_first_write_wins_match_the_model(
+        steps in steps_with_gc(),
     ) {
         for kind in [ResolverKind::LastWriteWins, ResolverKind::FirstWriteWins] {
             let changes = all_changes(&run(DataType::Register, kind, &steps));
             let state = outcome(DataType::Register, kind, &changes);
             let writes = changes.iter().filter(|change| written(change).is_some());
-            let stands = match kind {
+            let winning = match kind {
                 // Only writes that are neither replaced nor settled compete.
                 ResolverKind::LastWriteWins => writes
                     .filter(|c| !is_replaced(&changes, &c.written.dot))
@@ -231,12 +231,12 @@ proptest! {
                     .max_by_key(|change| change.written),
                 _ => writes.min_by_key(|change| change.written),
             };
-            prop_assert_eq!(shown_number(kind, &state), stands.and_then(number));
+            prop_assert_eq!(visible_number(kind, &state), winning.and_then(number));
         }
     }
 
     #[test]
-    fn siblings_are_the_values_that_nobody_has_seen(mut steps in steps_with_cuts()) {
+    fn siblings_are_the_values_that_no_later_write_observed(mut steps in steps_with_gc()) {
         let kind = ResolverKind::Siblings;
         // A write on an old version replaces less than its author has seen.
         steps.retain(|step| !matches!(step, Step::OperateOn(..)));
@@ -245,23 +245,23 @@ proptest! {
         let unseen = changes.iter().filter(|c| !changes.iter().any(|later| sees(later, c)));
         let expected: BTreeSet<_> =
             unseen.filter_map(|c| Some((c.written, number(c)?))).collect();
-        let shown: BTreeSet<(Written, i64)> = match kind.resolver().shown(&state) {
-            Shown::Nothing => BTreeSet::new(),
-            Shown::Value(ShownValue::Json(value), written) => {
+        let visible: BTreeSet<(WriteId, i64)> = match kind.resolver().visible(&state) {
+            VisibleItem::Absent => BTreeSet::new(),
+            VisibleItem::Value(VisibleValue::Json(value), written) => {
                 [(written, value.as_str().parse().unwrap())].into()
             }
-            Shown::Siblings(siblings) => siblings
+            VisibleItem::Siblings(siblings) => siblings
                 .values()
                 .map(|(value, written)| (written, value.as_str().parse().unwrap()))
                 .collect(),
-            Shown::Value(..) => unreachable!("a register shows JSON"),
+            VisibleItem::Value(..) => unreachable!("a register shows JSON"),
         };
-        prop_assert_eq!(shown, expected);
+        prop_assert_eq!(visible, expected);
     }
 
     /// The last deletion opens the current generation, whose largest or smallest value wins.
     #[test]
-    fn extremes_are_a_fold_over_the_present_generation(steps in steps_with_cuts()) {
+    fn extremes_are_a_fold_over_the_present_generation(steps in steps_with_gc()) {
         for kind in [ResolverKind::Max, ResolverKind::Min] {
             let changes = all_changes(&run(DataType::Register, kind, &steps));
             let state = outcome(DataType::Register, kind, &changes);
@@ -273,12 +273,12 @@ proptest! {
             });
             let values = values.filter_map(number);
             let extreme = if kind == ResolverKind::Max { values.max() } else { values.min() };
-            prop_assert_eq!(shown_number(kind, &state), extreme, "{}", kind);
+            prop_assert_eq!(visible_number(kind, &state), extreme, "{}", kind);
         }
     }
 
     #[test]
-    fn sets_hold_what_their_adds_and_removes_had_seen_of_each_other(steps in steps_with_cuts()) {
+    fn sets_match_the_causal_model(steps in steps_with_gc()) {
         for (kind, wins) in
             [(ResolverKind::AddWins, Presence::Added), (ResolverKind::RemoveWins, Presence::Removed)]
         {
@@ -289,17 +289,17 @@ proptest! {
                 continue;
             }
             let state = outcome(DataType::Set, kind, &changes);
-            let shown = match kind.resolver().shown(&state) {
-                Shown::Value(ShownValue::Set(set), _) => Some(set.elements().cloned().collect()),
+            let visible = match kind.resolver().visible(&state) {
+                VisibleItem::Value(VisibleValue::Set(set), _) => Some(set.elements().cloned().collect()),
                 _ => None,
             };
-            prop_assert_eq!(shown, model_set(&changes, wins), "{}", kind);
+            prop_assert_eq!(visible, model_set(&changes, wins), "{}", kind);
         }
     }
 
     #[test]
-    fn a_number_is_one_element_whatever_digits_it_is_added_and_removed_in(
-        steps in steps_with_cuts(),
+    fn a_number_is_one_element_in_any_spelling(
+        steps in steps_with_gc(),
     ) {
         let (data_type, kind) = (DataType::Set, ResolverKind::AddWins);
         let changes = all_changes(&run(data_type, kind, &steps));
@@ -307,20 +307,20 @@ proptest! {
         if changes.iter().any(|change| matches!(change.operation, Operation::Settle(_))) {
             return Ok(());
         }
-        if let Shown::Value(ShownValue::Set(set), _) =
-            kind.resolver().shown(&outcome(data_type, kind, &changes))
+        if let VisibleItem::Value(VisibleValue::Set(set), _) =
+            kind.resolver().visible(&outcome(data_type, kind, &changes))
         {
-            let (shown, expected) = (set.elements(), model_numbers(&changes));
-            prop_assert_eq!(shown.clone().count(), expected.len());
-            for element in shown {
+            let (visible, expected) = (set.elements(), model_numbers(&changes));
+            prop_assert_eq!(visible.clone().count(), expected.len());
+            for element in visible {
                 prop_assert!(element.find_same(&expected).is_some(), "{:?}", element);
             }
         }
     }
 
     #[test]
-    fn a_flag_is_what_wins_exactly_while_nobody_has_seen_it_switched_so(
-        steps in steps_with_cuts(),
+    fn flags_match_the_causal_model(
+        steps in steps_with_gc(),
     ) {
         for (kind, wins) in [(ResolverKind::EnableWins, true), (ResolverKind::DisableWins, false)] {
             let changes = all_changes(&run(DataType::Flag, kind, &steps));
@@ -334,23 +334,23 @@ proptest! {
             };
             let others = || {
                 let others = changes.iter().filter(|change| !is_dismissal(change));
-                others.filter(|change| !is_taken_back(&changes, None, change))
+                others.filter(|change| !is_undone(&changes, None, change))
             };
             let expected = changes.iter().any(|change| {
                 switched(change) == Some(wins)
                     && is_in_effect(&changes, None, change)
                     && !others().any(|later| sees(later, change))
             });
-            let shown = match kind.resolver().shown(&state) {
-                Shown::Value(ShownValue::Boolean(value), _) => Some(value),
+            let visible = match kind.resolver().visible(&state) {
+                VisibleItem::Value(VisibleValue::Boolean(value), _) => Some(value),
                 _ => None,
             };
-            prop_assert_eq!(shown == Some(wins), expected, "{}", kind);
+            prop_assert_eq!(visible == Some(wins), expected, "{}", kind);
         }
     }
 
     #[test]
-    fn a_counter_is_the_sum_of_what_no_delete_has_seen(steps in steps_with_cuts()) {
+    fn a_counter_sums_the_increments_that_no_delete_observed(steps in steps_with_gc()) {
         let (data_type, kind) = (DataType::Counter, ResolverKind::Merge);
         let changes = all_changes(&run(data_type, kind, &steps));
         let state = outcome(data_type, kind, &changes);
@@ -364,7 +364,7 @@ proptest! {
         let TypeState::Counter(counter) = state.value() else { unreachable!("a counter") };
         prop_assert_eq!(counter.sum(), expected);
         if expected != 0 {
-            prop_assert!(matches!(kind.resolver().shown(&state), Shown::Value(..)));
+            prop_assert!(matches!(kind.resolver().visible(&state), VisibleItem::Value(..)));
         }
     }
 }
@@ -375,11 +375,11 @@ fn is_reset(delta: &Delta) -> bool {
 
 /// Returns the amount by which `change` moved its author's total.
 fn increment(changes: &[Change], change: &Change) -> i128 {
-    if let DeltaBody::Counter(CounterDelta::Begun(tally)) = &change.delta.body {
+    if let DeltaBody::Counter(CounterDelta::Restarted(tally)) = &change.delta.body {
         return tally.net();
     }
     let net = |c: &Change| match &c.delta.body {
-        DeltaBody::Counter(CounterDelta::Adjusted(tally) | CounterDelta::Begun(tally)) => {
+        DeltaBody::Counter(CounterDelta::Adjusted(tally) | CounterDelta::Restarted(tally)) => {
             tally.net()
         }
         _ => 0,

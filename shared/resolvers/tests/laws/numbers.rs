@@ -3,7 +3,7 @@
 use tombolo_datatypes::{DataType, ItemLimits, JsonText, Operation};
 use tombolo_resolvers::ResolverKind;
 
-use crate::bugs::{add, do_it, elements, number, pair, remove};
+use crate::bugs::{add, elements, number, pair, perform, remove};
 use crate::history::{Change, Region};
 
 const SETS: [ResolverKind; 2] = [ResolverKind::AddWins, ResolverKind::RemoveWins];
@@ -13,19 +13,19 @@ fn put(text: &str) -> Operation {
 }
 
 fn conflicts(kind: ResolverKind, region: &Region) -> usize {
-    kind.resolver().conflicts(&region.state)
+    kind.resolver().conflict_count(&region.state)
 }
 
 /// Writes in both regions concurrently, then exchanges the changes.
-fn at_once((a, one): (&mut Region, Operation), (b, other): (&mut Region, Operation)) {
-    let (one, other) = (do_it(a, one), do_it(b, other));
+fn concurrently((a, one): (&mut Region, Operation), (b, other): (&mut Region, Operation)) {
+    let (one, other) = (perform(a, one), perform(b, other));
     a.receive(&other);
     b.receive(&one);
     assert_eq!(a.state, b.state);
 }
 
 #[test]
-fn what_was_added_in_some_digits_is_removed_in_others() {
+fn a_number_can_be_removed_in_another_spelling() {
     for (added, removed) in [
         ("5.0", "5"),
         ("1e6", "1000000"),
@@ -38,11 +38,11 @@ fn what_was_added_in_some_digits_is_removed_in_others() {
         for kind in SETS {
             for (added, removed) in [(added, removed), (removed, added)] {
                 let (mut a, _) = pair(DataType::Set, kind);
-                do_it(&mut a, add(added));
+                perform(&mut a, add(added));
                 assert_eq!(elements(kind, &a.state), [added], "the digits stay");
-                do_it(&mut a, remove(removed));
+                perform(&mut a, remove(removed));
                 assert_eq!(elements(kind, &a.state), [""; 0], "{kind}: {added} by {removed}");
-                do_it(&mut a, add(removed));
+                perform(&mut a, add(removed));
                 assert_eq!(elements(kind, &a.state), [removed], "and these are new");
                 assert_eq!(conflicts(kind, &a), 0);
             }
@@ -51,39 +51,39 @@ fn what_was_added_in_some_digits_is_removed_in_others() {
 }
 
 #[test]
-fn a_number_that_is_there_keeps_its_digits_until_the_set_is_replaced() {
+fn a_number_keeps_its_spelling_until_the_set_is_replaced() {
     for kind in SETS {
         let (mut a, _) = pair(DataType::Set, kind);
-        do_it(&mut a, put("[5.0,6,5]"));
+        perform(&mut a, put("[5.0,6,5]"));
         assert_eq!(elements(kind, &a.state), ["5", "6"]);
-        do_it(&mut a, add("5.0"));
+        perform(&mut a, add("5.0"));
         assert_eq!(elements(kind, &a.state), ["5", "6"]);
-        do_it(&mut a, put("[50e-1,6]"));
+        perform(&mut a, put("[50e-1,6]"));
         assert_eq!(elements(kind, &a.state), ["50e-1", "6"]);
-        do_it(&mut a, Operation::Delete);
-        do_it(&mut a, add("5"));
+        perform(&mut a, Operation::Delete);
+        perform(&mut a, add("5"));
         assert_eq!(elements(kind, &a.state), ["5"]);
     }
 }
 
 #[test]
-fn what_two_regions_add_in_different_digits_is_shown_and_removed_as_one() {
+fn concurrently_added_spellings_act_as_one_element() {
     for kind in SETS {
         let (mut a, mut b) = pair(DataType::Set, kind);
-        at_once((&mut a, add("5.0")), (&mut b, add("5")));
+        concurrently((&mut a, add("5.0")), (&mut b, add("5")));
         assert_eq!((elements(kind, &a.state), conflicts(kind, &a)), (vec!["5".to_owned()], 0));
-        b.receive(&do_it(&mut a, remove("5e0")));
+        b.receive(&perform(&mut a, remove("5e0")));
         assert_eq!(elements(kind, &b.state), [""; 0], "{kind}");
     }
 }
 
 #[test]
-fn adding_and_removing_at_once_meet_whatever_their_digits() {
+fn a_concurrent_add_and_removal_conflict_across_spellings() {
     for (kind, left) in [(ResolverKind::AddWins, 1), (ResolverKind::RemoveWins, 0)] {
         for added in [add("5"), put("[5]")] {
             let (mut a, mut b) = pair(DataType::Set, kind);
-            b.receive(&do_it(&mut a, add("5.0")));
-            at_once((&mut a, remove("5")), (&mut b, added));
+            b.receive(&perform(&mut a, add("5.0")));
+            concurrently((&mut a, remove("5")), (&mut b, added));
             assert_eq!(elements(kind, &a.state).len(), left, "{kind}");
             assert_eq!(conflicts(kind, &a), 1, "the other one is named as lost");
         }
@@ -91,17 +91,17 @@ fn adding_and_removing_at_once_meet_whatever_their_digits() {
 }
 
 #[test]
-fn a_number_that_is_put_in_other_digits_is_there_whoever_adds_it_meanwhile() {
+fn a_respelled_number_survives_a_concurrent_add() {
     for kind in SETS {
         let (mut a, mut b) = pair(DataType::Set, kind);
-        b.receive(&do_it(&mut a, add("5.0")));
-        at_once((&mut a, put("[5]")), (&mut b, add("5.0")));
+        b.receive(&perform(&mut a, add("5.0")));
+        concurrently((&mut a, put("[5]")), (&mut b, add("5.0")));
         assert_eq!(elements(kind, &a.state), ["5"], "{kind}");
     }
 }
 
 /// Writes like the first release, which treats each spelling as a separate element.
-fn digit_by_digit(kind: ResolverKind, region: &mut Region, operation: Operation) -> Change {
+fn legacy_write(kind: ResolverKind, region: &mut Region, operation: Operation) -> Change {
     let basis = kind.resolver().basis(&region.state);
     let limits = ItemLimits::default();
     let delta = region.state.operate(region.replica, operation.clone(), basis, &limits).unwrap();
@@ -109,17 +109,17 @@ fn digit_by_digit(kind: ResolverKind, region: &mut Region, operation: Operation)
 }
 
 #[test]
-fn what_regions_of_the_first_release_wrote_is_shown_and_removed_as_one() {
+fn legacy_spellings_act_as_one_element() {
     for kind in SETS {
         let (mut old, mut new) = pair(DataType::Set, kind);
         for text in ["5", "5.0", "5e0", "6"] {
-            new.receive(&digit_by_digit(kind, &mut old, add(text)));
+            new.receive(&legacy_write(kind, &mut old, add(text)));
         }
         assert_eq!(old.state, new.state);
         assert_eq!(elements(kind, &new.state), ["5", "6"]);
-        new.receive(&digit_by_digit(kind, &mut old, remove("5")));
+        new.receive(&legacy_write(kind, &mut old, remove("5")));
         assert_eq!(elements(kind, &new.state), ["5.0", "6"], "it removed one of three");
-        old.receive(&do_it(&mut new, remove("5")));
+        old.receive(&perform(&mut new, remove("5")));
         assert_eq!(elements(kind, &old.state), ["6"]);
         assert_eq!(old.state, new.state);
     }
@@ -136,16 +136,16 @@ fn under_max_and_min_a_number_is_not_lost_to_itself() {
             (r#"{"a":[1,2.0],"b":0}"#, r#"{"b":0,"a":[1.0,2]}"#),
         ] {
             let (mut a, mut b) = pair(DataType::Register, kind);
-            at_once((&mut a, put(one)), (&mut b, put(other)));
+            concurrently((&mut a, put(one)), (&mut b, put(other)));
             assert_eq!(conflicts(kind, &a), 0, "{kind}: {one} {other}");
-            let stands = number(kind, &a.state).unwrap();
-            do_it(&mut a, put(one));
-            do_it(&mut a, put(other));
+            let winner = number(kind, &a.state).unwrap();
+            perform(&mut a, put(one));
+            perform(&mut a, put(other));
             assert_eq!(conflicts(kind, &a), 0, "{kind}: {one} {other}");
-            assert_eq!(number(kind, &a.state).unwrap(), stands);
+            assert_eq!(number(kind, &a.state).unwrap(), winner);
         }
         let (mut a, mut b) = pair(DataType::Register, kind);
-        at_once((&mut a, put("9007199254740993")), (&mut b, put("9007199254740992.0")));
+        concurrently((&mut a, put("9007199254740993")), (&mut b, put("9007199254740992.0")));
         assert_eq!(conflicts(kind, &a), 1, "these are one double, and two numbers");
     }
 }

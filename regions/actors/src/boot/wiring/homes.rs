@@ -2,42 +2,47 @@
 
 use std::sync::Arc;
 
+use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
 
 use super::Wiring;
+use crate::boot::threads::Threads;
 use crate::clock::{monotonic_ms, ms};
-use crate::forwarding::Answers;
+use crate::forwarding::ForwardHandlers;
 use crate::homes::Homes;
-use crate::host::Thread;
-use crate::listener::Open;
+use crate::listener::OpenRegion;
 use crate::replicas::Replicas;
 
 impl Wiring<'_> {
     /// Starts answering probes, and starts the task that watches the homes.
-    pub(crate) fn homes(
+    pub(in crate::boot) fn start_homes(
         &self,
-        open: &Open,
-        answers: &Answers,
+        (open, disk): (&OpenRegion, &Arc<dyn Disk>),
+        handlers: &ForwardHandlers,
         journal: &JournalReader,
-        thread: &Thread,
+        threads: &Threads,
         has_amnesia: bool,
     ) -> (Arc<Replicas>, Arc<Homes>) {
         let replicas = Arc::new(Replicas {
             own: self.replica,
             links: Arc::clone(self.links),
-            roster: Arc::clone(self.roster),
+            membership: Arc::clone(self.membership),
             views: Arc::clone(self.views),
-            state: Arc::clone(self.state),
+            transfer: Arc::clone(self.transfer),
             published: open.published.clone(),
             amnesia: has_amnesia.into(),
             started_ms: monotonic_ms(),
             silence_ms_max: ms(self.settings.replication.silence_max),
         });
-        answers.probes_by(Arc::<Replicas>::downgrade(&replicas));
+        handlers.set_probe_handler(Arc::<Replicas>::downgrade(&replicas));
         let homes =
             Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));
         let watched = Arc::clone(&homes);
-        thread.run(move || watched.watch());
+        threads.links.run(move || watched.watch());
+        if has_amnesia {
+            let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
+            threads.background.run(move || replicas.recover(disk));
+        }
         (replicas, homes)
     }
 }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::circuit_breaker::{FAILURES_MAX, State};
+use tombolo_replication::circuit_breaker::{BreakerState, FAILURES_MAX};
 
 use super::*;
 use crate::links::Forwarder;
@@ -19,14 +19,14 @@ fn breakers() -> Breakers {
 
 /// The causes for which the forwarding and the quorum breaker are open.
 fn causes(breakers: &Breakers) -> [Option<Cause>; 2] {
-    let [_, requests @ ..] = breakers.status(State::Closed);
+    let [_, requests @ ..] = breakers.status(BreakerState::Closed);
     requests.map(|breaker| breaker.history.fault().map(|fault| fault.cause))
 }
 
 /// Sends a request at time 0 whose caller then leaves. Returns its number.
 fn send(in_flight: &mut InFlight<'_>, method: &str, timeout_ms: u64, bytes: usize) -> u64 {
     let (forwarder, mut jobs) = Forwarder::new(1, Arc::new(breakers()));
-    let mut asked = pin!(forwarder.ask(ForwardRequest {
+    let mut asked = pin!(forwarder.forward(ForwardRequest {
         method: method.to_owned(),
         target: "/".to_owned(),
         headers: Vec::new(),

@@ -13,15 +13,15 @@ fn a_history_that_keeps_every_guarantee_is_left_alone() {
         .read(1, "b", &["1"], &[("a", 1)])
         .read(2, "c", &[], &[])
         .write(1, put("2"), ("b", 1), &[])
-        .of("other")
+        .on_key("other")
         .read(2, "c", &["2"], &[("b", 1)])
-        .of("other")
+        .on_key("other")
         .read(2, "c", &["1"], &[("a", 1)])
         // Another client writes concurrently, so either value may win.
         .write(3, put("3"), ("d", 1), &[])
         .read(1, "a", &["3"], &[("a", 1), ("d", 1)])
         .read(2, "b", &["1"], &[("a", 1), ("d", 1)]);
-    assert_eq!(script.0.broken(), []);
+    assert_eq!(script.0.violations(), []);
 }
 
 #[test]
@@ -65,9 +65,9 @@ fn a_write_without_the_one_before_it_is_found() {
     let script = self::script()
         .write(1, put("1"), ("a", 1), &[])
         .write(1, put("2"), ("b", 1), &[])
-        .of("other")
+        .on_key("other")
         .read(2, "c", &["2"], &[("b", 1)])
-        .of("other")
+        .on_key("other")
         .read(2, "c", &[], &[]);
     assert_eq!(script.found(), [Promise::MonotonicWrites]);
 }
@@ -83,20 +83,20 @@ fn a_write_without_what_its_author_had_read_is_found() {
         .write(1, put("1"), ("a", 1), &[])
         .read(2, "a", &["1"], &[("a", 1)])
         .write(2, put("2"), ("b", 1), &[])
-        .of("y")
+        .on_key("y")
         .read(3, "c", &["2"], &[("b", 1)])
-        .of("y")
+        .on_key("y")
         .write(3, put("3"), ("c", 1), &[])
-        .of("z")
+        .on_key("z")
         // This value depends on a read two sessions earlier.
         .read(4, "d", &["3"], &[("c", 1)])
-        .of("z")
+        .on_key("z")
         .read(4, "d", &[], &[]);
     assert_eq!(script.found(), [Promise::WritesFollowReads]);
 }
 
 #[test]
-fn a_region_that_shows_less_than_before_is_found_whoever_asks_unless_it_has_forgotten() {
+fn a_regressing_region_is_found_unless_it_lost_data() {
     let before = || {
         let script = script().write(1, put("1"), ("a", 1), &[]);
         script.read(2, "b", &["1"], &[("a", 1)]).but(|last| last.session = None)
@@ -107,13 +107,13 @@ fn a_region_that_shows_less_than_before_is_found_whoever_asks_unless_it_has_forg
 }
 
 #[test]
-fn a_write_that_shows_without_what_its_region_had_shown_is_found() {
+fn a_write_visible_before_its_causes_is_found() {
     let script = script()
         .write(1, put("1"), ("a", 1), &[])
         .write(2, put("2"), ("a", 2), &[])
-        .of("other")
+        .on_key("other")
         .read(3, "b", &["2"], &[("a", 2)])
-        .of("other")
+        .on_key("other")
         .but(|last| last.session = None)
         .read(4, "b", &[], &[])
         .but(|last| last.session = None);
@@ -121,49 +121,49 @@ fn a_write_that_shows_without_what_its_region_had_shown_is_found() {
 }
 
 #[test]
-fn a_write_counts_from_when_it_began_and_one_without_an_answer_where_it_is_seen() {
+fn a_write_has_the_causal_past_of_its_start_even_if_unanswered() {
     let script = script()
         .write(3, put("1"), ("a", 1), &[])
         .read(2, "b", &["2"], &[("c", 1)])
-        .of("other")
+        .on_key("other")
         .read(2, "b", &[], &[])
         .write(1, put("2"), ("c", 1), &[])
-        .of("other")
+        .on_key("other")
         // This write began before the first one.
         .that_began_first();
     assert_eq!(script.found(), []);
     let script = self::script()
         .write(1, put("1"), ("a", 1), &[])
         .not_answered(1, "c", put("2"))
-        .of("other")
+        .on_key("other")
         .read(2, "b", &["2"], &[("c", 1)])
-        .of("other")
+        .on_key("other")
         .read(2, "b", &[], &[]);
     assert_eq!(script.found(), [Promise::MonotonicWrites]);
 }
 
 #[test]
-fn nothing_where_something_was_read_is_found_also_where_the_answer_names_no_version() {
+fn a_stale_empty_answer_without_a_version_is_found() {
     let unnamed = |last: &mut Operation| {
         let shown = Some(Vec::new());
-        last.outcome = Outcome::Done(Answer { shown, ..Answer::default() });
+        last.outcome = RecordedOutcome::Done(Answer { shown, ..Answer::default() });
     };
     let script = || script().write(1, put("1"), ("a", 1), &[]);
     assert_eq!(script().read(1, "b", &[], &[]).but(unnamed).found(), [Promise::ReadYourWrites]);
-    let deleted = script().not_answered(2, "b", Asked::Delete).read(1, "b", &[], &[]);
+    let deleted = script().not_answered(2, "b", RecordedRequest::Delete).read(1, "b", &[], &[]);
     assert_eq!(deleted.but(unnamed).found(), []);
 }
 
 #[test]
-fn a_flag_is_not_taken_for_that_of_whom_nobody_has_answered() {
+fn a_flag_is_not_attributed_to_an_unanswered_write() {
     let script = Script::new(ResolverKind::EnableWins)
         .write(1, put("true"), ("a", 1), &[])
         .not_answered(1, "c", put("true"))
-        .of("other")
+        .on_key("other")
         .write(2, put("true"), ("b", 1), &[])
-        .of("other")
+        .on_key("other")
         .read(3, "b", &["true"], &[("b", 1)])
-        .of("other")
+        .on_key("other")
         .read(3, "b", &[], &[]);
     assert_eq!(script.found(), []);
 }

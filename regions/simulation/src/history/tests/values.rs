@@ -18,7 +18,7 @@ fn three(resolver: ResolverKind) -> Script {
 }
 
 #[test]
-fn of_a_register_one_stands_that_nobody_has_replaced() {
+fn a_register_returns_an_unreplaced_write() {
     let begin = || three(ResolverKind::LastWriteWins);
     assert_eq!(read(begin, &["3"]), []);
     assert_eq!(read(begin, &["2"]), []);
@@ -35,16 +35,18 @@ fn of_a_register_one_stands_that_nobody_has_replaced() {
 }
 
 #[test]
-fn what_was_deleted_does_not_come_back() {
+fn a_deleted_value_does_not_come_back() {
     for resolver in [ResolverKind::LastWriteWins, ResolverKind::Siblings, ResolverKind::Max] {
-        let begin = || three(resolver).write(2, Asked::Delete, ("b", 2), &[("b", 1), ("a", 2)]);
+        let begin =
+            || three(resolver).write(2, RecordedRequest::Delete, ("b", 2), &[("b", 1), ("a", 2)]);
         assert_eq!(read(begin, &[]), [], "{resolver}");
         assert_eq!(read(begin, &["3"]), [Promise::NothingDeleted], "{resolver}");
         // This write is concurrent with the deletion.
         let again = || begin().write(3, put("4"), ("c", 1), &[]);
         assert_eq!(read(again, &["4"]), [], "{resolver}");
     }
-    let unknown = || three(ResolverKind::LastWriteWins).not_answered(2, "b", Asked::Delete);
+    let unknown =
+        || three(ResolverKind::LastWriteWins).not_answered(2, "b", RecordedRequest::Delete);
     assert_eq!(read(unknown, &[]), []);
 }
 
@@ -57,13 +59,13 @@ fn siblings_are_all_shown() {
     // A conditional write replaces only its version, even if it saw more.
     let named = || {
         let script = begin().write(2, put("4"), ("b", 2), &[("a", 2), ("b", 1)]);
-        script.but(|last| last.condition = Some(Condition::Version(version(&[("b", 1)]))))
+        script.but(|last| last.condition = Some(RecordedCondition::Version(version(&[("b", 1)]))))
     };
     assert_eq!(read(named, &["3", "4"]), []);
 }
 
 #[test]
-fn the_first_and_the_extremes_stand_for_ever() {
+fn first_and_extreme_values_always_win() {
     let first = || three(ResolverKind::FirstWriteWins);
     assert_eq!(read(first, &["1"]), []);
     assert_eq!(read(first, &["3"]), [Promise::NothingReplaced]);
@@ -76,22 +78,22 @@ fn the_first_and_the_extremes_stand_for_ever() {
 }
 
 #[test]
-fn what_may_have_been_restored_may_stand_again_and_nothing_else() {
+fn a_settlement_excuses_only_written_values() {
     let settled = || {
         let begin = three(ResolverKind::LastWriteWins);
-        begin.write(2, Asked::Settle, ("b", 2), &[("a", 2), ("b", 1)])
+        begin.write(2, RecordedRequest::Settle, ("b", 2), &[("a", 2), ("b", 1)])
     };
     assert_eq!(read(settled, &["1"]), []);
     assert_eq!(read(settled, &["4"]), [Promise::NothingInvented]);
 }
 
 #[test]
-fn a_counter_is_what_was_acknowledged_and_some_of_what_is_unknown() {
+fn a_counter_sums_acknowledged_and_some_unanswered_increments() {
     let begin = || {
         Script::new(ResolverKind::Merge)
-            .write(1, Asked::Increment(5), ("a", 1), &[])
-            .write(2, Asked::Increment(20), ("b", 1), &[])
-            .refused(2, "b", Asked::Increment(100))
+            .write(1, RecordedRequest::Increment(5), ("a", 1), &[])
+            .write(2, RecordedRequest::Increment(20), ("b", 1), &[])
+            .refused(2, "b", RecordedRequest::Increment(100))
     };
     assert_eq!(read(begin, &["25"]), []);
     for wrong in ["5", "45", "125"] {
@@ -100,22 +102,22 @@ fn a_counter_is_what_was_acknowledged_and_some_of_what_is_unknown() {
     assert_eq!(read(begin, &[]), [Promise::NothingLost]);
     // An increment that has not arrived does not count.
     assert_eq!(begin().read(3, "c", &["5"], &[("a", 1)]).found(), []);
-    let unknown = || begin().not_answered(3, "c", Asked::Increment(-2));
+    let unknown = || begin().not_answered(3, "c", RecordedRequest::Increment(-2));
     assert_eq!(read(unknown, &["25"]), []);
     assert_eq!(read(unknown, &["23"]), []);
     assert_eq!(read(unknown, &["24"]), [Promise::NothingInvented]);
     // A deletion removes the increments that it saw.
-    let deleted = || begin().write(1, Asked::Delete, ("a", 2), &[("a", 1)]);
+    let deleted = || begin().write(1, RecordedRequest::Delete, ("a", 2), &[("a", 1)]);
     assert_eq!(read(deleted, &["20"]), []);
     assert_eq!(read(deleted, &["25"]), [Promise::NothingInvented]);
-    let gone = || deleted().write(1, Asked::Delete, ("a", 3), &[("a", 2), ("b", 1)]);
+    let gone = || deleted().write(1, RecordedRequest::Delete, ("a", 3), &[("a", 2), ("b", 1)]);
     assert_eq!(read(gone, &[]), []);
     assert_eq!(read(gone, &["25"]), [Promise::NothingDeleted]);
 }
 
-fn touch(added: &[&str], removed: &[&str]) -> Asked {
+fn touch(added: &[&str], removed: &[&str]) -> RecordedRequest {
     let texts = |from: &[&str]| from.iter().map(|text| (*text).to_owned()).collect();
-    Asked::Elements { added: texts(added), removed: texts(removed) }
+    RecordedRequest::Elements { added: texts(added), removed: texts(removed) }
 }
 
 #[test]
@@ -140,7 +142,7 @@ fn an_element_is_there_by_the_rule_of_its_set() {
         let whole = || begin().write(1, put("[3]"), ("a", 3), &[("a", 2), ("b", 1)]);
         assert_eq!(read(whole, &["[3]"]), []);
         assert_eq!(read(whole, &["[2,3]"]), [Promise::NothingDeleted]);
-        let gone = || begin().write(1, Asked::Delete, ("a", 3), &[("a", 2), ("b", 1)]);
+        let gone = || begin().write(1, RecordedRequest::Delete, ("a", 3), &[("a", 2), ("b", 1)]);
         assert_eq!(read(gone, &[]), []);
         assert_eq!(read(gone, &["[]"]), [Promise::NothingDeleted]);
         let unknown = || begin().not_answered(1, "a", touch(&["3"], &["2"]));
@@ -152,14 +154,14 @@ fn an_element_is_there_by_the_rule_of_its_set() {
 }
 
 #[test]
-fn a_flag_is_on_where_the_side_that_wins_says_so() {
+fn a_flag_follows_the_winning_side() {
     for (resolver, right) in
         [(ResolverKind::EnableWins, "true"), (ResolverKind::DisableWins, "false")]
     {
         let begin = || {
-            Script::new(resolver).write(1, Asked::Switch(true), ("a", 1), &[]).write(
+            Script::new(resolver).write(1, RecordedRequest::Switch(true), ("a", 1), &[]).write(
                 2,
-                Asked::Switch(false),
+                RecordedRequest::Switch(false),
                 ("b", 1),
                 &[],
             )
@@ -170,7 +172,7 @@ fn a_flag_is_on_where_the_side_that_wins_says_so() {
         assert_eq!(read(begin, &[]), [Promise::NothingLost]);
         let later = || begin().write(1, put(wrong), ("a", 2), &[("a", 1), ("b", 1)]);
         assert_eq!(read(later, &[wrong]), []);
-        let gone = || later().write(1, Asked::Delete, ("a", 3), &[("a", 2), ("b", 1)]);
+        let gone = || later().write(1, RecordedRequest::Delete, ("a", 3), &[("a", 2), ("b", 1)]);
         assert_eq!(read(gone, &[]), []);
         assert_eq!(read(gone, &[wrong]), [Promise::NothingDeleted]);
     }

@@ -5,10 +5,10 @@ use tombolo_replication::TableId;
 
 use super::*;
 use crate::OverlayOptions;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, SEALS_EACH_GROUP, item};
+use crate::test_store::{NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item};
 
 /// Returns the contested keys of `table`, or of all tables.
-fn contested(region: &HandDriven, table: Option<TableId>, from: Option<&ItemKey>) -> Vec<String> {
+fn contested(region: &TestStore, table: Option<TableId>, from: Option<&ItemKey>) -> Vec<String> {
     let view = region.view();
     let table = table.and_then(|id| view.catalog().by_id(&id).cloned());
     let items = view.contested(table.as_ref(), from).unwrap().map(Result::unwrap);
@@ -21,27 +21,27 @@ fn contested(region: &HandDriven, table: Option<TableId>, from: Option<&ItemKey>
 }
 
 /// Switches a flag on here and, concurrently, off in the region `there`.
-fn contend(region: &mut HandDriven, item: &ItemKey, there: &str) {
+fn contend(region: &mut TestStore, item: &ItemKey, there: &str) {
     let mut other = region.other_region(there);
     region.operate(item, Operation::Switch(true));
     region.relay_blind(&mut other, item, Operation::Switch(false));
 }
 
-fn commit(region: &mut HandDriven) {
+fn commit(region: &mut TestStore) {
     if let Some(sealed) = region.commit() {
         region.install(&sealed);
     }
 }
 
-fn with_flags(options: OverlayOptions) -> (HandDriven, TableId) {
-    let mut region = HandDriven::begin(options);
+fn with_flags(options: OverlayOptions) -> (TestStore, TableId) {
+    let mut region = TestStore::new(options);
     let table = region.define("flags", DataType::Flag);
     commit(&mut region);
     (region, table)
 }
 
 #[test]
-fn an_item_is_named_while_it_is_contested_and_no_longer() {
+fn an_item_is_listed_only_while_contested() {
     for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
         let (mut region, table) = with_flags(options);
         let (k, quiet) = (item(table, "k"), item(table, "quiet"));
@@ -58,7 +58,7 @@ fn an_item_is_named_while_it_is_contested_and_no_longer() {
 }
 
 #[test]
-fn the_index_comes_back_with_the_state_and_with_the_journal() {
+fn the_index_is_recovered_from_state_and_journal() {
     let (mut region, table) = with_flags(SEALS_EACH_GROUP);
     contend(&mut region, &item(table, "stored"), "there");
     commit(&mut region);
@@ -89,7 +89,7 @@ fn an_index_entry_goes_when_the_row_is_no_longer_contested() {
     let (mut region, table) = with_flags(SEALS_EACH_GROUP);
     let k = item(table, "k");
     let left =
-        |region: &HandDriven| region.view().snapshot.contested(Bound::Unbounded).unwrap().count();
+        |region: &TestStore| region.view().snapshot.contested(Bound::Unbounded).unwrap().count();
     contend(&mut region, &k, "there");
     commit(&mut region);
     assert_eq!(left(&region), 1);

@@ -1,16 +1,16 @@
 //! These tests check the bounds and the content of listed pages.
 
 use tombolo_datatypes::{DataType, JsonText, Operation};
-use tombolo_replication::idempotency::{NamedRequest, RequestHash, RequestName};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 
 use super::*;
-use crate::hand_driven::{HandDriven, NEVER_SEALS, item};
+use crate::test_store::{NEVER_SEALS, TestStore, item};
 
 const LIMITS: ListingLimits =
     ListingLimits { items_max: 100, bytes_max: 1 << 20, row_bytes_max: 1 << 20 };
 
-fn region(keys: &[&str]) -> (HandDriven, TableId) {
-    let mut region = HandDriven::begin(NEVER_SEALS);
+fn region(keys: &[&str]) -> (TestStore, TableId) {
+    let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);
     for key in keys {
         region.put(&item(table, key), 1);
@@ -28,19 +28,19 @@ fn keys(listing: &Listing) -> Vec<&str> {
 }
 
 /// Lists a whole table, page by page.
-fn pieces(view: &View, table: TableId, limits: ListingLimits) -> Vec<Vec<String>> {
+fn pages(view: &View, table: TableId, limits: ListingLimits) -> Vec<Vec<String>> {
     let mut rest = Some(Span::of(table));
-    let mut pieces = Vec::new();
+    let mut pages = Vec::new();
     while let Some(span) = rest {
         let (listing, left) = view.list(span, limits).unwrap().unwrap();
-        pieces.push(keys(&listing).into_iter().map(str::to_owned).collect());
+        pages.push(keys(&listing).into_iter().map(str::to_owned).collect());
         rest = left;
     }
-    pieces
+    pages
 }
 
 #[test]
-fn a_span_has_the_keys_behind_its_beginning_up_to_its_end() {
+fn a_span_excludes_its_start_and_includes_its_end() {
     let (region, table) = region(&["a", "b", "b\u{0}", "b\u{0}a", "c", "d"]);
     let view = region.view();
     let list = |after: Option<&str>, to: Option<&str>| {
@@ -59,23 +59,23 @@ fn a_span_has_the_keys_behind_its_beginning_up_to_its_end() {
 }
 
 #[test]
-fn pieces_are_bounded_and_together_everything() {
+fn pages_are_bounded_and_cover_the_span() {
     let (region, table) = region(&["a", "b", "c", "d", "e"]);
     let view = region.view();
-    let by_items = pieces(&view, table, ListingLimits { items_max: 2, ..LIMITS });
+    let by_items = pages(&view, table, ListingLimits { items_max: 2, ..LIMITS });
     assert_eq!(by_items, [vec!["a", "b"], vec!["c", "d"], vec!["e"]]);
-    let by_bytes = pieces(&view, table, ListingLimits { bytes_max: 1, ..LIMITS });
+    let by_bytes = pages(&view, table, ListingLimits { bytes_max: 1, ..LIMITS });
     assert_eq!(by_bytes, [["a"], ["b"], ["c"], ["d"], ["e"]]);
     // A page that ends exactly with the span leaves no remainder.
-    let exact = pieces(&view, table, ListingLimits { items_max: 5, ..LIMITS });
+    let exact = pages(&view, table, ListingLimits { items_max: 5, ..LIMITS });
     assert_eq!(exact, [["a", "b", "c", "d", "e"]]);
 }
 
 #[test]
-fn a_digest_stands_for_the_whole_state_also_for_what_is_only_remembered() {
+fn item_digests_cover_tombstones() {
     let (mut region, table) = region(&["a", "b"]);
     let listed =
-        |region: &HandDriven| region.view().list(Span::of(table), LIMITS).unwrap().unwrap().0.items;
+        |region: &TestStore| region.view().list(Span::of(table), LIMITS).unwrap().unwrap().0.items;
     let before = listed(&region);
     assert_eq!(before, listed(&region));
     region.operate(&item(table, "a"), Operation::Delete);
@@ -87,7 +87,7 @@ fn a_digest_stands_for_the_whole_state_also_for_what_is_only_remembered() {
 }
 
 #[test]
-fn as_many_states_are_told_as_fit_and_one_in_any_case() {
+fn a_page_holds_the_states_that_fit_and_at_least_one() {
     let (mut region, table) = region(&["a", "b"]);
     let long = JsonText::parse(format!("\"{}\"", "x".repeat(1_000)).as_bytes()).unwrap();
     region.operate(&item(table, "long"), Operation::Put(long));
@@ -95,12 +95,12 @@ fn as_many_states_are_told_as_fit_and_one_in_any_case() {
     let view = region.view();
     let held = |texts: &[&str], limits: ListingLimits| -> Vec<&str> {
         let held = view.held(table, texts.iter().map(|text| key(text)), limits).unwrap();
-        let told = held.iter().map(|held| match held {
-            Held::Nothing => "nothing",
-            Held::State(_) => "state",
-            Held::TooLarge => "too large",
+        let listed = held.iter().map(|held| match held {
+            ItemCopy::Absent => "nothing",
+            ItemCopy::State(_) => "state",
+            ItemCopy::TooLarge => "too large",
         });
-        told.collect()
+        listed.collect()
     };
     assert_eq!(held(&["a", "absent", "long"], LIMITS), ["state", "nothing", "state"]);
     assert_eq!(held(&["a", "b"], ListingLimits { items_max: 1, ..LIMITS }), ["state"]);
@@ -112,13 +112,14 @@ fn as_many_states_are_told_as_fit_and_one_in_any_case() {
 }
 
 #[test]
-fn an_answer_to_a_named_request_is_told_of_once_it_is_durable() {
+fn an_idempotency_record_is_listed_once_durable() {
     let (mut region, table) = region(&[]);
-    let told = |region: &HandDriven| region.view().requests(None, LIMITS).unwrap().0.len();
-    let named = NamedRequest { name: RequestName([1; 16]), hash: RequestHash([1; 16]) };
-    region.put_named(&item(table, "k"), 1, named);
+    let listed = |region: &TestStore| region.view().requests(None, LIMITS).unwrap().0.len();
+    let request =
+        IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
+    region.put_idempotent(&item(table, "k"), 1, request);
     let group = region.group();
-    assert_eq!(told(&region), 0);
+    assert_eq!(listed(&region), 0);
     region.publish(&group);
-    assert_eq!(told(&region), 1);
+    assert_eq!(listed(&region), 1);
 }

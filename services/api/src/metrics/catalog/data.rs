@@ -7,19 +7,19 @@ use super::metric;
 
 pub(super) static METRICS: [Metric; 18] = [
     metric("tombolo_group_changes", HISTOGRAM, "Changes that shared one fdatasync.", |now, out| {
-        out.histogram(&[], &now.region.meters().group_changes);
+        out.histogram(&[], &now.region.metrics().group_changes);
     }),
     metric(
         "tombolo_journal_sync_duration_seconds",
         HISTOGRAM,
         "Time of one journal write and its fdatasync.",
-        |now, out| out.histogram(&[], &now.region.meters().sync),
+        |now, out| out.histogram(&[], &now.region.metrics().sync),
     ),
     metric(
         "tombolo_journal_written_bytes_total",
         COUNTER,
         "Bytes of changes written to the journal.",
-        |now, out| out.value(&[], now.region.meters().journal_bytes.get()),
+        |now, out| out.value(&[], now.region.metrics().journal_bytes.get()),
     ),
     metric(
         "tombolo_journal_kept_bytes",
@@ -55,23 +55,23 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_materialize_duration_seconds",
         HISTOGRAM,
         "Time to move one overlay layer into the state file.",
-        |now, out| out.histogram(&[], &now.region.meters().materialize),
+        |now, out| out.histogram(&[], &now.region.metrics().materialize),
     ),
     metric(
         "tombolo_changes_applied_total",
         COUNTER,
         "Applied changes, by origin: local or remote.",
         |now, out| {
-            let meters = now.region.meters();
-            out.value(&[("origin", "local")], meters.changes_local.get());
-            out.value(&[("origin", "remote")], meters.changes_remote.get());
+            let metrics = now.region.metrics();
+            out.value(&[("origin", "local")], metrics.changes_local.get());
+            out.value(&[("origin", "remote")], metrics.changes_remote.get());
         },
     ),
     metric(
         "tombolo_conflicts_opened_total",
         COUNTER,
         "Writes that lost to a concurrent write and became open conflicts here.",
-        |now, out| out.value(&[], now.region.meters().conflicts.get()),
+        |now, out| out.value(&[], now.region.metrics().conflicts.get()),
     ),
     metric(
         "tombolo_uncollected_changes",
@@ -79,9 +79,9 @@ pub(super) static METRICS: [Metric; 18] = [
         "Changes past the collection horizon. The region still keeps their tombstones.",
         |now, out| {
             let view = now.region.view();
-            let cut = view.catalog().cut();
+            let horizon = view.catalog().horizon();
             let beyond =
-                view.vector().iter().map(|(replica, seq)| seq - cut.get(&replica).min(seq));
+                view.vector().iter().map(|(replica, seq)| seq - horizon.get(&replica).min(seq));
             out.value(&[], beyond.sum::<u64>());
         },
     ),
@@ -89,13 +89,13 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_items_forgotten_total",
         COUNTER,
         "Deleted items purged from the state file after every region applied the deletion.",
-        |now, out| out.value(&[], now.region.meters().items_forgotten.get()),
+        |now, out| out.value(&[], now.region.metrics().items_collected.get()),
     ),
     metric(
         "tombolo_held_back_bytes",
         GAUGE,
         "Size of the received changes that wait for their dependencies.",
-        |now, out| out.value(&[], now.region.meters().held_back_bytes.get()),
+        |now, out| out.value(&[], now.region.metrics().held_back_bytes.get()),
     ),
     metric(
         "tombolo_set_aside_changes",
@@ -107,18 +107,18 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_verify_spans_compared_total",
         COUNTER,
         "Key ranges compared with a peer at this region's request.",
-        |now, out| out.value(&[], now.region.meters().spans_compared.get()),
+        |now, out| out.value(&[], now.region.metrics().spans_compared.get()),
     ),
     metric(
         "tombolo_items_repaired_total",
         COUNTER,
         "Items that changed when this region merged a peer's state.",
-        |now, out| out.value(&[], now.region.meters().states_joined.get()),
+        |now, out| out.value(&[], now.region.metrics().states_joined.get()),
     ),
     metric(
         "tombolo_states_refused_total",
         COUNTER,
         "Item states from peers that this region refused as invalid.",
-        |now, out| out.value(&[], now.region.meters().states_refused.get()),
+        |now, out| out.value(&[], now.region.metrics().states_refused.get()),
     ),
 ];

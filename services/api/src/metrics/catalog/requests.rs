@@ -65,12 +65,12 @@ pub(super) static METRICS: [Metric; 18] = [
         HISTOGRAM,
         "Time of an acknowledged write, by step: parse, mailbox (waiting for the leader), decide, journal (grouping and fdatasync) or reply.",
         |now, out| {
-            let meters = now.region.meters();
+            let metrics = now.region.metrics();
             let steps = [
                 ("parse", &now.requests.parse),
-                ("mailbox", &meters.mailbox),
-                ("decide", &meters.decide),
-                ("journal", &meters.journal),
+                ("mailbox", &metrics.mailbox),
+                ("decide", &metrics.decide),
+                ("journal", &metrics.journal),
                 ("reply", &now.requests.reply),
             ];
             for (step, histogram) in steps {
@@ -82,35 +82,35 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_requests_repeated_total",
         COUNTER,
         "Requests that repeated an Idempotency-Key and got the earlier answer without a new write.",
-        |now, out| out.value(&[], now.region.meters().repeated.get()),
+        |now, out| out.value(&[], now.region.metrics().repeated.get()),
     ),
     metric(
         "tombolo_conditions_unmet_total",
         COUNTER,
         "Writes answered 412 because their precondition failed.",
-        |now, out| out.value(&[], now.region.meters().conditions_unmet.get()),
+        |now, out| out.value(&[], now.region.metrics().conditions_unmet.get()),
     ),
     metric(
         "tombolo_write_concerns_unmet_total",
         COUNTER,
         "Writes answered 504 because fewer than w regions acknowledged them in time.",
-        |now, out| out.value(&[], now.region.meters().concerns_unmet.get()),
+        |now, out| out.value(&[], now.region.metrics().concerns_unmet.get()),
     ),
     metric(
         "tombolo_session_wait_duration_seconds",
         HISTOGRAM,
         "Time that requests waited for this region to catch up with their session.",
-        |now, out| out.histogram(&[], &now.region.meters().freshness_wait),
+        |now, out| out.histogram(&[], &now.region.metrics().freshness_wait),
     ),
     metric(
         "tombolo_forwards_total",
         COUNTER,
         "Requests forwarded to a peer, by outcome: answered, unanswered or not_sent.",
         |now, out| {
-            let meters = now.region.meters();
-            out.value(&[("outcome", "answered")], meters.forwards_answered.get());
-            out.value(&[("outcome", "unanswered")], meters.forwards_unanswered.get());
-            out.value(&[("outcome", "not_sent")], meters.forwards_not_sent.get());
+            let metrics = now.region.metrics();
+            out.value(&[("outcome", "answered")], metrics.forwards_answered.get());
+            out.value(&[("outcome", "unanswered")], metrics.forwards_unanswered.get());
+            out.value(&[("outcome", "not_sent")], metrics.forwards_not_sent.get());
         },
     ),
     metric(
@@ -118,29 +118,29 @@ pub(super) static METRICS: [Metric; 18] = [
         COUNTER,
         "Requests answered 503 overloaded. The label full names the limit: mailbox, overlay or waiting (requests that wait for other regions).",
         |now, out| {
-            let meters = now.region.meters();
-            out.value(&[("full", "mailbox")], meters.refused_mailbox.get());
-            out.value(&[("full", "overlay")], meters.refused_overlay.get());
-            out.value(&[("full", "waiting")], meters.refused_waiting.get());
+            let metrics = now.region.metrics();
+            out.value(&[("full", "mailbox")], metrics.refused_mailbox.get());
+            out.value(&[("full", "overlay")], metrics.refused_overlay.get());
+            out.value(&[("full", "waiting")], metrics.refused_waiting.get());
         },
     ),
     metric(
         "tombolo_read_quorums_unmet_total",
         COUNTER,
         "Requests refused because too few regions answered a read.",
-        |now, out| out.value(&[], now.region.meters().quorums_unmet.get()),
+        |now, out| out.value(&[], now.region.metrics().quorums_unmet.get()),
     ),
     metric(
         "tombolo_home_unavailable_total",
         COUNTER,
         "Requests refused because their table's home region was unavailable.",
-        |now, out| out.value(&[], now.region.meters().homes_unavailable.get()),
+        |now, out| out.value(&[], now.region.metrics().homes_unavailable.get()),
     ),
     metric(
         "tombolo_takeovers_total",
         COUNTER,
         "New epochs of leader_follower tables that this region has seen.",
-        |now, out| out.value(&[], now.region.meters().takeovers.get()),
+        |now, out| out.value(&[], now.region.metrics().takeovers.get()),
     ),
     metric(
         "tombolo_traces_sent_total",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::Value as Json;
-use tombolo_resolvers::{Reason, ResolverKind};
+use tombolo_resolvers::{LossReason, ResolverKind};
 use utoipa::ToSchema;
 use utoipa::openapi::schema::Schema;
 
@@ -108,5 +108,5 @@ fn resolver() -> Schema {
 }
 
 fn reason() -> Schema {
-    words(Reason::ALL.map(Reason::name))
+    words(LossReason::ALL.map(LossReason::name))
 }

@@ -4,21 +4,22 @@ use actix_web::http::StatusCode;
 use tombolo_actors::RequestError;
 
 use super::{
-    Entry, Outcome, Retry, UNREADABLE, WRITE_UNKNOWN, refused, route, submit, table, unavailable,
+    ProblemEntry, ProblemOutcome, Retry, UNREADABLE, WRITE_UNKNOWN, refused, route, submit, table,
+    unavailable,
 };
 
-pub(super) const NO_HOME: Entry =
+pub(super) const NO_HOME: ProblemEntry =
     refused(StatusCode::UNPROCESSABLE_ENTITY, "strong_needs_home", "The table has no home");
-pub(super) const STRATEGY_MISMATCH: Entry =
+pub(super) const STRATEGY_MISMATCH: ProblemEntry =
     refused(StatusCode::UNPROCESSABLE_ENTITY, "strategy_mismatch", "The strategy does not fit");
 
-pub(super) fn entry(error: &RequestError) -> Entry {
+pub(super) fn entry(error: &RequestError) -> ProblemEntry {
     match error {
         RequestError::Route(error) => route(*error),
         RequestError::Submit(error) => submit(error),
         RequestError::Table(error) => table(error),
         RequestError::Unreadable(_) => UNREADABLE,
-        RequestError::Unfit(_) => STRATEGY_MISMATCH,
+        RequestError::Unsupported(_) => STRATEGY_MISMATCH,
         RequestError::HomeUnavailable { .. } => {
             unavailable("home_unavailable", "The table's home does not serve")
         }
@@ -28,14 +29,18 @@ pub(super) fn entry(error: &RequestError) -> Entry {
         RequestError::ClaimUndecided(_) => {
             unavailable("claim_undecided", "No majority can decide the claim")
         }
-        RequestError::ConcernUnmet { is_named, is_leaderless, .. } => Entry {
+        RequestError::ConcernUnmet { is_idempotent, is_leaderless, .. } => ProblemEntry {
             status: StatusCode::GATEWAY_TIMEOUT,
             code: "write_concern_unmet",
             title: "Too few regions hold the write in time",
-            retry: if *is_named { Retry::Yes } else { Retry::No },
-            outcome: if *is_leaderless { Outcome::Unknown } else { Outcome::AppliedLocally },
+            retry: if *is_idempotent { Retry::Yes } else { Retry::No },
+            outcome: if *is_leaderless {
+                ProblemOutcome::Unknown
+            } else {
+                ProblemOutcome::AppliedLocally
+            },
         },
-        RequestError::ForwardUnanswered { .. } => Entry {
+        RequestError::ForwardUnanswered { .. } => ProblemEntry {
             status: StatusCode::GATEWAY_TIMEOUT,
             code: "forward_unanswered",
             title: "The region that was asked in this one's place has not answered",

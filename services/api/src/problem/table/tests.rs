@@ -5,21 +5,21 @@ use tombolo_causality::RegionId;
 
 use super::*;
 
-fn answered(problem: impl Into<Problem>) -> (u16, &'static str, Retry, Outcome) {
-    let Entry { status, code, retry, outcome, .. } = problem.into().entry();
+fn answered(problem: impl Into<Problem>) -> (u16, &'static str, Retry, ProblemOutcome) {
+    let ProblemEntry { status, code, retry, outcome, .. } = problem.into().entry();
     (status.as_u16(), code, retry, outcome)
 }
 
 #[test]
-fn what_was_not_begun_can_be_repeated_later() {
-    let later = |code| (503, code, Retry::Later, Outcome::NotApplied);
+fn an_unstarted_request_can_be_retried_later() {
+    let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
     assert_eq!(answered(SubmitError::Overloaded), later("overloaded"));
     assert_eq!(answered(SubmitError::Starting), later("starting"));
     assert_eq!(answered(SubmitError::CatchingUp), later("catching_up"));
     assert_eq!(answered(VerifyError::CatchingUp), later("catching_up"));
     assert_eq!(answered(SubmitError::Stopping), later("stopping"));
     assert_eq!(answered(PauseError::Stopping), later("stopping"));
-    let full = (507, "storage_full", Retry::Later, Outcome::NotApplied);
+    let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
     assert_eq!(answered(SubmitError::StorageFull), full);
     assert_eq!(answered(TableError::Submit(SubmitError::StorageFull)), full);
     assert_eq!(answered(TableError::Submit(SubmitError::Overloaded)), later("overloaded"));
@@ -27,35 +27,35 @@ fn what_was_not_begun_can_be_repeated_later() {
 
 #[test]
 fn one_comparison_is_made_at_a_time() {
-    let running = (409, "verify_running", Retry::Yes, Outcome::NotApplied);
+    let running = (409, "verify_running", Retry::Yes, ProblemOutcome::NotApplied);
     assert_eq!(answered(VerifyError::Running), running);
-    let stopping = (503, "stopping", Retry::Later, Outcome::NotApplied);
+    let stopping = (503, "stopping", Retry::Later, ProblemOutcome::NotApplied);
     assert_eq!(answered(VerifyError::Stopping), stopping);
 }
 
 #[test]
 fn a_backup_is_refused_by_kind_and_leaves_nothing() {
-    let refused = |status, code| (status, code, Retry::No, Outcome::NotApplied);
+    let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
     let unconfigured = refused(422, "backups_not_configured");
-    assert_eq!(answered(BackupError::NotConfigured), unconfigured);
+    assert_eq!(answered(RegionBackupError::NotConfigured), unconfigured);
     let path = || std::path::PathBuf::from("/x");
-    let taken = BackupError::Place(PlaceError::Taken { path: path() });
+    let taken = RegionBackupError::Place(BackupTargetError::NotEmpty { path: path() });
     assert_eq!(answered(taken), refused(409, "backup_path_taken"));
-    let outside = PlaceError::Outside { path: path(), root: path(), detail: "x" };
-    let outside = answered(BackupError::Place(outside));
+    let outside = BackupTargetError::Outside { path: path(), root: path(), detail: "x" };
+    let outside = answered(RegionBackupError::Place(outside));
     assert_eq!(outside, refused(422, "backup_path_refused"));
-    let running = (409, "backup_running", Retry::Yes, Outcome::NotApplied);
-    assert_eq!(answered(BackupError::Running), running);
-    let full = (507, "storage_full", Retry::Later, Outcome::NotApplied);
-    assert_eq!(answered(BackupError::Full), full);
-    let failed = BackupError::Failed { detail: String::new() };
-    let expected = (500, "backup_failed", Retry::Yes, Outcome::NotApplied);
+    let running = (409, "backup_running", Retry::Yes, ProblemOutcome::NotApplied);
+    assert_eq!(answered(RegionBackupError::Running), running);
+    let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
+    assert_eq!(answered(RegionBackupError::Full), full);
+    let failed = RegionBackupError::Failed { detail: String::new() };
+    let expected = (500, "backup_failed", Retry::Yes, ProblemOutcome::NotApplied);
     assert_eq!(answered(failed), expected);
 }
 
 #[test]
-fn what_no_region_can_answer_can_be_repeated_later() {
-    let later = |code| (503, code, Retry::Later, Outcome::NotApplied);
+fn an_unroutable_request_can_be_retried_later() {
+    let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
     assert_eq!(answered(RequestError::Route(RouteError::Stale)), later("stale_replica"));
     let peer = RegionId::new("eu-west").unwrap();
     assert_eq!(answered(RequestError::from(RouteError::TooOld { peer })), later("stale_replica"));
@@ -64,38 +64,38 @@ fn what_no_region_can_answer_can_be_repeated_later() {
 }
 
 #[test]
-fn a_write_that_others_may_lack_or_may_have_is_not_called_repeatable() {
+fn an_unconfirmed_write_is_not_retryable_without_a_key() {
     let region = RegionId::new("eu-west").unwrap();
-    for (is_named, retry) in [(false, Retry::No), (true, Retry::Yes)] {
+    for (is_idempotent, retry) in [(false, Retry::No), (true, Retry::Yes)] {
         assert_eq!(
             answered(RequestError::ConcernUnmet {
                 shortfall: Shortfall::default(),
                 is_leaderless: false,
-                is_named
+                is_idempotent
             }),
-            (504, "write_concern_unmet", retry, Outcome::AppliedLocally)
+            (504, "write_concern_unmet", retry, ProblemOutcome::AppliedLocally)
         );
     }
     assert_eq!(
         answered(RequestError::ForwardUnanswered { region }),
-        (504, "forward_unanswered", Retry::No, Outcome::Unknown)
+        (504, "forward_unanswered", Retry::No, ProblemOutcome::Unknown)
     );
 }
 
 #[test]
-fn a_write_whose_fate_is_unknown_is_not_called_repeatable() {
-    let unknown = (500, "storage_failed", Retry::No, Outcome::Unknown);
+fn a_write_of_unknown_outcome_is_not_retryable() {
+    let unknown = (500, "storage_failed", Retry::No, ProblemOutcome::Unknown);
     assert_eq!(answered(SubmitError::Unknown), unknown);
     assert_eq!(answered(TableError::Submit(SubmitError::Unknown)), unknown);
 }
 
 #[test]
-fn what_the_leader_refuses_is_answered_as_the_contract_says() {
-    let refused = |status, code| (status, code, Retry::No, Outcome::NotApplied);
+fn leader_refusals_have_the_codes_of_the_contract() {
+    let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
     let submitted = |refusal| answered(SubmitError::Refused(refusal));
     let overflow = OperationError::CounterOverflow { value: 1, by: 1 };
-    assert_eq!(submitted(Refusal::NoSuchTable), refused(404, "no_such_table"));
-    assert_eq!(submitted(Refusal::TableExists), refused(409, "table_exists"));
+    assert_eq!(submitted(WriteRefusal::NoSuchTable), refused(404, "no_such_table"));
+    assert_eq!(submitted(WriteRefusal::TableExists), refused(409, "table_exists"));
     assert_eq!(submitted(OperationError::NoSuchItem.into()), refused(404, "no_such_item"));
     assert_eq!(submitted(overflow.into()), refused(422, "counter_overflow"));
     assert_eq!(submitted(OperationError::Immutable.into()), refused(422, "immutable"));
@@ -113,28 +113,28 @@ fn a_change_of_members_under_way_is_pending_and_may_be_asked_for_again() {
     let pending = |outcome| (503, "membership_pending", Retry::Later, outcome);
     let regions = vec![region];
     let under_way = MemberError::Pending { regions: regions.clone() };
-    assert_eq!(answered(under_way), pending(Outcome::AppliedLocally));
+    assert_eq!(answered(under_way), pending(ProblemOutcome::AppliedLocally));
     let waiting = MemberError::RemovalPending { regions: regions.clone() };
-    assert_eq!(answered(waiting), pending(Outcome::NotApplied));
+    assert_eq!(answered(waiting), pending(ProblemOutcome::NotApplied));
     let unsettled = MemberError::Unsettled { regions };
-    assert_eq!(answered(unsettled), pending(Outcome::NotApplied));
-    let unreachable = MemberError::OrdererUnreachable { region };
-    assert_eq!(answered(unreachable), pending(Outcome::Unknown));
+    assert_eq!(answered(unsettled), pending(ProblemOutcome::NotApplied));
+    let unreachable = MemberError::SequencerUnreachable { region };
+    assert_eq!(answered(unreachable), pending(ProblemOutcome::Unknown));
 }
 
 #[test]
-fn what_a_region_that_was_removed_is_asked_to_write_is_refused_for_good() {
-    let refused = |status, code| (status, code, Retry::No, Outcome::NotApplied);
+fn a_removed_region_refuses_writes_permanently() {
+    let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
     assert_eq!(answered(SubmitError::NotAMember), refused(409, "not_a_member"));
-    let known = SubmitError::Refused(Refusal::NotAMember);
+    let known = SubmitError::Refused(WriteRefusal::NotAMember);
     assert_eq!(answered(known), refused(409, "not_a_member"));
-    assert_eq!(answered(MemberError::AskedToLeave), refused(409, "asked_to_leave"));
+    assert_eq!(answered(MemberError::SelfRemoval), refused(409, "asked_to_leave"));
 }
 
 #[test]
-fn where_two_regions_order_by_their_settings_nothing_is_ordered() {
+fn settings_with_two_sequencers_are_a_conflict() {
     let differ = SubmitError::SettingsDiffer { region: RegionId::new("eu-west").unwrap() };
-    let refused = (409, "settings_differ", Retry::No, Outcome::NotApplied);
+    let refused = (409, "settings_differ", Retry::No, ProblemOutcome::NotApplied);
     assert_eq!(answered(TableError::Submit(differ.clone())), refused);
     assert_eq!(answered(MemberError::Submit(differ)), refused);
 }
@@ -145,9 +145,12 @@ fn a_definition_under_way_is_pending_and_may_be_asked_for_again() {
     let pending = |outcome| (503, "definition_pending", Retry::Later, outcome);
     assert_eq!(
         answered(TableError::Pending { regions: vec![region] }),
-        pending(Outcome::AppliedLocally)
+        pending(ProblemOutcome::AppliedLocally)
     );
     let unsettled = TableError::Unsettled { regions: vec![region] };
-    assert_eq!(answered(unsettled), pending(Outcome::NotApplied));
-    assert_eq!(answered(TableError::OrdererUnreachable { region }), pending(Outcome::Unknown));
+    assert_eq!(answered(unsettled), pending(ProblemOutcome::NotApplied));
+    assert_eq!(
+        answered(TableError::SequencerUnreachable { region }),
+        pending(ProblemOutcome::Unknown)
+    );
 }

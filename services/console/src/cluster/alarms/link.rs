@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{Alarm, Control, Remedy};
-use crate::cluster::impact::{self, Level};
+use crate::cluster::impact::{self, ImpactLevel};
 use crate::cluster::model::{Agreement, Link, State, Strategy, Table};
-use crate::cluster::status::Status;
+use crate::cluster::status::ClusterStatus;
 use crate::command::Command;
 use crate::context::Context;
 use crate::{format, url};
@@ -15,7 +15,7 @@ const TABLES_OFFERED: usize = 3;
 
 pub(super) fn alarms(
     cx: &Context,
-    status: &Status,
+    status: &ClusterStatus,
     agreement: &Agreement,
     tables: &[Table],
 ) -> Vec<Alarm> {
@@ -45,7 +45,7 @@ pub(super) fn alarms(
 }
 
 /// Returns true if a peer's report on `link` adds to this region's own, more recent knowledge.
-fn is_news(status: &Status, link: &Link) -> bool {
+fn is_news(status: &ClusterStatus, link: &Link) -> bool {
     match link.state {
         State::Down | State::Paused if link.peer == status.own => false,
         State::Down => status.reaches(&link.peer),
@@ -54,7 +54,7 @@ fn is_news(status: &Status, link: &Link) -> bool {
 }
 
 /// The parts of an alarm that are the same for every region's links.
-fn describe(cx: &Context, status: &Status, from: &str, link: &Link) -> Alarm {
+fn describe(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) -> Alarm {
     let peer = link.peer.as_str();
     let named = with_city(status, peer);
     let mut remedies = Vec::new();
@@ -95,13 +95,13 @@ fn describe(cx: &Context, status: &Status, from: &str, link: &Link) -> Alarm {
     Alarm { title, since, why, waiting, advice, remedies, ..Alarm::default() }
 }
 
-fn with_city(status: &Status, region: &str) -> String {
+fn with_city(status: &ClusterStatus, region: &str) -> String {
     let city = status.reports.iter().find_map(|it| it.city().filter(|_| it.name == region));
     city.map_or(region.to_owned(), |city| format!("{region} ({city})"))
 }
 
 /// The backlog in both directions, one line each.
-fn waiting(status: &Status, from: &str, link: &Link) -> String {
+fn waiting(status: &ClusterStatus, from: &str, link: &Link) -> String {
     let peer = &link.peer;
     let unacknowledged = |from: &str, link: &Link| match link.outbound_pending_changes {
         0 => format!("{} has acknowledged every change of {from}.", link.peer),
@@ -129,13 +129,13 @@ fn resume(cx: &Context, at: &str, peer: &str) -> Remedy {
     }
 }
 
-fn of_own_link(cx: &Context, status: &Status, link: &Link, tables: &[Table]) -> Alarm {
+fn of_own_link(cx: &Context, status: &ClusterStatus, link: &Link, tables: &[Table]) -> Alarm {
     let peer = &link.peer;
     let mut alarm = describe(cx, status, &status.own, link);
     alarm.id = format!("link-{peer}");
     alarm.effects = impact::effects(status, link, tables);
     alarm.is_critical = link.state > State::Paused
-        || alarm.effects.iter().any(|effect| effect.level == Level::Failing);
+        || alarm.effects.iter().any(|effect| effect.level == ImpactLevel::Failing);
     alarm.effect = if tables.is_empty() {
         "Nothing yet: there are no tables.".into()
     } else {
@@ -152,7 +152,7 @@ fn of_own_link(cx: &Context, status: &Status, link: &Link, tables: &[Table]) -> 
 }
 
 /// Returns a sentence that distinguishes a cut link from a lost region, if a third region has reported.
-fn second_opinion(status: &Status, peer: &str) -> String {
+fn second_opinion(status: &ClusterStatus, peer: &str) -> String {
     let is_relayed = status.is_relayed(peer);
     let links = status.other_links_to(peer).into_iter();
     let links = links.filter(|(_, link)| link.is_connected() == is_relayed);
@@ -191,7 +191,7 @@ fn offer_failovers(alarm: &mut Alarm, cx: &Context, peer: &str, tables: &[Table]
 fn offer_semi_sync(
     alarm: &mut Alarm,
     cx: &Context,
-    status: &Status,
+    status: &ClusterStatus,
     link: &Link,
     tables: &[Table],
 ) {
@@ -215,7 +215,7 @@ fn offer_semi_sync(
     }));
 }
 
-fn of_other_link(cx: &Context, status: &Status, from: &str, link: &Link) -> Alarm {
+fn of_other_link(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) -> Alarm {
     let peer = &link.peer;
     let effect = if link.is_connected() {
         format!(

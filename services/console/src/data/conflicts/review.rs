@@ -9,11 +9,11 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::data::key;
 use crate::data::model::{Conflict, History};
-use crate::data::paging::Listing;
+use crate::data::paging::PagedList;
 use crate::error::Error;
 use crate::format;
 use crate::url::with_query;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/conflict_review.html")]
@@ -33,11 +33,11 @@ struct Step {
     command: Command,
 }
 
-pub(in crate::data) async fn show(cx: &Context) -> Outcome {
+pub(in crate::data) async fn show(cx: &Context) -> PageResult {
     let action = Action::requested(cx)?;
     let selection = match Selected::all(cx) {
         Ok(selection) => selection,
-        Err(error) => return View::refused(super::list(cx).await, error),
+        Err(error) => return Rendered::refused(super::list(cx).await, error),
     };
     let (mut steps, mut omissions) = (Vec::new(), Vec::new());
     for selected in selection {
@@ -47,8 +47,8 @@ pub(in crate::data) async fn show(cx: &Context) -> Outcome {
         }
     }
     let title = &format!("{} {}", action.label(), format::counted(steps.len() as u64, "conflict"));
-    View::page(
-        Section::Conflicts,
+    Rendered::page(
+        NavSection::Conflicts,
         title,
         &Review { cx, filter: Filter::of(cx), action, title, steps, omissions },
     )
@@ -94,7 +94,7 @@ async fn search(cx: &Context, selected: &Selected) -> Result<Option<Conflict>, E
     );
     let mut target = first.clone();
     loop {
-        let Listing::<Conflict> { rows, next } = cx.get(&target).await?;
+        let PagedList::<Conflict> { rows, next } = cx.get(&target).await?;
         match (rows.into_iter().find(|conflict| conflict.id == selected.id), next) {
             (None, Some(next)) => target = with_query(&first, &[("cursor", &next)]),
             (found, _) => return Ok(found),

@@ -7,14 +7,14 @@ use askama::Template;
 use super::Filter;
 use super::action::Action;
 use super::selection::{Omission, Selected};
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::context::Context;
 use crate::data::condition::{explained, if_match};
 use crate::data::key;
 use crate::error::Error;
 use crate::format;
 use crate::url::{encode, with_query};
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
 #[template(path = "data/conflict_report.html")]
@@ -32,7 +32,7 @@ struct Batch {
     unavailable: BTreeSet<String>,
 }
 
-pub(in crate::data) async fn run(cx: &Context) -> Outcome {
+pub(in crate::data) async fn run(cx: &Context) -> PageResult {
     let action = Action::requested(cx)?;
     let (mut batch, mut settled, mut omissions) = (Batch::default(), 0, Vec::new());
     for selected in Selected::all(cx)? {
@@ -48,9 +48,9 @@ pub(in crate::data) async fn run(cx: &Context) -> Outcome {
     let summary = format!("{} {}.", format::counted(settled, "conflict"), action.past());
     let back = Filter::of(cx).link("conflicts");
     if omissions.is_empty() {
-        return View::done(back, summary);
+        return Rendered::done(back, summary);
     }
-    View::page(Section::Conflicts, "Conflicts", &Report { summary, omissions, back })
+    Rendered::page(NavSection::Conflicts, "Conflicts", &Report { summary, omissions, back })
 }
 
 impl Batch {
@@ -66,7 +66,7 @@ impl Batch {
         }
         let reviewed = [table, key, version].map(String::clone);
         let path = format!("/v1/conflicts/{}/{}", encode(id), action.name());
-        let call = Call::new("POST", with_query(&path, &[("table", table), ("key", key)]));
+        let call = AdminCall::new("POST", with_query(&path, &[("table", table), ("key", key)]));
         match cx.send(if_match(call, self.versions.get(&reviewed).unwrap_or(version))?).await {
             Ok(reply) => {
                 self.versions.extend(reply.etag.map(|etag| (reviewed, etag)));

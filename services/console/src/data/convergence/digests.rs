@@ -7,12 +7,12 @@ use askama::Template;
 use futures_util::future::join_all;
 use serde::Deserialize;
 
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::context::Context;
 use crate::data::paging::with_filled;
 use crate::error::Error;
 use crate::format;
-use crate::view::{Outcome, View};
+use crate::view::{PageResult, Rendered};
 
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(100);
 /// After more changes than this, digests wait until the operator asks for them.
@@ -124,14 +124,14 @@ pub(super) async fn are_cheap(cx: &Context) -> Result<bool, Error> {
 }
 
 /// Asks all regions at once. Each walks its data.
-pub(in crate::data) async fn compare(cx: &Context) -> Outcome {
+pub(in crate::data) async fn compare(cx: &Context) -> PageResult {
     let target = &with_filled("/v1/digests", &[("table", cx.param("table").unwrap_or_default())]);
     let asked = cx.members().await?.into_iter().map(|region| async move {
-        let call = Call::get(target).timeout(DIGEST_TIMEOUT);
+        let call = AdminCall::get(target).timeout(DIGEST_TIMEOUT);
         let call = if region == cx.region() { call } else { call.at(&region) };
         Row { region, answer: cx.send(call).await.and_then(|reply| reply.json()) }
     });
-    View::fragment(&Digests { rows: join_all(asked).await })
+    Rendered::fragment(&Digests { rows: join_all(asked).await })
 }
 
 #[cfg(test)]

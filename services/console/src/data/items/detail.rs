@@ -2,14 +2,14 @@
 
 use askama::Template;
 
-use super::write::Draft;
+use super::write::ItemForm;
 use crate::context::Context;
 use crate::data::difference::Difference;
 use crate::data::key;
 use crate::data::model::{History, Item, Table};
 use crate::error::Error;
 use crate::url::with_query;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// The differing fields that a copy's card names.
 const FIELDS: usize = 8;
@@ -18,7 +18,7 @@ const FIELDS: usize = 8;
 #[template(path = "data/item.html")]
 struct Detail<'a> {
     cx: &'a Context,
-    draft: Draft<'a>,
+    draft: ItemForm<'a>,
     item: Option<&'a Item>,
     /// The other regions, each with the URL of its copy.
     peers: Vec<(&'a str, String)>,
@@ -77,12 +77,12 @@ impl Comparison {
     }
 }
 
-pub(in crate::data) async fn show(cx: &Context) -> Outcome {
+pub(in crate::data) async fn show(cx: &Context) -> PageResult {
     let (table, key) = (Table::requested(cx).await?, cx.required("key")?);
     let item = Item::read(cx, cx.region(), &table.name, key).await?;
     let mut history = History::read(cx, &table.name, key).await?;
     history.writes.sort_by_key(|write| !write.stands);
-    let mut draft = Draft::of(&table, key, item.as_ref());
+    let mut draft = ItemForm::of(&table, key, item.as_ref());
     if let Some(refused) = cx.param("value") {
         refused.clone_into(&mut draft.text);
     }
@@ -92,15 +92,15 @@ pub(in crate::data) async fn show(cx: &Context) -> Outcome {
     let peers = peers.map(|region| (region, with_query(&link, &[("region", region)]))).collect();
     let conflicts_link =
         with_query("conflicts?state=all", &[("table", &table.name), ("key", &key::shown(key))]);
-    View::page(
-        Section::Items,
+    Rendered::page(
+        NavSection::Items,
         "Item",
         &Detail { cx, draft, item: item.as_ref(), peers, history, conflicts_link, has_changed },
     )
 }
 
 /// The card with one peer's copy. It waits for the peer.
-pub(in crate::data) async fn peer(cx: &Context) -> Outcome {
+pub(in crate::data) async fn peer(cx: &Context) -> PageResult {
     let (region, table, key) = (cx.required("region")?, cx.required("table")?, cx.required("key")?);
     let own = Item::read(cx, cx.region(), table, key).await?;
     let copy = Item::read(cx, region, table, key).await;
@@ -108,7 +108,7 @@ pub(in crate::data) async fn peer(cx: &Context) -> Outcome {
         Ok(copy) => Comparison::of(cx.filled("version"), own.as_ref(), copy.as_ref()),
         Err(_) => Comparison::Unreachable,
     };
-    View::fragment(&PeerCopy { region, copy, comparison })
+    Rendered::fragment(&PeerCopy { region, copy, comparison })
 }
 
 #[cfg(test)]

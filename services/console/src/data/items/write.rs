@@ -3,7 +3,7 @@
 use askama::Template;
 
 use super::detail;
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
 use crate::data::condition::{explained, if_match, reworded};
@@ -12,13 +12,13 @@ use crate::data::key;
 use crate::data::model::{Item, Table};
 use crate::error::Error;
 use crate::url::with_query;
-use crate::view::{Outcome, Section, View};
+use crate::view::{NavSection, PageResult, Rendered};
 
 /// A command reads a longer value from a file.
 const INLINE_BYTES: usize = 1_000;
 
 /// A write as its form holds it.
-pub(super) struct Draft<'a> {
+pub(super) struct ItemForm<'a> {
     pub(super) table: &'a Table,
     pub(super) key: String,
     /// The new value, or the amount to add to a counter.
@@ -31,19 +31,19 @@ pub(super) struct Draft<'a> {
 #[template(path = "data/item_new.html")]
 struct Creation<'a> {
     cx: &'a Context,
-    draft: Draft<'a>,
+    draft: ItemForm<'a>,
 }
 
 #[derive(Template)]
 #[template(path = "data/item_delete.html")]
 struct Deletion<'a> {
     cx: &'a Context,
-    draft: Draft<'a>,
+    draft: ItemForm<'a>,
     item: Option<&'a Item>,
     command: Command,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> ItemForm<'a> {
     pub(super) fn of(table: &'a Table, key: &str, item: Option<&'a Item>) -> Self {
         let value =
             item.and_then(|item| item.values().pop()).filter(|_| table.data_type != "counter");
@@ -94,9 +94,9 @@ impl<'a> Draft<'a> {
         Ok(format!(r#"{{"increment":{amount}}}"#))
     }
 
-    fn call(&self) -> Result<Call, Error> {
+    fn call(&self) -> Result<AdminCall, Error> {
         let method = if self.is_counter() { "PATCH" } else { "PUT" };
-        let call = Call::new(method, Item::target(&self.table.name, &self.key))
+        let call = AdminCall::new(method, Item::target(&self.table.name, &self.key))
             .body("application/json", self.body()?);
         match self.version {
             "" => Ok(call.header("if-none-match", "*")),
@@ -106,63 +106,68 @@ impl<'a> Draft<'a> {
         }
     }
 
-    async fn send(&self, cx: &Context) -> Outcome {
+    async fn send(&self, cx: &Context) -> PageResult {
         cx.send(self.call()?).await?;
         let notice = match self.table.resolver.as_str() {
             "max" | "min" => format!("The item was written. {}", self.table.rule()),
             _ => "The item was written.".to_owned(),
         };
-        View::done(self.link("items/item"), notice)
+        Rendered::done(self.link("items/item"), notice)
     }
 }
 
 pub(in crate::data) async fn command(cx: &Context) -> Result<Command, Error> {
-    Ok(Draft::submitted(cx, &Table::requested(cx).await?).command(cx))
+    Ok(ItemForm::submitted(cx, &Table::requested(cx).await?).command(cx))
 }
 
-pub(in crate::data) async fn create_form(cx: &Context) -> Outcome {
+pub(in crate::data) async fn create_form(cx: &Context) -> PageResult {
     let table = Table::requested(cx).await?;
     let title = format!("New item in {}", table.name);
-    View::page(Section::Items, title, &Creation { cx, draft: Draft::submitted(cx, &table) })
+    Rendered::page(
+        NavSection::Items,
+        title,
+        &Creation { cx, draft: ItemForm::submitted(cx, &table) },
+    )
 }
 
-pub(in crate::data) async fn create(cx: &Context) -> Outcome {
-    match Draft::submitted(cx, &Table::requested(cx).await?).send(cx).await {
+pub(in crate::data) async fn create(cx: &Context) -> PageResult {
+    match ItemForm::submitted(cx, &Table::requested(cx).await?).send(cx).await {
         Err(error) => {
             let error =
                 reworded(error, "The key is taken", "An item has this key. Nothing was written.");
-            View::refused(create_form(cx).await, error)
+            Rendered::refused(create_form(cx).await, error)
         }
         done => done,
     }
 }
 
 /// Writes an item. A refusal shows the present value above the operator's text.
-pub(in crate::data) async fn update(cx: &Context) -> Outcome {
-    match Draft::submitted(cx, &Table::requested(cx).await?).send(cx).await {
-        Err(error) => View::refused(detail::show(cx).await, explained(error)),
+pub(in crate::data) async fn update(cx: &Context) -> PageResult {
+    match ItemForm::submitted(cx, &Table::requested(cx).await?).send(cx).await {
+        Err(error) => Rendered::refused(detail::show(cx).await, explained(error)),
         done => done,
     }
 }
 
-pub(in crate::data) async fn delete_form(cx: &Context) -> Outcome {
+pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
     let (table, key) = (Table::requested(cx).await?, cx.required("key")?);
     let item = Item::read(cx, cx.region(), &table.name, key).await?;
-    let draft = Draft::of(&table, key, item.as_ref());
+    let draft = ItemForm::of(&table, key, item.as_ref());
     let command =
         cx.command(&["delete"]).arg(&table.name).arg(key).option("--if-match", draft.version);
-    View::page(
-        Section::Items,
+    Rendered::page(
+        NavSection::Items,
         "Delete an item",
         &Deletion { cx, draft, item: item.as_ref(), command },
     )
 }
 
-pub(in crate::data) async fn delete(cx: &Context) -> Outcome {
+pub(in crate::data) async fn delete(cx: &Context) -> PageResult {
     let (table, key) = (cx.required("table")?, cx.required("key")?);
-    let call = if_match(Call::new("DELETE", Item::target(table, key)), cx.required("version")?)?;
+    let call =
+        if_match(AdminCall::new("DELETE", Item::target(table, key)), cx.required("version")?)?;
     match cx.send(call).await {
-        Ok(_) => View::done(key::link(table, key), "The item was deleted."),
-        Err(error) => View::refused(delete_form(cx).await, explained(error)),
+        Ok(_) => Rendered::done(key::link(table, key), "The item was deleted."),
+        Err(error) => Rendered::refused(delete_form(cx).await, explained(error)),
     }
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::Table;
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::context::Context;
 use crate::data::difference::Difference;
 use crate::data::json::{Json, excerpt, present};
@@ -175,11 +175,11 @@ impl Conflict {
 }
 
 /// A read that asks no other region, whatever the table's default consistency is.
-fn own_copy(target: &str) -> Call {
-    Call::get(with_query(target, &[("consistency", "eventual")]))
+fn own_copy(target: &str) -> AdminCall {
+    AdminCall::get(with_query(target, &[("consistency", "eventual")]))
 }
 
-async fn optional<T: DeserializeOwned>(cx: &Context, call: Call) -> Result<Option<T>, Error> {
+async fn optional<T: DeserializeOwned>(cx: &Context, call: AdminCall) -> Result<Option<T>, Error> {
     match cx.send(call).await {
         Err(error) if error.code() == Some("no_such_item") => Ok(None),
         reply => reply?.json().map(Some),

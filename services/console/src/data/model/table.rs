@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::backend::Call;
+use crate::backend::AdminCall;
 use crate::context::Context;
 use crate::error::Error;
 use crate::format;
@@ -73,7 +73,7 @@ impl Table {
 
     /// The table that the request's `table` names.
     pub(crate) async fn requested(cx: &Context) -> Result<Self, Error> {
-        let reply = cx.send(Call::get(Self::target(cx.required("table")?))).await?;
+        let reply = cx.send(AdminCall::get(Self::target(cx.required("table")?))).await?;
         let table = reply.json()?;
         Ok(Self { etag: reply.etag.unwrap_or_default(), ..table })
     }

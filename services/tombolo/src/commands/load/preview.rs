@@ -2,15 +2,15 @@
 //! asked.
 
 use crate::cli::Format;
-use crate::commands::Desk;
-use crate::failure::Failure;
-use crate::files::Source;
+use crate::commands::CommandContext;
+use crate::failure::CliError;
+use crate::files::ItemFile;
 use crate::output::{Grid, brief, plain};
 
 /// The number of items in the preview.
 const SHOWN: usize = 10;
 
-pub(super) fn show(desk: &mut Desk<'_>, source: &mut Source) -> Result<(), Failure> {
+pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result<(), CliError> {
     let mut items = source.items()?;
     source.bar().set_message("checking");
     let mut first = Vec::new();
@@ -30,19 +30,19 @@ pub(super) fn show(desk: &mut Desk<'_>, source: &mut Source) -> Result<(), Failu
     }
     source.bar().finish_and_clear();
     for note in notes {
-        super::tell(&note);
+        super::print_note(&note);
     }
-    if desk.printer.format == Format::Json {
+    if cx.printer.format == Format::Json {
         let first = first.iter().map(|item| item.to_json().as_str().to_owned());
         let first = first.collect::<Vec<_>>().join(",");
         let line = format!("{{\"first\":[{first}],\"would_write\":{count}}}");
-        return Ok(desk.printer.line(&line)?);
+        return Ok(cx.printer.line(&line)?);
     }
     let mut grid = Grid::new(["KEY", "VALUE"]);
     for item in &first {
         grid.row([plain(&item.key), brief(item.content.member().1.as_str())]);
     }
-    desk.printer.grid(&mut grid)?;
+    cx.printer.grid(&mut grid)?;
     let more = if count > 10 { ", of which the first are shown" } else { "" };
-    Ok(desk.printer.line(&format!("{count} would be written{more}"))?)
+    Ok(cx.printer.line(&format!("{count} would be written{more}"))?)
 }

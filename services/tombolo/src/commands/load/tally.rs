@@ -8,69 +8,69 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use serde_json::json;
 
-use super::writer::Done;
+use super::writer::ItemOutcome;
 use crate::cli::Format;
-use crate::client::Problem;
-use crate::failure::Failure;
-use crate::files::{Item, Position};
+use crate::client::ProblemReply;
+use crate::failure::CliError;
+use crate::files::{FileItem, TextPosition};
 use crate::output::plain;
 
 /// The most failures, and the most skipped keys, that are reported individually.
-const TOLD_MAX: u64 = 10;
+const REPORTED_MAX: u64 = 10;
 
 /// The counters that the writer threads share.
 #[derive(Debug)]
-pub(super) struct Tally {
+pub(super) struct LoadProgress {
     bar: ProgressBar,
     seen: AtomicU64,
     created: AtomicU64,
     replaced: AtomicU64,
-    left: AtomicU64,
-    left_keys: Mutex<Vec<String>>,
+    skipped: AtomicU64,
+    skipped_keys: Mutex<Vec<String>>,
     failed: AtomicU64,
     /// The largest exit code of the failures; 0 without any.
     code: AtomicU8,
-    is_over: AtomicBool,
+    is_stopped: AtomicBool,
     /// The first item that was not written because the load had stopped.
-    stopped_at: Mutex<Option<Position>>,
+    stopped_at: Mutex<Option<TextPosition>>,
     /// Notified when the load stops.
     stop: Condvar,
 }
 
-impl Tally {
+impl LoadProgress {
     pub(super) fn new(bar: &ProgressBar) -> Self {
         Self {
             bar: bar.clone(),
             seen: AtomicU64::new(0),
             created: AtomicU64::new(0),
             replaced: AtomicU64::new(0),
-            left: AtomicU64::new(0),
-            left_keys: Mutex::default(),
+            skipped: AtomicU64::new(0),
+            skipped_keys: Mutex::default(),
             failed: AtomicU64::new(0),
             code: AtomicU8::new(0),
-            is_over: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
             stopped_at: Mutex::default(),
             stop: Condvar::new(),
         }
     }
 
     /// Returns true if the load has stopped: the region is gone, full or overloaded, or did not answer.
-    pub(super) fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::Relaxed)
+    pub(super) fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Relaxed)
     }
 
-    pub(super) fn saw_one(&self) {
+    pub(super) fn count_read(&self) {
         self.seen.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts an item that was not tried because the load had stopped.
-    pub(super) fn gave_up_one(&self, at: Position) {
+    pub(super) fn count_abandoned(&self, at: TextPosition) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         self.stop(at);
     }
 
-    fn stop(&self, at: Position) {
-        self.is_over.store(true, Ordering::Relaxed);
+    fn stop(&self, at: TextPosition) {
+        self.is_stopped.store(true, Ordering::Relaxed);
         let mut first = self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
         if first.is_none_or(|first| (at.line, at.column) < (first.line, first.column)) {
             *first = Some(at);
@@ -79,30 +79,30 @@ impl Tally {
     }
 
     /// Waits for `pause`, or until the load stops. Returns true if the load continues.
-    pub(super) fn goes_on_after(&self, pause: Duration) -> bool {
+    pub(super) fn continues_after(&self, pause: Duration) -> bool {
         let first = self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
         let waited = self.stop.wait_timeout_while(first, pause, |first| first.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.is_none()
     }
 
-    pub(super) fn wrote(&self, item: &Item, done: Done) {
+    pub(super) fn wrote(&self, item: &FileItem, done: ItemOutcome) {
         let counter = match done {
-            Done::Created => &self.created,
-            Done::Replaced => &self.replaced,
-            Done::Left => &self.left,
+            ItemOutcome::Created => &self.created,
+            ItemOutcome::Replaced => &self.replaced,
+            ItemOutcome::Skipped => &self.skipped,
         };
         let before = counter.fetch_add(1, Ordering::Relaxed);
-        if done == Done::Left && before < TOLD_MAX {
-            let mut keys = self.left_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        if done == ItemOutcome::Skipped && before < REPORTED_MAX {
+            let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner);
             keys.push(plain(&item.key));
         }
     }
 
     /// Counts an item that was not written, and reports why. Stops the load if the region would not
     /// write others either.
-    pub(super) fn failed(&self, at: Position, failure: &Failure) {
+    pub(super) fn failed(&self, at: TextPosition, failure: &CliError) {
         let concerns_item = match failure {
-            Failure::Refused(Problem { status, .. }) => *status != 429 && *status < 500,
+            CliError::Refused(ProblemReply { status, .. }) => *status != 429 && *status < 500,
             _ => false,
         };
         if !concerns_item {
@@ -112,14 +112,14 @@ impl Tally {
     }
 
     /// Counts and reports an invalid line of a stream.
-    pub(super) fn refused(&self, failure: &Failure) {
+    pub(super) fn refused(&self, failure: &CliError) {
         self.count_failed(failure.code(), &failure.to_string());
     }
 
     fn count_failed(&self, code: u8, reason: &str) {
-        let told = self.failed.fetch_add(1, Ordering::Relaxed);
+        let reported = self.failed.fetch_add(1, Ordering::Relaxed);
         self.code.fetch_max(code, Ordering::Relaxed);
-        if told < TOLD_MAX {
+        if reported < REPORTED_MAX {
             self.bar.suspend(|| {
                 // A failed write to standard error cannot be reported.
                 writeln!(io::stderr(), "tombolo: {reason}").ok();
@@ -131,37 +131,37 @@ impl Tally {
     pub(super) fn summary(&self, format: Format) -> String {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));
-        let (left, failed) = (count(&self.left), count(&self.failed));
+        let (skipped, failed) = (count(&self.skipped), count(&self.failed));
         let written = created + replaced;
         if format == Format::Json {
             let mut summary = json!({
                 "written": written, "created": created, "replaced": replaced, "not_written": failed
             });
-            if left > 0 {
-                summary["left_as_they_were"] = left.into();
+            if skipped > 0 {
+                summary["left_as_they_were"] = skipped.into();
             }
             return summary.to_string();
         }
         let summary = format!(
             "{written} written ({created} created, {replaced} replaced), {failed} not written"
         );
-        if left == 0 {
+        if skipped == 0 {
             return summary;
         }
-        let mut keys = self.left_keys.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner).clone();
         keys.sort_unstable();
-        let more = if left > TOLD_MAX { ", …" } else { "" };
-        format!("{summary}; {left} there already and left: {}{more}", keys.join(", "))
+        let more = if skipped > REPORTED_MAX { ", …" } else { "" };
+        format!("{summary}; {skipped} there already and left: {}{more}", keys.join(", "))
     }
 
     /// Fails if any item was not written.
-    pub(super) fn outcome(&self) -> Result<(), Failure> {
+    pub(super) fn outcome(&self) -> Result<(), CliError> {
         let (failed, seen) = (&self.failed, &self.seen);
         let stopped_at = *self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
         match self.code.load(Ordering::Relaxed) {
             0 => Ok(()),
-            code if let Some(at) = stopped_at => Err(Failure::Stopped { at: at.of_item(), code }),
-            code => Err(Failure::Partly {
+            code if let Some(at) = stopped_at => Err(CliError::Stopped { at: at.of_item(), code }),
+            code => Err(CliError::PartialLoad {
                 failed: failed.load(Ordering::Relaxed),
                 seen: seen.load(Ordering::Relaxed),
                 code,
@@ -175,56 +175,57 @@ mod tests {
     use tombolo_datatypes::JsonText;
 
     use super::*;
-    use crate::files::Content;
+    use crate::files::ItemContent;
 
-    fn item(key: &str) -> Item {
-        let content = Content::Value(JsonText::from(1));
-        Item { at: Position::START, key: key.to_owned(), content }
+    fn item(key: &str) -> FileItem {
+        let content = ItemContent::Value(JsonText::from(1));
+        FileItem { at: TextPosition::START, key: key.to_owned(), content }
     }
 
-    fn refused(status: u16) -> Failure {
-        Failure::Refused(Problem::read(status, Vec::new()))
+    fn refused(status: u16) -> CliError {
+        CliError::Refused(ProblemReply::read(status, Vec::new()))
     }
 
     #[test]
     fn a_refusal_concerns_one_item_and_any_other_failure_ends_the_load() {
-        let tally = Tally::new(&ProgressBar::hidden());
-        tally.saw_one();
-        tally.failed(Position::line(1), &refused(422));
-        assert!(!tally.is_over());
+        let tally = LoadProgress::new(&ProgressBar::hidden());
+        tally.count_read();
+        tally.failed(TextPosition::line(1), &refused(422));
+        assert!(!tally.is_stopped());
         let outcome = tally.outcome().unwrap_err().to_string();
         assert_eq!(outcome, "1 of 1 entries were not written");
-        tally.failed(Position::line(9), &Failure::Some { code: 5 });
-        assert!(tally.is_over());
-        assert!(!tally.goes_on_after(Duration::MAX));
+        tally.failed(TextPosition::line(9), &CliError::Reported { code: 5 });
+        assert!(tally.is_stopped());
+        assert!(!tally.continues_after(Duration::MAX));
         // Another thread had this item queued.
-        tally.gave_up_one(Position::line(7));
-        tally.gave_up_one(Position::line(8));
+        tally.count_abandoned(TextPosition::line(7));
+        tally.count_abandoned(TextPosition::line(8));
         let outcome = tally.outcome().unwrap_err();
-        let told = "the load stopped at line 7; repeat it when the region can write again: what is \
+        let reported = "the load stopped at line 7; repeat it when the region can write again: what is \
                     written already is not added twice";
-        assert_eq!((outcome.to_string().as_str(), outcome.code()), (told, 5));
+        assert_eq!((outcome.to_string().as_str(), outcome.code()), (reported, 5));
     }
 
     #[test]
     fn a_region_that_is_full_or_fails_ends_the_load() {
-        for (status, is_over) in [(409, false), (429, true), (500, true), (503, true), (507, true)]
+        for (status, is_stopped) in
+            [(409, false), (429, true), (500, true), (503, true), (507, true)]
         {
-            let tally = Tally::new(&ProgressBar::hidden());
-            tally.failed(Position::START, &refused(status));
-            assert_eq!(tally.is_over(), is_over, "{status}");
+            let tally = LoadProgress::new(&ProgressBar::hidden());
+            tally.failed(TextPosition::START, &refused(status));
+            assert_eq!(tally.is_stopped(), is_stopped, "{status}");
         }
     }
 
     #[test]
-    fn the_summary_names_what_was_left_alone() {
-        let tally = Tally::new(&ProgressBar::hidden());
-        tally.wrote(&item("a"), Done::Created);
-        tally.wrote(&item("b"), Done::Replaced);
+    fn the_summary_names_skipped_keys() {
+        let tally = LoadProgress::new(&ProgressBar::hidden());
+        tally.wrote(&item("a"), ItemOutcome::Created);
+        tally.wrote(&item("b"), ItemOutcome::Replaced);
         let summary = "2 written (1 created, 1 replaced), 0 not written";
         assert_eq!(tally.summary(Format::Table), summary);
-        tally.wrote(&item("d"), Done::Left);
-        tally.wrote(&item("c"), Done::Left);
+        tally.wrote(&item("d"), ItemOutcome::Skipped);
+        tally.wrote(&item("c"), ItemOutcome::Skipped);
         let summary = format!("{summary}; 2 there already and left: c, d");
         assert_eq!(tally.summary(Format::Table), summary);
         let json: serde_json::Value = serde_json::from_str(&tally.summary(Format::Json)).unwrap();

@@ -11,9 +11,9 @@ use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 
 use crate::cli::Put;
-use crate::client::{Address, Call, Client, Problem, Resource};
-use crate::failure::Failure;
-use crate::files::{Content, Fault, FileError, Item};
+use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
+use crate::failure::CliError;
+use crate::files::{FileError, FileFault, FileItem, ItemContent};
 
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
@@ -35,17 +35,17 @@ pub(super) enum WriteMode {
 
 /// The outcome of writing an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Done {
+pub(super) enum ItemOutcome {
     Created,
     Replaced,
     /// The existing item was left unchanged.
-    Left,
+    Skipped,
 }
 
 /// Writes items.
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
-    pub(super) client: &'a Client,
+    pub(super) client: &'a CliClient,
     pub(super) url: &'a Address,
     pub(super) arguments: &'a Put,
     pub(super) mode: WriteMode,
@@ -66,7 +66,7 @@ struct Written {
 
 /// The current value of an item.
 #[derive(Deserialize)]
-struct Standing<'a> {
+struct CurrentValue<'a> {
     #[serde(borrow)]
     value: &'a RawValue,
 }
@@ -77,20 +77,24 @@ pub(in crate::commands) fn put<'a>(
     arguments: &Put,
     key: &str,
     value: impl Into<Vec<u8>>,
-) -> Call<'a> {
+) -> RestCall<'a> {
     call("PUT", url, arguments, key).headers(arguments.writing.headers()).json(value)
 }
 
-fn call<'a>(method: &'static str, url: &'a Address, arguments: &Put, key: &str) -> Call<'a> {
+fn call<'a>(method: &'static str, url: &'a Address, arguments: &Put, key: &str) -> RestCall<'a> {
     let resource = Resource::item(&arguments.table, key);
-    Call::new(method, url, resource.with_all(&arguments.writing.parameters()))
+    RestCall::new(method, url, resource.with_all(&arguments.writing.parameters()))
 }
 
 impl WriteMode {
     /// Fetches the table's definition and chooses the mode.
-    pub(super) fn of_table(client: &Client, url: &Address, table: &str) -> Result<Self, Failure> {
-        let resource = Resource::at("/v1/tables").below(table);
-        let reply = client.ask(Call::new("GET", url, resource))?;
+    pub(super) fn of_table(
+        client: &CliClient,
+        url: &Address,
+        table: &str,
+    ) -> Result<Self, CliError> {
+        let resource = Resource::at("/v1/tables").segment(table);
+        let reply = client.send(RestCall::new("GET", url, resource))?;
         let Definition { r#type, resolver } = reply.read()?;
         Ok(match (r#type.as_str(), resolver.as_str()) {
             ("counter", _) => Self::CreateCounter,
@@ -108,13 +112,13 @@ impl WriteMode {
     }
 
     /// Refuses an item that this table cannot hold.
-    pub(super) fn check(self, item: &Item) -> Result<(), FileError> {
-        if matches!(item.content, Content::Siblings(_)) && self != Self::ReplaceSiblings {
-            return Err(Fault::SideBySide.at(item.at));
+    pub(super) fn check(self, item: &FileItem) -> Result<(), FileError> {
+        if matches!(item.content, ItemContent::Siblings(_)) && self != Self::ReplaceSiblings {
+            return Err(FileFault::UnsupportedSiblings.at(item.at));
         }
         let mut lengths = item.content.values().iter().map(|value| value.as_str().len());
         if lengths.any(|bytes| bytes > VALUE_BYTES_MAX) {
-            return Err(Fault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(item.at));
+            return Err(FileFault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(item.at));
         }
         Ok(())
     }
@@ -122,39 +126,43 @@ impl WriteMode {
 
 impl Writer<'_> {
     /// Writes or skips `item`, according to the mode.
-    pub(super) fn write(&self, item: &Item) -> Result<Done, Failure> {
+    pub(super) fn write(&self, item: &FileItem) -> Result<ItemOutcome, CliError> {
         match &item.content {
-            Content::Value(value) if self.mode.keeps_the_first() => self.create(&item.key, value),
-            Content::Value(value) if self.is_reached(&item.key, value)? => Ok(Done::Left),
-            Content::Value(value) => Ok(self.replace(&item.key, value, None)?.0),
-            Content::Siblings(values) => self.replace_siblings(&item.key, values),
+            ItemContent::Value(value) if self.mode.keeps_the_first() => {
+                self.create(&item.key, value)
+            }
+            ItemContent::Value(value) if self.is_redundant(&item.key, value)? => {
+                Ok(ItemOutcome::Skipped)
+            }
+            ItemContent::Value(value) => Ok(self.replace(&item.key, value, None)?.0),
+            ItemContent::Siblings(values) => self.replace_siblings(&item.key, values),
         }
     }
 
     /// Returns true if the item's current value equals or beats `value`.
-    fn is_reached(&self, key: &str, value: &JsonText) -> Result<bool, Failure> {
+    fn is_redundant(&self, key: &str, value: &JsonText) -> Result<bool, CliError> {
         let WriteMode::Exceed(order) = self.mode else { return Ok(false) };
         let resource = Resource::item(&self.arguments.table, key);
-        match self.client.ask(Call::new("GET", self.url, resource)) {
+        match self.client.send(RestCall::new("GET", self.url, resource)) {
             Ok(reply) => {
-                let standing = JsonText::from_checked(reply.read::<Standing<'_>>()?.value.get());
-                Ok(standing.means(value) || value.cmp_value(&standing) != order)
+                let current = JsonText::from_checked(reply.read::<CurrentValue<'_>>()?.value.get());
+                Ok(current.is_equivalent(value) || value.cmp_value(&current) != order)
             }
-            Err(Failure::Refused(Problem { status: 404, .. })) => Ok(false),
+            Err(CliError::Refused(ProblemReply { status: 404, .. })) => Ok(false),
             Err(failure) => Err(failure),
         }
     }
 
-    fn create(&self, key: &str, value: &JsonText) -> Result<Done, Failure> {
+    fn create(&self, key: &str, value: &JsonText) -> Result<ItemOutcome, CliError> {
         let (method, body) = match self.mode {
             WriteMode::CreateCounter => ("PATCH", format!("{{\"increment\":{}}}", value.as_str())),
             _ => ("PUT", value.as_str().to_owned()),
         };
         let only_new = vec![("if-none-match", "*".to_owned())];
         let call = call(method, self.url, self.arguments, key).headers(only_new).json(body);
-        match self.client.ask(call) {
-            Ok(_) => Ok(Done::Created),
-            Err(Failure::Refused(Problem { status: 412, .. })) => Ok(Done::Left),
+        match self.client.send(call) {
+            Ok(_) => Ok(ItemOutcome::Created),
+            Err(CliError::Refused(ProblemReply { status: 412, .. })) => Ok(ItemOutcome::Skipped),
             Err(failure) => Err(failure),
         }
     }
@@ -165,21 +173,21 @@ impl Writer<'_> {
         key: &str,
         value: &JsonText,
         version: Option<&str>,
-    ) -> Result<(Done, String), Failure> {
+    ) -> Result<(ItemOutcome, String), CliError> {
         let call = match version {
             None => put(self.url, self.arguments, key, value.as_str()),
             Some(version) => call("PUT", self.url, self.arguments, key)
                 .headers(vec![("if-match", format!("\"{version}\""))])
                 .json(value.as_str()),
         };
-        let reply = self.client.ask(call)?;
-        let done = if reply.status == 201 { Done::Created } else { Done::Replaced };
+        let reply = self.client.send(call)?;
+        let done = if reply.status == 201 { ItemOutcome::Created } else { ItemOutcome::Replaced };
         let Written { version } = reply.read()?;
         Ok((done, version))
     }
 
     /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
-    fn replace_siblings(&self, key: &str, values: &[JsonText]) -> Result<Done, Failure> {
+    fn replace_siblings(&self, key: &str, values: &[JsonText]) -> Result<ItemOutcome, CliError> {
         let (done, before) = self.replace(key, &values[0], None)?;
         for value in values {
             self.replace(key, value, Some(&before))?;
@@ -191,16 +199,16 @@ impl Writer<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::files::Position;
+    use crate::files::TextPosition;
 
-    fn checked(mode: WriteMode, content: Content) -> Option<String> {
-        let item = Item { at: Position::START, key: "a".to_owned(), content };
+    fn checked(mode: WriteMode, content: ItemContent) -> Option<String> {
+        let item = FileItem { at: TextPosition::START, key: "a".to_owned(), content };
         mode.check(&item).err().map(|error| error.to_string())
     }
 
     #[test]
     fn a_value_that_no_region_takes_is_refused_before_it_is_sent() {
-        let value = |bytes| Content::Value(JsonText::from_checked(&"1".repeat(bytes)));
+        let value = |bytes| ItemContent::Value(JsonText::from_checked(&"1".repeat(bytes)));
         assert_eq!(checked(WriteMode::Replace, value(VALUE_BYTES_MAX)), None);
         let refused = checked(WriteMode::Replace, value(VALUE_BYTES_MAX + 1)).unwrap();
         assert!(refused.starts_with("line 1, column 1: this has more than 16777216 bytes"));
@@ -208,7 +216,7 @@ mod tests {
 
     #[test]
     fn siblings_are_for_tables_that_keep_them() {
-        let siblings = || Content::Siblings(vec![1.into(), 2.into()]);
+        let siblings = || ItemContent::Siblings(vec![1.into(), 2.into()]);
         assert_eq!(checked(WriteMode::ReplaceSiblings, siblings()), None);
         for mode in [WriteMode::Replace, WriteMode::CreateOnly, WriteMode::CreateCounter] {
             assert!(checked(mode, siblings()).unwrap().contains("several values"));

@@ -3,18 +3,18 @@
 use serde_json::{Map, Value};
 
 use super::object;
-use crate::cli::Strategy;
-use crate::failure::Failure;
+use crate::cli::StrategyArgs;
+use crate::failure::CliError;
 
 /// The members of a strategy in the REST contract.
-pub(super) type Members = Map<String, Value>;
+pub(super) type StrategyFields = Map<String, Value>;
 
 /// The strategy that the options name, or `None` if there are no such options.
-pub(super) fn from_options(options: &Strategy) -> Result<Option<Members>, Failure> {
+pub(super) fn from_options(options: &StrategyArgs) -> Result<Option<StrategyFields>, CliError> {
     let mut members = match &options.mode {
         Some(json) if json.trim_start().starts_with('{') => object("strategy", json)?,
-        Some(mode) => Members::from_iter([("mode".to_owned(), mode.as_str().into())]),
-        None => Members::new(),
+        Some(mode) => StrategyFields::from_iter([("mode".to_owned(), mode.as_str().into())]),
+        None => StrategyFields::new(),
     };
     let acks = options.acks.as_deref().or(options.followers.map(|_| "semi_sync"));
     for (mode, name, value) in [
@@ -33,7 +33,7 @@ pub(super) fn from_options(options: &Strategy) -> Result<Option<Members>, Failur
         if chosen != mode {
             let (option, chosen) = (name.replace('_', "-"), word(chosen));
             let detail = format!("--{option} belongs to the strategy {mode}, not to {chosen}");
-            return Err(Failure::Usage { detail });
+            return Err(CliError::Usage { detail });
         }
         members.insert(name.to_owned(), value);
     }
@@ -41,7 +41,7 @@ pub(super) fn from_options(options: &Strategy) -> Result<Option<Members>, Failur
 }
 
 /// The mode and its main parameters, such as `quorum(n=3,w=2,r=2)`. It has no spaces, for scripts.
-pub(super) fn summary(strategy: &Members) -> String {
+pub(super) fn summary(strategy: &StrategyFields) -> String {
     let is = |name: &str, value: Value| strategy.get(name) == Some(&value);
     let is_shown = |name: &&str| match *name {
         "followers" => is("acks", "semi_sync".into()),
@@ -72,10 +72,10 @@ mod tests {
     #[derive(Parser)]
     struct Options {
         #[command(flatten)]
-        strategy: Strategy,
+        strategy: StrategyArgs,
     }
 
-    fn parse(line: &str) -> Result<Members, String> {
+    fn parse(line: &str) -> Result<StrategyFields, String> {
         let options = Options::try_parse_from(format!("tombolo {line}").split(' '));
         let options = options.map_err(|error| error.to_string())?;
         from_options(&options.strategy).map(Option::unwrap).map_err(|error| error.to_string())

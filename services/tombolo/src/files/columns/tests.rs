@@ -5,18 +5,18 @@ use std::io::BufReader;
 use proptest::prelude::*;
 use tombolo_datatypes::JsonText;
 
-use super::super::position::Position;
-use super::super::table::{Cells, Table};
+use super::super::position::TextPosition;
+use super::super::table::{Cells, CsvTable};
 use super::*;
 
-fn item(json: &str) -> Item {
-    Item::read(Position::START, &JsonText::parse(json.as_bytes()).unwrap()).unwrap()
+fn item(json: &str) -> FileItem {
+    FileItem::read(TextPosition::START, &JsonText::parse(json.as_bytes()).unwrap()).unwrap()
 }
 
-fn exported(items: &[Item]) -> String {
+fn exported(items: &[FileItem]) -> String {
     let mut columns = Columns::default();
     for item in items {
-        columns.see(item);
+        columns.observe(item);
     }
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(columns.names()).unwrap();
@@ -26,15 +26,15 @@ fn exported(items: &[Item]) -> String {
     String::from_utf8(table.into_inner().unwrap()).unwrap()
 }
 
-fn loaded(table: &str) -> Vec<Item> {
+fn loaded(table: &str) -> Vec<FileItem> {
     let mut text = BufReader::new(table.as_bytes());
     std::io::BufRead::fill_buf(&mut text).unwrap();
-    let mut table = Table::new(text, "key", Cells::ByLook).unwrap();
+    let mut table = CsvTable::new(text, "key", Cells::Inferred).unwrap();
     core::iter::from_fn(|| table.next_item().unwrap()).collect()
 }
 
 #[test]
-fn values_have_the_plainest_columns_that_tell_them() {
+fn values_get_the_simplest_lossless_columns() {
     for (items, table) in [
         (
             &[r#"{"key":"a","value":1.50}"#, r#"{"key":"b","value":"x,y"}"#][..],
@@ -81,7 +81,7 @@ fn too_many_members_are_one_column() {
     };
     let names = |members| {
         let mut columns = Columns::default();
-        columns.see(&item(members));
+        columns.observe(&item(members));
         columns.names()
     };
     assert_eq!(names(COLUMNS_MAX).len(), 1 + COLUMNS_MAX);
@@ -115,14 +115,14 @@ fn value() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn what_was_exported_is_loaded_as_it_was(
+    fn exported_items_load_unchanged(
         values in prop::collection::btree_map("[ a-c=\"\\n1]{1,3}", value(), 0..5),
     ) {
         let items: Vec<_> = values.iter().map(|(key, value)| {
             item(&format!("{{\"key\":{},\"value\":{value}}}", quoted(key).as_str()))
         }).collect();
         let table = exported(&items);
-        let meaning = |items: &[Item]| items.iter().map(|item| {
+        let meaning = |items: &[FileItem]| items.iter().map(|item| {
             serde_json::from_str::<serde_json::Value>(item.to_json().as_str()).unwrap()
         }).collect::<Vec<_>>();
         prop_assert_eq!(meaning(&loaded(&table)), meaning(&items), "{}", table);

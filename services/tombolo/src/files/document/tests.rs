@@ -52,7 +52,7 @@ fn arrays_and_pages_hold_items() {
 
 #[test]
 fn a_page_may_begin_with_its_cursor_and_stand_in_an_array() {
-    let is_cut = |text: &str| {
+    let is_truncated = |text: &str| {
         let mut document = Document::new(BufReader::new(text.as_bytes()), None);
         let mut keys = String::new();
         while let Some(item) = document.next_item().unwrap() {
@@ -62,19 +62,19 @@ fn a_page_may_begin_with_its_cursor_and_stand_in_an_array() {
     };
     let page = |next: &str, item: &str| format!("{{\"next\":{next},\"items\":[{item}]}}");
     let ended = |item: &str, next: &str| format!("{{\"items\":[{item}],\"next\":{next}}}");
-    assert_eq!(is_cut(&page("null", A)), ("a".to_owned(), false));
-    assert_eq!(is_cut(&page("\"AQ\"", A)), ("a".to_owned(), true));
+    assert_eq!(is_truncated(&page("null", A)), ("a".to_owned(), false));
+    assert_eq!(is_truncated(&page("\"AQ\"", A)), ("a".to_owned(), true));
     for [one, two] in [[page("\"AQ\"", A), page("null", B)], [ended(A, "\"AQ\""), ended(B, "null")]]
     {
-        assert_eq!(is_cut(&format!("[{one},{two}]")), ("ab".to_owned(), false));
-        assert_eq!(is_cut(&format!("[{two},{one}]")), ("ba".to_owned(), true));
+        assert_eq!(is_truncated(&format!("[{one},{two}]")), ("ab".to_owned(), false));
+        assert_eq!(is_truncated(&format!("[{two},{one}]")), ("ba".to_owned(), true));
     }
     // `next` is not a cursor here.
-    assert_eq!(is_cut("{\"next\":1,\"items\":[]}"), ("nextitems".to_owned(), false));
+    assert_eq!(is_truncated("{\"next\":1,\"items\":[]}"), ("nextitems".to_owned(), false));
 }
 
 #[test]
-fn values_are_as_deep_as_a_region_allows_wherever_they_stand() {
+fn the_depth_limit_is_the_same_in_every_layout() {
     let item = |depth| {
         let value = format!("{}{}", "[".repeat(depth), "]".repeat(depth));
         format!("{{\"key\":\"a\",\"value\":{value}}}")
@@ -146,14 +146,14 @@ fn rows_are_all_values_or_all_objects() {
     let (five, six) = (r#"{"id":1,"value":5}"#, r#"{"id":2,"value":6,"unit":"kg"}"#);
     for rows in [format!("[{five},\n{six}]"), format!("{six}\n{five}")] {
         let refused = read(&rows, Some("id")).unwrap_err();
-        let told = "line 2, column 1: some rows have only `value` beside the key";
-        assert!(refused.starts_with(told), "{refused}");
+        let expected = "line 2, column 1: some rows have only `value` beside the key";
+        assert!(refused.starts_with(expected), "{refused}");
     }
 }
 
 #[test]
-fn what_is_ambiguous_is_refused() {
-    for (text, told) in [
+fn ambiguous_objects_are_refused() {
+    for (text, expected) in [
         (r#"{"key":"a","valeu":1}"#, "an item has no member \"valeu\""),
         (r#"{"key":"a"}"#, "an item without `value`"),
         (r#"{"Key":"a","Value":1}"#, "an object without `key`"),
@@ -170,13 +170,13 @@ fn what_is_ambiguous_is_refused() {
         (r#"{"..":1}"#, "`.` and `..` are not keys"),
         ("[1]", "not an item"),
     ] {
-        assert!(refused(text).contains(told), "{text}: {}", refused(text));
+        assert!(refused(text).contains(expected), "{text}: {}", refused(text));
     }
 }
 
 #[test]
 fn other_answers_of_a_region_are_named() {
-    for (text, told) in [
+    for (text, expected) in [
         (
             r#"{"type":"x","title":"No","status":404,"detail":"","code":"c","retryable":false,"outcome":"not_applied"}"#,
             "a refusal",
@@ -187,14 +187,14 @@ fn other_answers_of_a_region_are_named() {
         (r#"{"first":[],"would_write":0}"#, "the preview of a load"),
         (r#"{"key":"a","version":"AQEHdXMtZWFzdJTF-Yr4sdylqAEABQ"}"#, "an item without `value`"),
     ] {
-        assert!(refused(text).contains(told), "{text}: {}", refused(text));
+        assert!(refused(text).contains(expected), "{text}: {}", refused(text));
     }
     assert_eq!(items(r#"{"tables":[4],"links":0}"#).len(), 2);
 }
 
 #[test]
 fn faults_between_items_have_their_place_too() {
-    for (text, told) in [
+    for (text, expected) in [
         (format!("[\n{A},\n{B},\n]"), "line 3, column 25: a comma after the last item"),
         (format!("{A},\n{B}"), "line 1, column 25: a comma between items"),
         (format!("[{A} {B}]"), "line 1, column 27: a comma or a colon is missing"),
@@ -205,6 +205,6 @@ fn faults_between_items_have_their_place_too() {
         ("{\"a\" 1}".to_owned(), "line 1, column 6: a colon is missing"),
         ("{\"a\":1".to_owned(), "line 1, column 1: this is never closed"),
     ] {
-        assert!(refused(&text).starts_with(told), "{text}: {}", refused(&text));
+        assert!(refused(&text).starts_with(expected), "{text}: {}", refused(&text));
     }
 }

@@ -9,7 +9,7 @@ fn values(text: &[u8], buffer_bytes: usize) -> Result<Vec<String>, String> {
     let mut reader = JsonReader::new(BufReader::with_capacity(buffer_bytes, text));
     let mut values = Vec::new();
     while reader.peek().map_err(|error| error.to_string())?.is_some() {
-        let piece = reader.piece().map_err(|error| error.to_string())?;
+        let piece = reader.value().map_err(|error| error.to_string())?;
         values.push(piece.json.as_str().to_owned());
     }
     Ok(values)
@@ -31,8 +31,8 @@ fn each_value_ends_where_it_does_and_keeps_its_digits() {
 }
 
 #[test]
-fn what_people_mistype_is_told_in_plain_words_with_its_place() {
-    for (text, told) in [
+fn typos_are_explained_with_their_position() {
+    for (text, expected) in [
         ("{\"a\":1,\n \"b\":2,\n}", "line 2, column 7: a comma after the last item"),
         ("[1, 2,]", "line 1, column 6: a comma after the last item"),
         ("{'a':1}", "line 1, column 2: a single quote, where JSON has double quotes"),
@@ -53,15 +53,15 @@ fn what_people_mistype_is_told_in_plain_words_with_its_place() {
         (",", "line 1, column 1: the character ',' cannot stand here"),
     ] {
         let refused = refused(text);
-        assert!(refused.starts_with(told), "{text}: {refused}");
+        assert!(refused.starts_with(expected), "{text}: {refused}");
     }
 }
 
 #[test]
-fn a_value_that_does_not_end_is_given_up() {
+fn an_endless_value_is_refused() {
     let endless = BufReader::new((&b" \""[..]).chain(std::io::repeat(b'a')));
     let mut reader = JsonReader { value_bytes_max: 10_000, ..JsonReader::new(endless) };
-    let refused = reader.piece().unwrap_err().to_string();
+    let refused = reader.value().unwrap_err().to_string();
     assert!(refused.starts_with("line 1, column 2: this has more than 10000 bytes"), "{refused}");
 }
 

@@ -4,28 +4,28 @@ use proptest::prelude::*;
 
 use super::*;
 
-const OPTIONS: ReadOptions = ReadOptions { key: None, encoding: None, cells: Cells::ByLook };
+const OPTIONS: ReadOptions = ReadOptions { key: None, encoding: None, cells: Cells::Inferred };
 
 /// Loads a file with this name. Returns its items and any error.
 fn read(name: &str, bytes: &[u8], options: ReadOptions) -> (Vec<String>, Option<String>) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join(name);
     std::fs::write(&file, bytes).unwrap();
-    let source = Source::open(&file, options).unwrap();
-    let told = |failure: Failure| {
-        let told = failure.to_string();
-        told.split_once(": ").map(|(_, rest)| rest.to_owned())
+    let source = ItemFile::open(&file, options).unwrap();
+    let message = |failure: CliError| {
+        let message = failure.to_string();
+        message.split_once(": ").map(|(_, rest)| rest.to_owned())
     };
     let mut read = Vec::new();
     let mut items = match source.items() {
         Ok(items) => items,
-        Err(failure) => return (read, told(failure)),
+        Err(failure) => return (read, message(failure)),
     };
     loop {
         match items.next_item() {
             Ok(Some(item)) => read.push(item.to_json().as_str().to_owned()),
             Ok(None) => return (read, None),
-            Err(failure) => return (read, told(failure)),
+            Err(failure) => return (read, message(failure)),
         }
     }
 }
@@ -44,7 +44,7 @@ fn json_and_tables_are_told_apart_by_how_they_begin() {
 }
 
 #[test]
-fn a_code_page_is_read_where_it_is_named() {
+fn a_named_code_page_is_decoded() {
     let bytes = b"id;name\n1;Andr\xe9\n";
     let options = ReadOptions {
         key: Some("id".to_owned()),
@@ -62,7 +62,7 @@ fn a_file_is_read_from_its_beginning_each_time() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("items");
     std::fs::write(&file, "{\"a\":1,\"b\":2}").unwrap();
-    let source = Source::open(&file, OPTIONS).unwrap();
+    let source = ItemFile::open(&file, OPTIONS).unwrap();
     for _ in 0..2 {
         let mut items = source.items().unwrap();
         assert_eq!(items.next_item().unwrap().unwrap().key, "a");

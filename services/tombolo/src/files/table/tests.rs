@@ -7,7 +7,7 @@ use super::*;
 fn read_as(text: &str, key: &str, cells: Cells) -> Result<Vec<String>, String> {
     let mut text = BufReader::new(text.as_bytes());
     io::BufRead::fill_buf(&mut text).unwrap();
-    let mut table = Table::new(text, key, cells).map_err(|error| error.to_string())?;
+    let mut table = CsvTable::new(text, key, cells).map_err(|error| error.to_string())?;
     let mut items = Vec::new();
     while let Some(item) = table.next_item().map_err(|error| error.to_string())? {
         items.push(item.to_json().as_str().to_owned());
@@ -16,11 +16,11 @@ fn read_as(text: &str, key: &str, cells: Cells) -> Result<Vec<String>, String> {
 }
 
 fn items(text: &str) -> Vec<String> {
-    read_as(text, "key", Cells::ByLook).unwrap()
+    read_as(text, "key", Cells::Inferred).unwrap()
 }
 
 fn refused(text: &str) -> String {
-    read_as(text, "key", Cells::ByLook).unwrap_err()
+    read_as(text, "key", Cells::Inferred).unwrap_err()
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_row_is_an_object_or_a_value_alone() {
 #[test]
 fn the_key_is_in_the_column_that_was_named() {
     let text = "id;name;value\n01;Ann;1,5\n";
-    let read = read_as(text, "id", Cells::ByLook).unwrap();
+    let read = read_as(text, "id", Cells::Inferred).unwrap();
     assert_eq!(read, [r#"{"key":"01","value":{"name":"Ann","value":"1,5"}}"#]);
     assert_eq!(
         refused(text),
@@ -55,7 +55,7 @@ fn the_key_is_in_the_column_that_was_named() {
 }
 
 #[test]
-fn all_cells_are_texts_where_it_was_said() {
+fn all_strings_reads_every_cell_as_text() {
     let text = "key,a,b:json\nk,1,true\n";
     assert_eq!(items(text), [r#"{"key":"k","value":{"a":1,"b":true}}"#]);
     let texts = read_as(text, "key", Cells::Texts).unwrap();
@@ -69,12 +69,12 @@ fn all_cells_are_texts_where_it_was_said() {
 fn columns_of_numbers_and_texts_are_named() {
     let text = "key,zip,age,city,on\n01,01234,41,Bern,true\n2,90210,,Ulm,x\n3,,7,Rom,\n";
     let notes = |cells| {
-        let mut table = Table::new(BufReader::new(text.as_bytes()), "key", cells).unwrap();
+        let mut table = CsvTable::new(BufReader::new(text.as_bytes()), "key", cells).unwrap();
         while table.next_item().unwrap().is_some() {}
         table.notes()
     };
     let note = "columns that hold numbers and texts: zip; --all-strings makes all cells text";
-    assert_eq!(notes(Cells::ByLook), [note]);
+    assert_eq!(notes(Cells::Inferred), [note]);
     assert_eq!(notes(Cells::Texts), [""; 0]);
 }
 
@@ -97,8 +97,8 @@ fn a_column_of_json_holds_what_plain_cells_cannot() {
 }
 
 #[test]
-fn what_cannot_be_taken_is_named_with_its_line() {
-    for (text, told) in [
+fn invalid_rows_are_reported_with_their_line() {
+    for (text, expected) in [
         ("key,a\nx,1\ny\n", "line 3: cells in this row: 1; in the first row: 2"),
         ("key,a\r\nx,1\r\n\r\ny,1,2\r\n", "line 4: cells in this row: 3"),
         ("key,a\n,1\n", "line 2: the key is empty"),
@@ -116,12 +116,12 @@ fn what_cannot_be_taken_is_named_with_its_line() {
         ),
         ("hello\n", "line 1: the first row has no column \"key\"; choose one with --key: hello"),
     ] {
-        assert!(refused(text).starts_with(told), "{text}: {}", refused(text));
+        assert!(refused(text).starts_with(expected), "{text}: {}", refused(text));
     }
 }
 
 #[test]
-fn names_may_be_in_capitals_and_the_separator_be_told() {
+fn names_ignore_case_and_the_separator_may_be_declared() {
     let ann = [r#"{"key":"ann","value":1}"#];
     assert_eq!(items("KEY,Value\nann,1\n"), ann);
     assert_eq!(items("sep=|\r\nkey|value\r\nann|1\r\n"), ann);

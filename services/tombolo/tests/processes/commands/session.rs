@@ -4,13 +4,13 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use std::thread;
 
-use crate::support::Asked;
+use crate::support::CliRun;
 
 /// Answers one request with `token`. Returns the address, and a thread that yields the request.
 fn answer_once(token: &'static str) -> (String, thread::JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = listener.local_addr().unwrap().to_string();
-    let asked = thread::spawn(move || {
+    let request = thread::spawn(move || {
         let mut connection = BufReader::new(listener.accept().unwrap().0);
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
@@ -28,7 +28,7 @@ fn answer_once(token: &'static str) -> (String, thread::JoinHandle<String>) {
         connection.get_mut().write_all(answer.as_bytes()).unwrap();
         head + core::str::from_utf8(&body).unwrap()
     });
-    (url, asked)
+    (url, request)
 }
 
 #[test]
@@ -37,19 +37,19 @@ fn a_session_in_a_file_goes_on_with_the_latest_token() {
     let file = folder.path().join("session");
     let session = format!("@{}", file.display());
     for (sent, answered) in [(None, "one"), (Some("one"), "two"), (Some("two"), "three")] {
-        let (url, asked) = answer_once(answered);
+        let (url, request) = answer_once(answered);
         let put = ["put", "t", "k", "1", "--session", &session, "--url", &url];
-        Asked::nobody(&put).expect(0);
-        let asked = asked.join().unwrap();
-        let token = asked.lines().find_map(|line| line.strip_prefix("tombolo-session: "));
-        assert_eq!(token, sent, "{asked}");
+        CliRun::standalone(&put).expect(0);
+        let request = request.join().unwrap();
+        let token = request.lines().find_map(|line| line.strip_prefix("tombolo-session: "));
+        assert_eq!(token, sent, "{request}");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), format!("{answered}\n"));
     }
 }
 
 #[test]
-fn what_a_write_asks_for_is_sent_as_the_contract_has_it() {
-    let (url, asked) = answer_once("new");
+fn write_options_are_sent_as_the_contract_specifies() {
+    let (url, request) = answer_once("new");
     let put = [
         "put",
         "t",
@@ -68,9 +68,9 @@ fn what_a_write_asks_for_is_sent_as_the_contract_has_it() {
         "--if-match",
         "AQ",
     ];
-    Asked::nobody(&put).expect(0);
-    let asked = asked.join().unwrap();
-    assert!(asked.starts_with("PUT /v1/tables/t/item?key=a%2Fb&w=2&timeout_ms=9 HTTP/1.1\r\n"));
+    CliRun::standalone(&put).expect(0);
+    let request = request.join().unwrap();
+    assert!(request.starts_with("PUT /v1/tables/t/item?key=a%2Fb&w=2&timeout_ms=9 HTTP/1.1\r\n"));
     for line in [
         "tombolo-session: old",
         "idempotency-key: once",
@@ -78,6 +78,6 @@ fn what_a_write_asks_for_is_sent_as_the_contract_has_it() {
         "content-type: application/json",
         "[1.50]",
     ] {
-        assert!(asked.lines().any(|sent| sent == line), "{line}: {asked}");
+        assert!(request.lines().any(|sent| sent == line), "{line}: {request}");
     }
 }

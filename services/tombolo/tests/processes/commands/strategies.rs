@@ -3,45 +3,55 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use crate::support::{Asked, Cluster, Region, eventually};
+use crate::support::{CliRun, Cluster, Region, eventually};
 
 /// Runs a command that must end with `code`. Returns its output and errors with single spaces between words.
 #[track_caller]
 fn run(region: &Region, line: &str, code: i32) -> String {
-    let asked = Asked::of(region, &line.split(' ').collect::<Vec<_>>()).expect(code);
+    let asked = CliRun::at(region, &line.split(' ').collect::<Vec<_>>()).expect(code);
     (asked.out + &asked.errors).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
-fn says(region: &Region, line: &str, code: i32, expected: &str) {
-    let said = run(region, line, code);
-    assert!(said.contains(expected), "{line}: {said}");
+fn assert_prints(region: &Region, line: &str, code: i32, expected: &str) {
+    let printed = run(region, line, code);
+    assert!(printed.contains(expected), "{line}: {printed}");
 }
 
 #[test]
 fn a_table_goes_through_every_strategy_and_is_read_at_every_level() {
     let cluster = Cluster::start();
     let [a, b, _] = cluster.all();
-    says(a, "tables define t --type register --preset write_heavy", 0, "quorum(n=3,w=1,r=3)");
+    assert_prints(
+        a,
+        "tables define t --type register --preset write_heavy",
+        0,
+        "quorum(n=3,w=1,r=3)",
+    );
     run(a, "put t k 42 -w 3", 0);
-    says(b, "get t k -r 2", 0, "a 42");
+    assert_prints(b, "get t k -r 2", 0, "a 42");
     run(b, "get t k -r 4", 4);
-    says(b, "get t k --consistency strong", 4, "strong_needs_home");
-    says(a, "tables alter t -w 2 --ordered false", 0, "quorum(n=3,w=2,r=3,ordered=false)");
-    says(a, "tables alter t --home b --followers 1 --failover-after-ms off", 0, "followers=1)");
+    assert_prints(b, "get t k --consistency strong", 4, "strong_needs_home");
+    assert_prints(a, "tables alter t -w 2 --ordered false", 0, "quorum(n=3,w=2,r=3,ordered=false)");
+    assert_prints(
+        a,
+        "tables alter t --home b --followers 1 --failover-after-ms off",
+        0,
+        "followers=1)",
+    );
     run(a, "tables alter t --acks sync", 0);
-    says(b, "tables", 0, "leader_follower(home=b,acks=sync)");
+    assert_prints(b, "tables", 0, "leader_follower(home=b,acks=sync)");
     for level in ["eventual", "read_your_writes", "monotonic_reads", "session", "quorum", "strong"]
     {
-        says(a, &format!("get t k --consistency {level}"), 0, "a 42");
+        assert_prints(a, &format!("get t k --consistency {level}"), 0, "a 42");
     }
-    says(a, "scan t --max-staleness-ms 5000", 0, "a 42");
-    says(a, "tables alter t", 2, "nothing to alter");
-    says(a, "tables alter t --strategy multi_leader", 0, " multi_leader ");
-    says(a, "failover t", 4, "strategy_mismatch");
+    assert_prints(a, "scan t --max-staleness-ms 5000", 0, "a 42");
+    assert_prints(a, "tables alter t", 2, "nothing to alter");
+    assert_prints(a, "tables alter t --strategy multi_leader", 0, " multi_leader ");
+    assert_prints(a, "failover t", 4, "strategy_mismatch");
     run(a, "put t alice 1 --if-absent --global", 0);
-    says(b, "put t alice 2 --if-absent --global", 4, "version_mismatch");
-    says(b, "put t alice 2 --global", 2, "--if-absent");
+    assert_prints(b, "put t alice 2 --if-absent --global", 4, "version_mismatch");
+    assert_prints(b, "put t alice 2 --global", 2, "--if-absent");
 }
 
 #[test]
@@ -49,23 +59,23 @@ fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_liste
     let cluster = Cluster::start();
     let [a, b, _] = cluster.all();
     run(a, "tables define t --type register --home a --acks async", 0);
-    says(a, "failover t --to b --dry-run", 0, "nothing was changed");
-    says(a, "failover t", 0, "t a 1 serving - 0");
-    says(a, "failover t --to b", 0, "t b 2 serving - 0");
+    assert_prints(a, "failover t --to b --dry-run", 0, "nothing was changed");
+    assert_prints(a, "failover t", 0, "t a 1 serving - 0");
+    assert_prints(a, "failover t --to b", 0, "t b 2 serving - 0");
     run(a, "failover absent", 3);
     run(a, "failover t --to mars", 4);
 
     for peer in ["a", "c"] {
-        b.steer(peer, "pause");
+        b.control_link(peer, "pause");
         eventually("b is cut off", || cluster.at(peer).link("b")["state"] == "paused");
     }
     b.put("t", "unshipped", 7);
     let refused = run(a, "failover t --to c", 1);
     let (_, advised) = refused.rsplit_once(" tombolo ").unwrap();
     assert_eq!(advised, format!("failover t --to c --admin-url http://{} --unplanned", a.admin));
-    says(a, advised, 0, "t c 3 serving b 0 known");
+    assert_prints(a, advised, 0, "t c 3 serving b 0 known");
     for peer in ["a", "c"] {
-        b.steer(peer, "resume");
+        b.control_link(peer, "resume");
     }
     eventually("the write is listed", || run(a, "failover t", 0).contains("VALUE unshipped 20"));
 }
@@ -77,7 +87,7 @@ fn an_alteration_in_a_region_that_missed_a_failover_keeps_the_new_home() {
     run(a, "tables define t --type register --home b --acks async", 0);
     run(a, "put t k 1 -w 3", 0);
     for peer in ["a", "c"] {
-        b.steer(peer, "pause");
+        b.control_link(peer, "pause");
         eventually("b is cut off", || cluster.at(peer).link("b")["state"] == "paused");
     }
     run(a, "failover t --to c --unplanned", 0);
@@ -87,14 +97,14 @@ fn an_alteration_in_a_region_that_missed_a_failover_keeps_the_new_home() {
     let head = "PATCH /v1/tables/t HTTP/1.1\r\nHost: localhost\r\nConnection: close";
     let mut request = TcpStream::connect(b.api).unwrap();
     write!(request, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
-    says(b, "tables show t", 0, "home=b");
+    assert_prints(b, "tables show t", 0, "home=b");
     for peer in ["a", "c"] {
-        b.steer(peer, "resume");
+        b.control_link(peer, "resume");
     }
     let mut answer = String::new();
     request.read_to_string(&mut answer).unwrap();
     // On a slow machine the links return after the request has given up.
     let is_done = answer.contains(r#""home":"c","acks":"async","failover_after_ms":900000"#);
     assert!(is_done || answer.contains("definition_pending"), "{answer}");
-    says(a, "tables show t", 0, "home=c");
+    assert_prints(a, "tables show t", 0, "home=c");
 }

@@ -156,7 +156,7 @@ impl Cell {
     }
 
     /// Returns the winning write, or the latest of several.
-    pub(super) fn stands(&self, seen: &Seen) -> Option<&Write> {
+    pub(super) fn winner(&self, seen: &Seen) -> Option<&Write> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         let by = |order: fn(Ordering) -> Ordering| {
             move |one: &&Write, other: &&Write| {
@@ -176,21 +176,21 @@ impl Cell {
             Rule::Smallest => ever.max_by(by(Ordering::reverse)),
             Rule::Last | Rule::All => self.live(seen).into_iter().max_by_key(|w| w.change),
             Rule::Side(prevails) => {
-                let stands = |write: &&Write| (write.side() == prevails, write.change);
-                self.live(seen).into_iter().max_by_key(stands)
+                let winner = |write: &&Write| (write.side() == prevails, write.change);
+                self.live(seen).into_iter().max_by_key(winner)
             }
         }
     }
 
     /// Returns the writes that a write after `seen` replaces: the visible ones, but no losers.
     pub(super) fn replaced_by_next(&self, seen: &Seen) -> Seen {
-        let Some(stands) = self.stands(seen) else { return Seen::new() };
-        let live = self.live(seen).into_iter().filter(|write| self.shares(write, stands));
-        live.map(|write| write.change).chain([stands.change]).collect()
+        let Some(winner) = self.winner(seen) else { return Seen::new() };
+        let live = self.live(seen).into_iter().filter(|write| self.also_wins(write, winner));
+        live.map(|write| write.change).chain([winner.change]).collect()
     }
 
     /// Returns the replaced writes together with all writes that they cover.
-    pub(super) fn replaced_for_good(&self, seen: &Seen) -> Seen {
+    pub(super) fn replaced_transitively(&self, seen: &Seen) -> Seen {
         let mut replaced = self.replaced_by_next(seen);
         loop {
             let covered = replaced.iter().flat_map(|by| self.covered(*by, seen));
@@ -204,8 +204,8 @@ impl Cell {
 
     /// Returns the live writes that do not win.
     pub(super) fn lost(&self, seen: &Seen) -> Vec<&Write> {
-        let Some(stands) = self.stands(seen) else { return Vec::new() };
-        self.live(seen).into_iter().filter(|write| !self.shares(write, stands)).collect()
+        let Some(winner) = self.winner(seen) else { return Vec::new() };
+        self.live(seen).into_iter().filter(|write| !self.also_wins(write, winner)).collect()
     }
 
     /// Returns the losing writes with their settlement states.
@@ -221,24 +221,24 @@ impl Cell {
         });
         let settled =
             settled.filter(|(_, state)| matches!(state, State::Restored | State::Dismissed));
-        lost.chain(settled.filter(|_| self.stands(seen).is_some())).collect()
+        lost.chain(settled.filter(|_| self.winner(seen).is_some())).collect()
     }
 
     /// Returns true if a live write wins together with the winner.
-    fn shares(&self, write: &Write, stands: &Write) -> bool {
+    fn also_wins(&self, write: &Write, winner: &Write) -> bool {
         match self.rule {
             // Concurrent removals do not conflict.
             Rule::Last => {
-                write.change == stands.change || (write.value.is_none() && stands.value.is_none())
+                write.change == winner.change || (write.value.is_none() && winner.value.is_none())
             }
-            Rule::First => write.change == stands.change,
+            Rule::First => write.change == winner.change,
             Rule::All => true,
             // Equal values do not conflict.
             Rule::Largest | Rule::Smallest => {
                 let is_one = |value: &Option<String>| matches!(value.as_deref(), Some("1" | "1.0"));
-                write.value == stands.value || is_one(&write.value) && is_one(&stands.value)
+                write.value == winner.value || is_one(&write.value) && is_one(&winner.value)
             }
-            Rule::Side(_) => write.side() == stands.side(),
+            Rule::Side(_) => write.side() == winner.side(),
         }
     }
 }

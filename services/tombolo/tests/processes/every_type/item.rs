@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::cell::{Cell, Change, Rule, Seen, State, Write};
-use super::settling::Settlement;
+use super::settlement::Settlement;
 
 /// The elements that are put into sets, in the order of JSON, each with its path.
 pub(super) const ELEMENTS: [(&str, &str); 5] = [
@@ -84,18 +84,18 @@ impl Author<'_> {
         Write {
             change: self.change,
             region: self.region,
-            generation: cell.stands(self.seen).and_then(|write| match write.value {
+            generation: cell.winner(self.seen).and_then(|write| match write.value {
                 Some(_) => write.generation,
                 None => Some(write.change),
             }),
             value,
-            replaces: cell.replaced_for_good(self.seen),
+            replaces: cell.replaced_transitively(self.seen),
             only_replaces: false,
             settles: Vec::new(),
         }
     }
 
-    pub(super) fn ending(&self, replaces: Seen) -> Write {
+    pub(super) fn replace_only(&self, replaces: Seen) -> Write {
         Write {
             change: self.change,
             region: self.region,
@@ -121,7 +121,7 @@ impl Item {
     }
 
     /// Returns the visible value as JSON, if any, or all siblings, earliest first.
-    pub(super) fn shown(&self, seen: &Seen) -> Vec<String> {
+    pub(super) fn visible(&self, seen: &Seen) -> Vec<String> {
         let exists = !self.exists.live(seen).is_empty();
         match self.data_type {
             Type::Counter if exists => vec![self.sum(seen).to_string()],
@@ -129,28 +129,28 @@ impl Item {
                 let present = 0..ELEMENTS.len();
                 let present = present.filter(|nth| self.has(ELEMENTS[*nth].1, seen)).collect();
                 let elements: Vec<_> =
-                    each_once(present).into_iter().map(|nth| ELEMENTS[nth].0).collect();
+                    deduplicate(present).into_iter().map(|nth| ELEMENTS[nth].0).collect();
                 vec![format!("[{}]", elements.join(","))]
             }
             Type::Counter | Type::Set => Vec::new(),
             Type::Register | Type::Flag => {
                 let cell = &self.cells[""];
-                let stands = match cell.rule {
+                let winners = match cell.rule {
                     Rule::All => cell.live(seen),
-                    _ => cell.stands(seen).into_iter().collect(),
+                    _ => cell.winner(seen).into_iter().collect(),
                 };
-                stands.into_iter().filter_map(|write| write.value.clone()).collect()
+                winners.into_iter().filter_map(|write| write.value.clone()).collect()
             }
         }
     }
 
     fn has(&self, path: &str, seen: &Seen) -> bool {
-        self.cells[path].stands(seen).is_some_and(|write| write.value.is_some())
+        self.cells[path].winner(seen).is_some_and(|write| write.value.is_some())
             && !self.exists.live(seen).is_empty()
     }
 
     /// Returns the spellings of a number that have a live addition.
-    fn digits(&self, nth: usize, seen: &Seen) -> Vec<usize> {
+    fn spellings(&self, nth: usize, seen: &Seen) -> Vec<usize> {
         let exists = !self.exists.live(seen).is_empty();
         let ways = NUMBER.into_iter().filter(|other| exists && is_same(nth, *other));
         let is_added = |nth: &usize| {
@@ -171,7 +171,7 @@ impl Item {
     /// Returns all conflicts, settled or not, earliest first.
     pub(super) fn conflicts<'a>(&'a self, seen: &Seen) -> Vec<Conflict<'a>> {
         let cells = self.cells.iter().flat_map(|(path, cell)| {
-            let kept = cell.stands(seen);
+            let kept = cell.winner(seen);
             let lost = cell.records(seen).into_iter();
             lost.filter_map(move |(lost, state)| Some(Conflict { path, lost, state, kept: kept? }))
         });
@@ -182,33 +182,33 @@ impl Item {
 
     /// Applies or refuses an operation.
     pub(super) fn apply(&mut self, author: Author<'_>, operation: &Operation) -> Answer {
-        let is_shown = !self.shown(author.seen).is_empty();
+        let is_visible = !self.visible(author.seen).is_empty();
         let rule = self.cells.get("").map(|cell| cell.rule);
         match operation {
-            Operation::Put(_) if rule == Some(Rule::First) && is_shown => {
+            Operation::Put(_) if rule == Some(Rule::First) && is_visible => {
                 return Answer::Refused(409, "already_written");
             }
             Operation::Delete if rule == Some(Rule::First) => {
                 return Answer::Refused(422, "immutable");
             }
-            Operation::Delete if !is_shown => return Answer::Refused(404, "no_such_item"),
+            Operation::Delete if !is_visible => return Answer::Refused(404, "no_such_item"),
             Operation::Put(value) => self.write(author, "", Some(value.clone())),
             Operation::PutSet(listed) => {
-                let listed = each_once(listed.clone());
+                let listed = deduplicate(listed.clone());
                 let unlisted = (0..ELEMENTS.len()).filter(|nth| !listed.contains(nth));
                 let removed = unlisted.filter(|nth| self.has(ELEMENTS[*nth].1, author.seen));
                 let removed = removed.collect();
                 self.change(author, listed, removed);
             }
             Operation::Change { added, removed } => {
-                let digits = |nth: &usize| self.digits(*nth, author.seen);
-                let added = each_once(added.clone()).into_iter().flat_map(|nth| {
-                    let digits = digits(&nth);
-                    if digits.is_empty() { vec![nth] } else { digits }
+                let spellings = |nth: &usize| self.spellings(*nth, author.seen);
+                let added = deduplicate(added.clone()).into_iter().flat_map(|nth| {
+                    let spellings = spellings(&nth);
+                    if spellings.is_empty() { vec![nth] } else { spellings }
                 });
                 let added: Vec<_> = added.collect();
                 let mut removed: Vec<_> =
-                    removed.iter().flat_map(digits).chain(removed.iter().copied()).collect();
+                    removed.iter().flat_map(spellings).chain(removed.iter().copied()).collect();
                 removed.sort_unstable();
                 removed.dedup();
                 self.change(author, added, removed);
@@ -225,7 +225,7 @@ impl Item {
             }
             Operation::Settle(settlement) => return self.settle(author, settlement),
         }
-        Answer::Done(if is_shown { 200 } else { 201 })
+        Answer::Done(if is_visible { 200 } else { 201 })
     }
 
     fn write(&mut self, author: Author<'_>, path: &str, value: Option<String>) {
@@ -250,7 +250,7 @@ impl Item {
             Type::Flag => {
                 let live = self.cells[""].unreplaced(author.seen);
                 let live = live.into_iter().map(|write| write.change).collect();
-                self.cells.get_mut("").unwrap().writes.push(author.ending(live));
+                self.cells.get_mut("").unwrap().writes.push(author.replace_only(live));
             }
             Type::Counter => self.resets.push((author.change, author.seen.clone())),
             Type::Set => {
@@ -261,7 +261,7 @@ impl Item {
                 }
             }
         }
-        let ending = author.ending(self.exists.replaced_by_next(author.seen));
+        let ending = author.replace_only(self.exists.replaced_by_next(author.seen));
         self.exists.writes.push(ending);
     }
 }
@@ -271,7 +271,7 @@ pub(super) fn is_same(one: usize, other: usize) -> bool {
 }
 
 /// Keeps only the first spelling of each number.
-fn each_once(mut elements: Vec<usize>) -> Vec<usize> {
+fn deduplicate(mut elements: Vec<usize>) -> Vec<usize> {
     elements.sort_unstable();
     elements.dedup_by(|later, earlier| is_same(*later, *earlier));
     elements

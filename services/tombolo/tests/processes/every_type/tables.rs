@@ -57,35 +57,35 @@ pub(super) const TABLES: [Table; 10] = [
         definition: r#"{"type":"counter","resolver":"merge"}"#,
         data_type: Type::Counter,
         rule: Rule::All,
-        operation: counted,
+        operation: counter_operation,
     },
     Table {
         name: "add_wins",
         definition: r#"{"type":"set","resolver":"add_wins"}"#,
         data_type: Type::Set,
         rule: Rule::Side(true),
-        operation: gathered,
+        operation: set_operation,
     },
     Table {
         name: "remove_wins",
         definition: r#"{"type":"set","resolver":"remove_wins"}"#,
         data_type: Type::Set,
         rule: Rule::Side(false),
-        operation: gathered,
+        operation: set_operation,
     },
     Table {
         name: "enable_wins",
         definition: r#"{"type":"flag","resolver":"enable_wins"}"#,
         data_type: Type::Flag,
         rule: Rule::Side(true),
-        operation: switched,
+        operation: flag_operation,
     },
     Table {
         name: "disable_wins",
         definition: r#"{"type":"flag","resolver":"disable_wins"}"#,
         data_type: Type::Flag,
         rule: Rule::Side(false),
-        operation: switched,
+        operation: flag_operation,
     },
 ];
 
@@ -98,12 +98,12 @@ fn ranked(random: &mut Random, _: Change) -> Operation {
     if random.one_in(8) { Operation::Delete } else { Operation::Put(ASCENDING[rank].to_owned()) }
 }
 
-fn counted(random: &mut Random, _: Change) -> Operation {
+fn counter_operation(random: &mut Random, _: Change) -> Operation {
     let by = i64::try_from(random.below(2_001)).unwrap() - 1_000;
     if random.one_in(8) { Operation::Delete } else { Operation::Increment(by) }
 }
 
-fn gathered(random: &mut Random, _: Change) -> Operation {
+fn set_operation(random: &mut Random, _: Change) -> Operation {
     let (mut added, mut removed) = (Vec::new(), Vec::new());
     for nth in 0..ELEMENTS.len() {
         match random.below(4) {
@@ -121,6 +121,6 @@ fn gathered(random: &mut Random, _: Change) -> Operation {
     }
 }
 
-fn switched(random: &mut Random, _: Change) -> Operation {
+fn flag_operation(random: &mut Random, _: Change) -> Operation {
     if random.one_in(8) { Operation::Delete } else { Operation::Put(random.one_in(2).to_string()) }
 }

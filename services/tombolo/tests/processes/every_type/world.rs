@@ -8,7 +8,7 @@ use tombolo_simulation::Random;
 
 use super::cell::{Change, Seen};
 use super::item::{Answer, Author, ELEMENTS, Item, Operation};
-use super::settling::{Action, Settlement};
+use super::settlement::{Action, Settlement};
 use super::tables::{TABLES, Table};
 use crate::support::{Cluster, NAMES, Region, eventually, item};
 
@@ -35,7 +35,7 @@ struct Expected {
     item: (&'static str, &'static str),
     path: String,
     lost: Change,
-    told: Value,
+    record: Value,
 }
 
 impl World {
@@ -44,7 +44,7 @@ impl World {
         for Table { name, definition, .. } in TABLES {
             let definition: Value = serde_json::from_str(definition).unwrap();
             let path = format!("/v1/tables/{name}");
-            cluster.at("a").ask("PUT", &path, Some(&definition)).expect(201);
+            cluster.at("a").call("PUT", &path, Some(&definition)).expect(201);
         }
         let items = TABLES.iter().flat_map(|table| {
             KEYS.map(|key| ((table.name, key), Item::new(table.data_type, table.rule)))
@@ -58,14 +58,14 @@ impl World {
             tally: BTreeMap::new(),
             cluster,
         };
-        world.cluster.level();
+        world.cluster.converge();
         world
     }
 
     /// Pauses or resumes (`action`) all links.
-    pub(super) fn apart(&self, action: &str) {
+    pub(super) fn control_links(&self, action: &str) {
         for (one, other) in [("a", "b"), ("a", "c"), ("b", "c")] {
-            self.cluster.at(one).steer(other, action);
+            self.cluster.at(one).control_link(other, action);
             if action == "pause" {
                 eventually("both ends show the pause", || {
                     [(one, other), (other, one)].iter().all(|(region, peer)| {
@@ -77,17 +77,17 @@ impl World {
     }
 
     /// Runs `each` operations per item on average, in random partitioned regions.
-    pub(super) fn write_apart(&mut self, each: usize) {
+    pub(super) fn write_partitioned(&mut self, each: usize) {
         for _ in 0..each * self.items.len() {
             self.write();
         }
     }
 
     /// Runs one operation per item on average, and converges after each.
-    pub(super) fn write_in_turn(&mut self) {
+    pub(super) fn write_sequentially(&mut self) {
         for _ in 0..self.items.len() {
             self.write();
-            self.hear();
+            self.converge();
         }
     }
 
@@ -96,7 +96,7 @@ impl World {
         let key = KEYS[self.below(KEYS.len())];
         let nth = self.below(NAMES.len());
         let operation = (table.operation)(&mut self.random, self.changes);
-        self.ask(nth, (table.name, key), &operation);
+        self.request(nth, (table.name, key), &operation);
     }
 
     /// Settles or reopens up to `count` random conflicts, each in a random region that lists it.
@@ -110,14 +110,14 @@ impl World {
             let (conflict, id) = &listed[self.below(listed.len())];
             // One action in ten is invalid for the conflict's state.
             let is_ready = !self.random.one_in(10);
-            let action = match (conflict.told["state"] == "open", is_ready) {
+            let action = match (conflict.record["state"] == "open", is_ready) {
                 (true, true) | (false, false) if self.random.one_in(2) => Action::Restore,
                 (true, true) | (false, false) => Action::Dismiss,
                 (true, false) | (false, true) => Action::Undo,
             };
             let (path, lost) = (conflict.path.clone(), conflict.lost);
             let settlement = Operation::Settle(Settlement { path, lost, action });
-            let reply = self.asked(nth, conflict.item, &settlement, &|region| {
+            let reply = self.run_on_both(nth, conflict.item, &settlement, &|region| {
                 let path = format!("/v1/conflicts/{id}/{}", action.name());
                 region.client().send("POST", &path, &[], b"").unwrap()
             });
@@ -134,14 +134,14 @@ impl World {
 
     /// Waits for convergence, and compares all items and conflicts with the model.
     pub(super) fn compare(&mut self) {
-        self.hear();
+        self.converge();
         for nth in 0..NAMES.len() {
             for item in self.items.keys() {
                 self.compare_item(nth, *item);
             }
         }
         let path = "/v1/conflicts?limit=1000";
-        let [a, b, c] = self.cluster.all().map(|region| region.ask("GET", path, None).expect(200));
+        let [a, b, c] = self.cluster.all().map(|region| region.call("GET", path, None).expect(200));
         assert_eq!((&a, &a, &a["next"]), (&b, &c, &Value::Null));
         for (expected, _) in self.compare_conflicts(0) {
             self.count(expected.item.0);
@@ -149,13 +149,13 @@ impl World {
     }
 
     /// Waits for convergence, and updates the model.
-    fn hear(&mut self) {
-        self.cluster.level();
+    fn converge(&mut self) {
+        self.cluster.converge();
         let all: Seen = self.seen.iter().flatten().copied().collect();
         self.seen = std::array::from_fn(|_| all.clone());
     }
 
-    fn ask(&mut self, nth: usize, of: (&'static str, &'static str), operation: &Operation) {
+    fn request(&mut self, nth: usize, of: (&'static str, &'static str), operation: &Operation) {
         let text = |elements: &[usize]| {
             let texts: Vec<_> = elements.iter().map(|nth| ELEMENTS[*nth].0).collect();
             format!("[{}]", texts.join(","))
@@ -170,13 +170,13 @@ impl World {
             Operation::Delete => ("DELETE", String::new()),
             Operation::Settle(_) => unreachable!("settled by its name"),
         };
-        self.asked(nth, of, operation, &|region| {
+        self.run_on_both(nth, of, operation, &|region| {
             region.client().send(method, &item(of.0, of.1), &[], body.as_bytes()).unwrap()
         });
     }
 
     /// Runs an operation on the model and the cluster, and compares the responses and the resulting item.
-    fn asked(
+    fn run_on_both(
         &mut self,
         nth: usize,
         of: (&'static str, &'static str),
@@ -191,12 +191,12 @@ impl World {
         while now_ms() == answered_ms {
             std::hint::spin_loop();
         }
-        let told = match expected {
+        let record = match expected {
             Answer::Done(status) => (status, None),
             Answer::Refused(status, code) => (status, Some(code)),
         };
         let code = reply.body["code"].as_str();
-        assert_eq!((reply.status, code), told, "{} {of:?} {operation:?} {reply:?}", NAMES[nth]);
+        assert_eq!((reply.status, code), record, "{} {of:?} {operation:?} {reply:?}", NAMES[nth]);
         if let Answer::Done(_) = expected {
             self.seen[nth].insert(self.changes);
             self.changes += 1;
@@ -207,8 +207,8 @@ impl World {
 
     fn compare_item(&self, nth: usize, of: (&'static str, &'static str)) {
         let region = self.cluster.all()[nth];
-        let reply = region.ask("GET", &item(of.0, of.1), None);
-        let expected = self.items[&of].shown(&self.seen[nth]);
+        let reply = region.call("GET", &item(of.0, of.1), None);
+        let expected = self.items[&of].visible(&self.seen[nth]);
         let text = String::from_utf8(reply.bytes).unwrap();
         let begins = match &*expected {
             [] => "{\"type\":".to_owned(),
@@ -228,26 +228,27 @@ impl World {
     /// Compares a region's conflicts with the model's. Returns them with their ids.
     fn compare_conflicts(&mut self, nth: usize) -> Vec<(Expected, String)> {
         let region = self.cluster.all()[nth];
-        let listed = region.ask("GET", "/v1/conflicts?limit=1000", None).expect(200);
+        let listed = region.call("GET", "/v1/conflicts?limit=1000", None).expect(200);
         let mut listed = listed["conflicts"].as_array().unwrap().clone();
         let mut expected = self.expected(&self.seen[nth]);
-        let of = |told: &Value| {
-            ["table", "key", "path", "lost", "kept", "state"].map(|member| told[member].to_string())
+        let of = |record: &Value| {
+            ["table", "key", "path", "lost", "kept", "state"]
+                .map(|member| record[member].to_string())
         };
         // Both lists are ordered by losing write, and the stable sort keeps that order among equals.
-        expected.sort_by_key(|conflict| of(&conflict.told));
-        for told in &mut listed {
-            let told = told.as_object_mut().unwrap();
+        expected.sort_by_key(|conflict| of(&conflict.record));
+        for record in &mut listed {
+            let record = record.as_object_mut().unwrap();
             for side in ["lost", "kept"] {
-                let at = told[side].as_object_mut().unwrap().remove("written_at");
+                let at = record[side].as_object_mut().unwrap().remove("written_at");
                 assert!(at.is_some_and(|at| at.is_string()));
             }
         }
         listed.sort_by_key(&of);
-        let told: Vec<_> = listed.iter().map(of).collect();
-        let model: Vec<_> = expected.iter().map(|conflict| of(&conflict.told)).collect();
-        assert_eq!(told, model, "the conflicts of {}", region.name);
-        let ids = listed.iter().map(|told| told["id"].as_str().unwrap().to_owned());
+        let record: Vec<_> = listed.iter().map(of).collect();
+        let model: Vec<_> = expected.iter().map(|conflict| of(&conflict.record)).collect();
+        assert_eq!(record, model, "the conflicts of {}", region.name);
+        let ids = listed.iter().map(|record| record["id"].as_str().unwrap().to_owned());
         let all: Vec<_> = expected.into_iter().zip(ids).collect();
         for (Expected { item, path, lost, .. }, id) in &all {
             let named = (item.0.to_owned(), item.1.to_owned(), path.clone(), *lost);
@@ -270,7 +271,7 @@ impl World {
                 item: *of,
                 path: conflict.path.to_owned(),
                 lost: conflict.lost.change,
-                told: json!({
+                record: json!({
                     "table": of.0, "key": of.1, "path": conflict.path,
                     "lost": side(conflict.lost), "kept": side(conflict.kept),
                     "state": conflict.state.name(),

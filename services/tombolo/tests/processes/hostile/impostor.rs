@@ -6,19 +6,19 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    DataType, Entry, ItemState, JsonText, Live, RegisterState, TypeState, Written,
+    DataType, Entry, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
 };
 use tombolo_protocol::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose,
     RefusalCode, TableAction, TableReply, TableRequest, decode_frame, encode_frame,
 };
-use tombolo_replication::catch_up::{Pull, Wanted};
-use tombolo_replication::reconciler::{Compared, Comparison, Held, Offer};
+use tombolo_replication::reconciler::{Compared, Comparison, ItemCopy, Offer};
+use tombolo_replication::state_transfer::{PartSelector, Pull};
 use tombolo_replication::{Key, RunningHash, TableId};
 use tombolo_simulation::Random;
 
-use super::{assert_well, cluster, read_to_the_end, thrown_at};
-use crate::support::{PATIENCE, Region, dot, eventually};
+use super::{assert_healthy, cluster, read_to_the_end, send_raw};
+use crate::support::{Region, WAIT_TIMEOUT, dot, eventually};
 
 pub(super) fn replica(region: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(0xdead))
@@ -30,7 +30,7 @@ fn hello_of(cluster: &str, region: &str) -> Hello {
         region: RegionId::new(region).unwrap(),
         replica: replica(region),
         protocol_min: 1,
-        protocol_max: Protocols::SPOKEN.max,
+        protocol_max: Protocols::SUPPORTED.max,
         vector: VersionVector::new(),
         purpose: Purpose::Replicate,
     }
@@ -49,9 +49,9 @@ fn decode(bytes: &[u8]) -> Frame {
 }
 
 #[test]
-fn whoever_is_no_peer_is_told_why_and_sent_away() {
+fn an_invalid_hello_is_refused_with_a_reason() {
     let cluster = cluster();
-    let before = cluster.level();
+    let before = cluster.converge();
     let a = cluster.at("a");
     let peer = || hello_of("tombolo", "b");
     let cases = [
@@ -60,22 +60,22 @@ fn whoever_is_no_peer_is_told_why_and_sent_away() {
         (hello_of("tombolo", "stranger"), RefusalCode::UnknownRegion),
         (hello_of("tombolo", "a"), RefusalCode::UnknownRegion),
         (Hello { replica: replica("c"), ..peer() }, RefusalCode::Malformed),
-        (Hello { protocol_max: Protocols::WITH_ORDERER, ..peer() }, RefusalCode::Protocol),
+        (Hello { protocol_max: Protocols::WITH_SEQUENCER, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_min: 8, protocol_max: 9, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_min: 9, protocol_max: 0, ..peer() }, RefusalCode::Protocol),
     ];
     for (hello, expected) in cases {
-        let answer = thrown_at(a.replication, &encode_frame(&Frame::Hello(hello)).unwrap());
+        let answer = send_raw(a.replication, &encode_frame(&Frame::Hello(hello)).unwrap());
         let Frame::Refused { code, .. } = decode(&answer) else { panic!("{answer:?}") };
         assert_eq!(code, expected);
     }
-    assert_well(&cluster, &before);
+    assert_healthy(&cluster, &before);
 }
 
 /// Connects to `region` as its peer `b`. The region cannot distinguish the two.
 pub(super) fn connect_as_b(region: &Region, purpose: Purpose) -> TcpStream {
     let mut stream = TcpStream::connect(region.replication).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     let hello = Hello { purpose, ..hello_of("tombolo", "b") };
     stream.write_all(&encode_frame(&Frame::Hello(hello)).unwrap()).unwrap();
     let mut header = [0; FRAME_HEADER_BYTES];
@@ -87,9 +87,9 @@ pub(super) fn connect_as_b(region: &Region, purpose: Purpose) -> TcpStream {
 }
 
 #[test]
-fn a_peer_that_talks_nonsense_is_cut_off_and_the_true_one_comes_back() {
+fn invalid_frames_disconnect_a_fake_peer_and_the_real_one_reconnects() {
     let cluster = cluster();
-    let before = cluster.level();
+    let before = cluster.converge();
     let a = cluster.at("a");
     let mut random = Random::new(7);
     let batch = |unpacked_bytes, packed| {
@@ -107,11 +107,11 @@ fn a_peer_that_talks_nonsense_is_cut_off_and_the_true_one_comes_back() {
         name: "\0".repeat(1_000),
         action: TableAction::Drop,
         condition: None,
-        named: None,
+        idempotency: None,
     };
     let frames = [
         Frame::Hello(hello_of("tombolo", "b")),
-        Frame::Ask { origin: replica("a"), after: 0, up_to: u64::MAX },
+        Frame::RequestChanges { origin: replica("a"), after: 0, up_to: u64::MAX },
         Frame::Acknowledge { vector: VersionVector::new(), echo: Some(echo) },
         Frame::TableReply { request: u64::MAX, reply },
         batch(1 << 20, random.bytes(1_000)),
@@ -135,43 +135,43 @@ fn a_peer_that_talks_nonsense_is_cut_off_and_the_true_one_comes_back() {
         read_to_the_end(&mut stream);
         assert_eq!(a.value("notes", "k"), 1);
     }
-    assert_well(&cluster, &before);
+    assert_healthy(&cluster, &before);
 }
 
 /// The state of a register that replica `of` has written as its change `seq`.
-fn written(of: ReplicaId, seq: u64, stamp_ms: u64) -> Held {
+fn written(of: ReplicaId, seq: u64, stamp_ms: u64) -> ItemCopy {
     let dot = Dot::new(of, seq);
     let value = Some(JsonText::from(2)).into();
-    let entry = Entry::new(Written { stamp: HybridTimestamp::new(stamp_ms, 0), dot }, value);
+    let entry = Entry::new(WriteId { stamp: HybridTimestamp::new(stamp_ms, 0), dot }, value);
     let live = Live::from_entries(vec![entry]);
     let state = TypeState::Register(RegisterState { live, kept: None });
-    Held::State(Arc::new(ItemState::from_parts([(of, seq)].into_iter().collect(), state)))
+    ItemCopy::State(Arc::new(ItemState::from_parts([(of, seq)].into_iter().collect(), state)))
 }
 
 #[test]
-fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
+fn invalid_states_disconnect_a_peer_and_change_nothing() {
     let cluster = cluster();
     let a = cluster.at("a");
-    let before = cluster.level();
+    let before = cluster.converge();
     let mut random = Random::new(8);
     let (vector, request) = (VersionVector::new(), 1);
     let table = TableId(table(a));
     let own = ReplicaId::new(table.0.replica.region, table.0.replica.incarnation);
     let offer = |key, held| {
         let items = vec![(Key::new(key).unwrap(), held)];
-        let speaks_for = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).to_vec();
+        let authority = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).to_vec();
         let vector = [(own, 1), (table.0.replica, 1)].into_iter().collect();
-        let cut = VersionVector::new();
-        Frame::Offer(Offer { request, vector, cut, table, speaks_for, items })
+        let horizon = VersionVector::new();
+        Frame::Offer(Offer { request, vector, horizon, table, authority, items })
     };
-    let flag = Held::State(Arc::new(ItemState::new(DataType::Flag)));
+    let flag = ItemCopy::State(Arc::new(ItemState::new(DataType::Flag)));
     for (purpose, frame) in [
         // Offer a state of the wrong type, and a change of `a` with a forged stamp.
         (Purpose::Verify, offer("other", flag)),
         (Purpose::Verify, offer("other", written(own, 1, u64::MAX >> 20))),
-        (Purpose::Verify, Frame::Pull(Pull { request, what: Wanted::Head })),
+        (Purpose::Verify, Frame::Pull(Pull { request, part: PartSelector::StateHead })),
         (Purpose::Verify, Frame::Compared(Compared { request, vector, answer: Comparison::Same })),
-        (Purpose::CatchUp, offer("k", Held::Nothing)),
+        (Purpose::CatchUp, offer("k", ItemCopy::Absent)),
     ] {
         let mut stream = connect_as_b(a, purpose);
         stream.write_all(&encode_frame(&frame).unwrap()).unwrap();
@@ -190,7 +190,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
         }
     }
     assert!(a.metric("tombolo_states_refused_total") >= 2.0);
-    assert_eq!(cluster.level(), before);
+    assert_eq!(cluster.converge(), before);
 
     // `a` joins no state with changes that it has not applied, and replies with its own.
     let mut stream = connect_as_b(a, Purpose::Verify);
@@ -199,7 +199,7 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     stream.shutdown(Shutdown::Write).unwrap();
     let answer = decode(&read_to_the_end(&mut stream));
     assert!(matches!(answer, Frame::Offered(_)), "{answer:?}");
-    assert_eq!(cluster.level(), before);
+    assert_eq!(cluster.converge(), before);
 
     // A forged `OutOfLog` frame does not stop replication from the real `b`.
     let mut stream = connect_as_b(a, Purpose::Replicate);
@@ -208,12 +208,12 @@ fn a_peer_that_talks_nonsense_of_states_is_cut_off_and_nothing_of_it_stays() {
     cluster.at("b").put("notes", "k", 3);
     eventually("a has it", || a.value("notes", "k") == 3);
     cluster.at("b").put("notes", "k", 1);
-    cluster.level();
+    cluster.converge();
     assert!(!a.log().contains("nothing is answered"), "{}", a.log());
 }
 
 /// The dot by which the table of the cluster was defined.
 fn table(region: &Region) -> Dot {
-    let table = region.ask("GET", "/v1/tables/notes", None).expect(200);
+    let table = region.call("GET", "/v1/tables/notes", None).expect(200);
     dot(table["id"].as_str().unwrap())
 }

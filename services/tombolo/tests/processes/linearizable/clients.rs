@@ -7,15 +7,15 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use tombolo_simulation::Random;
-use tombolo_simulation::timeline::{Action, Call, Timeline, Value};
+use tombolo_simulation::timeline::{Call, KeyAction, KeyTimeline, Value};
 
 use super::TABLE;
-use crate::support::{CallError, Client, Cluster, Region, eventually, item, rarely};
+use crate::support::{CallError, Client, Cluster, Region, eventually, item, throttle};
 
 /// Clients leave a key after this many values, so a write that is lost there stays lost.
 const VALUES_PER_KEY: u64 = 24;
 const CLIENTS_PER_REGION: usize = 2;
-const THINK: Duration = Duration::from_millis(10);
+const THINK_TIME: Duration = Duration::from_millis(10);
 
 /// The running clients. Dropping this value stops them.
 pub(super) struct Clients {
@@ -27,7 +27,7 @@ struct Record {
     began: Instant,
     values: AtomicU64,
     is_over: AtomicBool,
-    timelines: Mutex<BTreeMap<u64, Timeline>>,
+    timelines: Mutex<BTreeMap<u64, KeyTimeline>>,
     failures: Mutex<Vec<String>>,
 }
 
@@ -55,8 +55,8 @@ impl Clients {
         let ends = || -> Vec<u64> {
             let timelines = self.record.timelines.lock().unwrap();
             let calls = timelines.values().flat_map(|timeline| &timeline.0);
-            let writes =
-                calls.filter(|call| matches!(call.action, Action::Write(_) | Action::Swap(..)));
+            let writes = calls
+                .filter(|call| matches!(call.action, KeyAction::Write(_) | KeyAction::Swap(..)));
             writes
                 .filter(|call| call.began_us > since_us)
                 .filter_map(|call| call.ended_us)
@@ -90,7 +90,7 @@ impl Drop for Clients {
 impl Record {
     fn work(&self, mut client: Client, mut random: Random) {
         while !self.is_over.load(Ordering::Relaxed) {
-            rarely(THINK);
+            throttle(THINK_TIME);
             if client.call("GET", "/v1/tables", None).is_err() {
                 // The clients of a killed region must not use up the keys.
                 continue;
@@ -98,12 +98,12 @@ impl Record {
             let value = self.values.fetch_add(1, Ordering::Relaxed);
             let (key, value) = (value / VALUES_PER_KEY, Some(value));
             match random.below(8) {
-                0 => self.write(&mut client, key, Action::Write(None), ""),
-                1 => self.write(&mut client, key, Action::Swap(None, value), ""),
-                2..5 => self.write(&mut client, key, Action::Write(value), ""),
+                0 => self.write(&mut client, key, KeyAction::Write(None), ""),
+                1 => self.write(&mut client, key, KeyAction::Swap(None, value), ""),
+                2..5 => self.write(&mut client, key, KeyAction::Write(value), ""),
                 _ => {
                     if let Some((found, version)) = self.read(&mut client, key) {
-                        self.write(&mut client, key, Action::Swap(found, value), &version);
+                        self.write(&mut client, key, KeyAction::Swap(found, value), &version);
                     }
                 }
             }
@@ -115,7 +115,7 @@ impl Record {
         match client.call("GET", &path, None) {
             Ok(reply) if matches!(reply.status, 200 | 404) => {
                 let value = reply.body["value"].as_u64();
-                self.note(key, Action::Read(value), began_us, Some(self.now_us()));
+                self.note(key, KeyAction::Read(value), began_us, Some(self.now_us()));
                 Some((value, reply.header("etag").unwrap_or_default().to_owned()))
             }
             failure => {
@@ -128,14 +128,16 @@ impl Record {
         }
     }
 
-    fn write(&self, client: &mut Client, key: u64, action: Action, version: &str) {
+    fn write(&self, client: &mut Client, key: u64, action: KeyAction, version: &str) {
         let (method, body) = match action {
-            Action::Write(Some(value)) | Action::Swap(_, Some(value)) => ("PUT", value.to_string()),
+            KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
+                ("PUT", value.to_string())
+            }
             _ => ("DELETE", String::new()),
         };
         let condition = match action {
-            Action::Swap(None, _) => Some(("If-None-Match", "*")),
-            Action::Swap(..) => Some(("If-Match", version)),
+            KeyAction::Swap(None, _) => Some(("If-None-Match", "*")),
+            KeyAction::Swap(..) => Some(("If-Match", version)),
             _ => None,
         };
         let (path, began_us) = (item(TABLE, &key.to_string()), self.now_us());
@@ -143,14 +145,14 @@ impl Record {
         let ended_us = Some(self.now_us());
         match (reply.as_ref().map(|reply| reply.status), action) {
             (Ok(200 | 201 | 204), _) => return self.note(key, action, began_us, ended_us),
-            (Ok(404), Action::Write(None)) => {
-                return self.note(key, Action::Read(None), began_us, ended_us);
+            (Ok(404), KeyAction::Write(None)) => {
+                return self.note(key, KeyAction::Read(None), began_us, ended_us);
             }
-            (Ok(412), Action::Swap(from, _)) => {
-                return self.note(key, Action::Mismatch(from), began_us, ended_us);
+            (Ok(412), KeyAction::Swap(from, _)) => {
+                return self.note(key, KeyAction::Mismatch(from), began_us, ended_us);
             }
             (Ok(504) | Err(CallError::Unanswered(_)), _) => self.note(key, action, began_us, None),
-            (Ok(503) | Err(CallError::NotAsked(_)), _) => {}
+            (Ok(503) | Err(CallError::NotSent(_)), _) => {}
             _ => panic!("{action:?}: {reply:?}"),
         }
         self.failures
@@ -159,7 +161,7 @@ impl Record {
             .push(format!("{method}: {:?}", reply.map(|reply| reply.text())));
     }
 
-    fn note(&self, key: u64, action: Action, began_us: u64, ended_us: Option<u64>) {
+    fn note(&self, key: u64, action: KeyAction, began_us: u64, ended_us: Option<u64>) {
         self.timelines.lock().unwrap().entry(key).or_default().0.push(Call {
             action,
             began_us,

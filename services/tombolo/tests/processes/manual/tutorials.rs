@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use super::page::{Page, curl_request, option_values, shell_words};
-use crate::support::{Asked, Client, Demo, PATIENCE, Turn, base_port, until};
+use crate::support::{CliRun, Client, Demo, TestPermit, WAIT_TIMEOUT, base_port, until};
 
 const DEFAULT_BASE_PORT: u16 = 7400;
 
@@ -11,7 +11,7 @@ const DEFAULT_BASE_PORT: u16 = 7400;
 fn run(demo: &Demo, words: &[&str]) -> String {
     if let ["tombolo", arguments @ ..] = words {
         let url = format!("127.0.0.1:{}", demo.base_port + 1);
-        return Asked::nobody(&[arguments, &["--url", &url]].concat()).expect(0).out;
+        return CliRun::standalone(&[arguments, &["--url", &url]].concat()).expect(0).out;
     }
     let (method, port, target) = curl_request(words);
     let body = [option_values(words, "-d"), option_values(words, "--json")].concat().concat();
@@ -32,7 +32,7 @@ fn matches_shown(output: &str, shown: &str) -> bool {
 }
 
 fn follow(name: &str) {
-    let _turn = Turn::take();
+    let _turn = TestPermit::acquire();
     let (folder, page) = (tempfile::tempdir().unwrap(), Page::read(name));
     let regions = ["us-east", "eu-west", "ap-southeast"];
     let demo = Demo::start(folder.path(), base_port(3), &regions, &["--wan", "none"]);
@@ -45,7 +45,7 @@ fn follow(name: &str) {
         };
         // A read may have to wait for replication. Everything else runs once.
         if words[0] == "curl" && curl_request(&words).0 == "GET" {
-            until(PATIENCE, command, attempt);
+            until(WAIT_TIMEOUT, command, attempt);
         } else {
             assert_eq!(attempt(), Ok(()), "{command}");
         }

@@ -3,19 +3,19 @@
 use serde_json::json;
 
 use super::{members, names, remove, short_timeout};
-use crate::support::{Asked, Cluster, Distance, Region, Reply, eventually};
+use crate::support::{CliRun, Cluster, Distance, Region, Reply, eventually};
 
 /// Three regions with a table.
-fn impatient() -> Cluster {
+fn cluster_with_table() -> Cluster {
     let cluster = Cluster::start_with(Distance::None, &short_timeout);
     cluster.at("a").define("notes", "register");
-    cluster.level();
+    cluster.converge();
     cluster
 }
 
 /// Asserts that a removal stays pending while `asked` reaches neither peer.
 #[track_caller]
-fn is_waited_for(asked: &Region, gone: &str) {
+fn assert_removal_pending(asked: &Region, gone: &str) {
     let refused = remove(asked, gone);
     assert_eq!((refused.status, &refused.body["code"]), (503, &json!("membership_pending")));
     assert_eq!(refused.body["outcome"], "not_applied");
@@ -25,31 +25,31 @@ fn is_waited_for(asked: &Region, gone: &str) {
 
 #[test]
 fn a_majority_removes_a_member_that_is_gone_even_after_a_restart() {
-    let mut cluster = impatient();
+    let mut cluster = cluster_with_table();
     cluster.at_mut("c").kill();
     cluster.at_mut("a").stop();
     cluster.at_mut("a").start();
     let [a, b, _] = cluster.all();
     eventually("it is removed", || remove(b, "c").status == 204);
-    Asked::of(b, &["members", "remove", "c", "--lost"]).expect(0);
+    CliRun::at(b, &["members", "remove", "c", "--lost"]).expect(0);
     assert_eq!(names(a), ["a", "b"]);
 }
 
 #[test]
-fn all_others_are_removed_that_are_lost_at_the_same_time() {
-    let mut cluster = impatient();
+fn the_last_survivor_removes_all_lost_members() {
+    let mut cluster = cluster_with_table();
     for name in ["b", "c"] {
         cluster.at_mut(name).kill();
     }
     cluster.at_mut("a").stop();
     cluster.at_mut("a").start();
     let a = cluster.at("a");
-    is_waited_for(a, "c");
+    assert_removal_pending(a, "c");
     assert_eq!(members(a)["epoch"], 0);
-    let told = |reply: &Reply| (reply.status, reply.body["regions"].clone());
-    assert_eq!(told(&remove(a, "b?lost=true")), (503, json!(["c"])));
+    let summary = |reply: &Reply| (reply.status, reply.body["regions"].clone());
+    assert_eq!(summary(&remove(a, "b?lost=true")), (503, json!(["c"])));
     // The removal is decided, but b can no longer confirm it.
-    assert_eq!(told(&remove(a, "c?lost=true")), (503, json!(["b"])));
+    assert_eq!(summary(&remove(a, "c?lost=true")), (503, json!(["b"])));
     remove(a, "b").expect(204);
     assert_eq!(names(a), ["a"]);
     a.define("alone", "register");

@@ -19,7 +19,7 @@ pub(super) fn copy_into(from: &Path, to: &Path) {
 }
 
 /// Replaces the contents of `directory`, which may be a mount point, with those of `copy`.
-pub(super) fn renew(directory: &Path, copy: &Path) {
+pub(super) fn replace_contents(directory: &Path, copy: &Path) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) }.unwrap();

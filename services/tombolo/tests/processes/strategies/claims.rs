@@ -8,7 +8,7 @@ use crate::support::{Client, Cluster, eventually, item};
 const ABSENT: [(&str, &str); 1] = [("If-None-Match", "*")];
 
 #[test]
-fn one_of_three_claims_is_granted_and_stands() {
+fn one_of_three_claims_is_granted_and_wins() {
     let cluster = Cluster::start();
     cluster.at("a").define("names", "register");
     for key in ["ada", "bob", "cy", "dee"] {
@@ -25,7 +25,7 @@ fn one_of_three_claims_is_granted_and_stands() {
         assert!(
             replies.iter().all(|reply| reply.header("tombolo-condition-scope") == Some("global"))
         );
-        cluster.level();
+        cluster.converge();
         assert_eq!(
             cluster.at("c").value("names", key),
             replies[0].header("tombolo-region").unwrap()

@@ -7,11 +7,11 @@ use super::{assert_refused, define, get, home_at, isolate, put, reconnect};
 use crate::support::{Cluster, Region, Reply, eventually, item};
 
 fn home(region: &Region, table: &str) -> Value {
-    region.ask_admin("GET", &format!("/v1/tables/{table}/home")).expect(200)
+    region.call_admin("GET", &format!("/v1/tables/{table}/home")).expect(200)
 }
 
 fn move_home(region: &Region, table: &str, asked: &Value) -> Reply {
-    region.tell_admin("POST", &format!("/v1/tables/{table}/home"), Some(asked))
+    region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(asked))
 }
 
 fn stranded(report: &Value) -> Value {
@@ -26,7 +26,7 @@ fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
     define(a, "t", "register", &home_at("a", "async"));
     define(a, "hits", "counter", &home_at("a", "async"));
     let immutable = json!({"type": "register", "resolver": "first_write_wins", "strategy": home_at("a", "async")});
-    a.ask("PUT", "/v1/tables/first", Some(&immutable)).expect(201);
+    a.call("PUT", "/v1/tables/first", Some(&immutable)).expect(201);
     put(a, "t", "k?w=3", &[], 1).expect(201);
     isolate(&cluster, "a");
     let token = put(a, "t", "alone", &[], 2).header("tombolo-session").unwrap().to_owned();
@@ -60,13 +60,16 @@ fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
 
     reconnect(&cluster, "a");
     eventually("the former home is back", || home(b, "t")["stranded_complete"] == true);
-    cluster.level();
+    cluster.converge();
     assert_eq!(stranded(&home(b, "t")), json!([["alone", 2], ["k", 4]]));
     assert_eq!([a.value("t", "k"), b.value("t", "alone"), c.value("hits", "k")], [3, 2, 11]);
     assert_eq!(a.value("first", "k"), "acknowledged");
-    let conflict = &a.ask("GET", "/v1/conflicts?table=t", None).expect(200)["conflicts"][0];
-    let restored =
-        a.ask("POST", &format!("/v1/conflicts/{}/restore", conflict["id"].as_str().unwrap()), None);
+    let conflict = &a.call("GET", "/v1/conflicts?table=t", None).expect(200)["conflicts"][0];
+    let restored = a.call(
+        "POST",
+        &format!("/v1/conflicts/{}/restore", conflict["id"].as_str().unwrap()),
+        None,
+    );
     assert_eq!((restored.header("tombolo-served-by"), b.value("t", "k")), (Some("b"), json!(4)));
 }
 
@@ -99,9 +102,9 @@ fn a_home_that_lost_its_disk_serves_only_with_all_that_it_acknowledged() {
     let b = cluster.at_mut("b");
     b.kill();
     std::fs::remove_dir_all(&b.data_dir).unwrap();
-    b.start_anew();
+    b.start_and_catch_up();
     eventually("it serves", || {
-        let read = b.ask("GET", &item("t", "k?consistency=strong"), None);
+        let read = b.call("GET", &item("t", "k?consistency=strong"), None);
         assert!(read.status == 503 || read.body["value"] == 1, "{read:?}");
         read.status == 200
     });
@@ -122,6 +125,6 @@ fn the_tables_of_a_removed_home_move_and_bad_moves_are_refused() {
     ] {
         assert_eq!(move_home(a, table, &asked).body["code"], code);
     }
-    assert!(a.ask_admin("DELETE", "/v1/members/c").status < 300);
+    assert!(a.call_admin("DELETE", "/v1/members/c").status < 300);
     eventually("a serves", || put(a, "t", "k", &[], 1).status == 201);
 }

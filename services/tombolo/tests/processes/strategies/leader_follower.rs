@@ -21,8 +21,8 @@ fn followers_forward_writes_and_strong_reads_and_answer_other_reads() {
         let read = get(c, "t", target);
         assert_eq!((read.header("tombolo-served-by"), &read.body["value"]), (Some(by), &json!(3)));
     }
-    a.ask("PATCH", "/v1/tables/t", Some(&json!({"consistency": "strong"}))).expect(200);
-    assert_eq!(c.ask("GET", "/v1/tables/t/items", None).header("tombolo-served-by"), Some("b"));
+    a.call("PATCH", "/v1/tables/t", Some(&json!({"consistency": "strong"}))).expect(200);
+    assert_eq!(c.call("GET", "/v1/tables/t/items", None).header("tombolo-served-by"), Some("b"));
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn the_strategy_changes_online_and_outlives_a_restart() {
         (home_at("a", "async"), "a"),
     ];
     for (value, (strategy, by)) in (1..).zip(strategies) {
-        b.ask("PATCH", "/v1/tables/t", Some(&json!({"strategy": strategy}))).expect(200);
+        b.call("PATCH", "/v1/tables/t", Some(&json!({"strategy": strategy}))).expect(200);
         assert_eq!(put(c, "t", "k?w=3", &[], value).header("tombolo-served-by"), Some(by));
         assert_eq!(a.value("t", "k"), value);
     }
@@ -69,5 +69,5 @@ fn the_strategy_changes_online_and_outlives_a_restart() {
     eventually("the home serves", || {
         get(cluster.at("c"), "t", "k?consistency=strong").body["value"] == 4
     });
-    cluster.level();
+    cluster.converge();
 }

@@ -11,7 +11,7 @@ fn a_region_that_missed_a_write_reads_it_and_writes_on_top_of_it() {
     let [a, _, c] = cluster.all();
     let table = define(a, "t", "register", &json!({"mode": "quorum", "preset": "balanced"}));
     assert_eq!((&table["consistency"], &table["warning"]), (&json!("quorum"), &json!(null)));
-    a.steer("c", "pause");
+    a.control_link("c", "pause");
     for value in [1, 3] {
         assert!(put(a, "t", "k", &[], value).status < 300);
         assert_eq!(get(c, "t", "k").expect(200)["value"], value);
@@ -37,7 +37,7 @@ fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
 }
 
 #[test]
-fn a_failed_quorum_names_its_causes_and_a_named_increment_counts_once() {
+fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
     let cluster = Cluster::start();
     let [a, _, c] = cluster.all();
     define(a, "t", "register", &json!({"mode": "quorum"}));
@@ -68,9 +68,9 @@ fn new_quorums_are_confirmed_once_earlier_writes_have_their_copies() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     define(a, "t", "counter", &json!({"mode": "quorum", "preset": "write_heavy"}));
-    b.ask("PATCH", &item("t", "k"), Some(&json!({"increment": 1}))).expect(201);
+    b.call("PATCH", &item("t", "k"), Some(&json!({"increment": 1}))).expect(201);
     let read_heavy = json!({"strategy": {"mode": "quorum", "preset": "read_heavy"}});
-    a.ask("PATCH", "/v1/tables/t", Some(&read_heavy)).expect(200);
+    a.call("PATCH", "/v1/tables/t", Some(&read_heavy)).expect(200);
     isolate(&cluster, "c");
     assert_eq!(c.value("t", "k"), 1);
 }

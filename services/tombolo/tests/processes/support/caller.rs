@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
 use tombolo_protocol::{SessionKey, decode_session, decode_version, encode_version};
 use tombolo_replication::Consistency;
-use tombolo_simulation::history::{Answer, Asked, Condition, Operation, Outcome};
+use tombolo_simulation::history::{
+    Answer, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
+};
 use tombolo_topology::Settings;
 
 use super::{CallError, Client, Cluster, Recorder, Reply, escaped};
@@ -29,9 +31,9 @@ pub(crate) enum Tokens {
 
 /// The options of a request.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct How {
-    pub(crate) condition: Option<Condition>,
-    pub(crate) name: Option<String>,
+pub(crate) struct CallOptions {
+    pub(crate) condition: Option<RecordedCondition>,
+    pub(crate) idempotency_key: Option<String>,
     /// The consistency of a read. Defaults to session consistency.
     pub(crate) level: Option<Consistency>,
 }
@@ -69,7 +71,7 @@ impl Caller {
     }
 
     /// Sets the response timeout.
-    pub(crate) fn that_waits(mut self, answer_timeout: Duration) -> Self {
+    pub(crate) fn with_timeout(mut self, answer_timeout: Duration) -> Self {
         for client in self.regions.values_mut() {
             client.answer_timeout = answer_timeout;
         }
@@ -83,18 +85,18 @@ impl Caller {
     }
 
     /// Sends an item request to `region` and records the outcome.
-    pub(crate) fn ask(
+    pub(crate) fn send(
         &mut self,
         region: &str,
         (table, key): (&str, &str),
-        asked: Asked,
-        how: How,
-    ) -> Outcome {
+        asked: RecordedRequest,
+        options: CallOptions,
+    ) -> RecordedOutcome {
         let region = id(region);
         let (method, body) = request(&asked);
-        let path = path(&asked, (table, key), how.level);
+        let path = path(&asked, (table, key), options.level);
         let token = self.token.take();
-        let headers = headers(token.as_deref(), &how);
+        let headers = headers(token.as_deref(), &options);
         let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, &**value)).collect();
         let began = self.recorder.begin();
         let client = self.regions.get_mut(&region).unwrap();
@@ -102,10 +104,12 @@ impl Caller {
         let (outcome, served_by) = match &answered {
             Ok(reply) => {
                 let served_by = reply.header("tombolo-served-by").map_or(region, id);
-                (self.outcome(&asked, token.as_deref(), how.level, reply), served_by)
+                (self.outcome(&asked, token.as_deref(), options.level, reply), served_by)
             }
-            Err(CallError::NotAsked(_)) => (Outcome::Refused("unreachable".to_owned()), region),
-            Err(CallError::Unanswered(_)) => (Outcome::Unknown, region),
+            Err(CallError::NotSent(_)) => {
+                (RecordedOutcome::Refused("unreachable".to_owned()), region)
+            }
+            Err(CallError::Unanswered(_)) => (RecordedOutcome::Unknown, region),
         };
         if self.tokens == Tokens::Kept {
             let new = answered.as_ref().ok().and_then(|reply| reply.header("tombolo-session"));
@@ -114,14 +118,14 @@ impl Caller {
         self.recorder.end(Operation {
             client: self.client,
             session: (self.tokens != Tokens::None).then_some(self.session),
-            level: how.level.unwrap_or(Consistency::Session),
+            level: options.level.unwrap_or(Consistency::Session),
             region,
             served_by,
             table: table.to_owned(),
             key: key.to_owned(),
             asked,
-            condition: how.condition,
-            name: how.name,
+            condition: options.condition,
+            name: options.idempotency_key,
             began,
             ended: began,
             outcome: outcome.clone(),
@@ -131,19 +135,19 @@ impl Caller {
 
     fn outcome(
         &self,
-        asked: &Asked,
+        asked: &RecordedRequest,
         sent: Option<&str>,
         level: Option<Consistency>,
         reply: &Reply,
-    ) -> Outcome {
+    ) -> RecordedOutcome {
         let code = reply.body["code"].as_str().unwrap_or_default();
-        let is_absent = *asked == Asked::Read && code == "no_such_item";
+        let is_absent = *asked == RecordedRequest::Read && code == "no_such_item";
         if reply.status >= 300 && !is_absent {
             return match reply.body["outcome"].as_str() {
-                Some("not_applied") => Outcome::Refused(code.to_owned()),
-                Some("unknown" | "applied_locally") => Outcome::Unknown,
+                Some("not_applied") => RecordedOutcome::Refused(code.to_owned()),
+                Some("unknown" | "applied_locally") => RecordedOutcome::Unknown,
                 // The region was suspended past the request timeout, and never read the request.
-                _ if reply.status == 408 => Outcome::Refused("unreachable".to_owned()),
+                _ if reply.status == 408 => RecordedOutcome::Refused("unreachable".to_owned()),
                 _ => panic!("{reply:?}"),
             };
         }
@@ -151,12 +155,14 @@ impl Caller {
         let after = self.read(reply.header("tombolo-session").unwrap());
         let dot = if asked.is_read() { None } else { Some(written(&before, &after)) };
         // The serving region has applied all that the session saw, so the token reveals this item's version.
-        let is_told = sent.is_none() || level.is_none();
+        let is_in_token = sent.is_none() || level.is_none();
         let version = match reply.body["version"].as_str() {
             Some(version) => Some(decode_version(version).unwrap()),
-            None => (is_told && *asked != Asked::ReadLost).then(|| after.read().clone()),
+            None => {
+                (is_in_token && *asked != RecordedRequest::ReadLost).then(|| after.read().clone())
+            }
         };
-        Outcome::Done(Answer { dot, version, shown: shown(asked, &reply.body) })
+        RecordedOutcome::Done(Answer { dot, version, shown: shown(asked, &reply.body) })
     }
 
     fn read(&self, token: &str) -> Session {
@@ -176,39 +182,39 @@ fn written(before: &Session, after: &Session) -> Dot {
     Dot::new(replica, seq)
 }
 
-fn request(asked: &Asked) -> (&'static str, String) {
+fn request(asked: &RecordedRequest) -> (&'static str, String) {
     match asked {
-        Asked::Read | Asked::ReadLost => ("GET", String::new()),
-        Asked::Put(value) => ("PUT", value.clone()),
-        Asked::Increment(by) => ("PATCH", json!({"increment": by}).to_string()),
-        Asked::Elements { added, removed } => {
+        RecordedRequest::Read | RecordedRequest::ReadLost => ("GET", String::new()),
+        RecordedRequest::Put(value) => ("PUT", value.clone()),
+        RecordedRequest::Increment(by) => ("PATCH", json!({"increment": by}).to_string()),
+        RecordedRequest::Elements { added, removed } => {
             let [added, removed] = [added, removed].map(|elements| elements.join(","));
             ("PATCH", format!("{{\"add\":[{added}],\"remove\":[{removed}]}}"))
         }
-        Asked::Switch(true) => ("PATCH", json!({"enable": true}).to_string()),
-        Asked::Switch(false) => ("PATCH", json!({"disable": true}).to_string()),
-        Asked::Delete => ("DELETE", String::new()),
-        Asked::Settle => unreachable!("a conflict is settled by its name"),
+        RecordedRequest::Switch(true) => ("PATCH", json!({"enable": true}).to_string()),
+        RecordedRequest::Switch(false) => ("PATCH", json!({"disable": true}).to_string()),
+        RecordedRequest::Delete => ("DELETE", String::new()),
+        RecordedRequest::Settle => unreachable!("a conflict is settled by its name"),
     }
 }
 
-fn path(asked: &Asked, (table, key): (&str, &str), level: Option<Consistency>) -> String {
+fn path(asked: &RecordedRequest, (table, key): (&str, &str), level: Option<Consistency>) -> String {
     let key = escaped(key);
-    if *asked == Asked::ReadLost {
+    if *asked == RecordedRequest::ReadLost {
         return format!("/v1/conflicts?table={table}&key={key}&state=open&limit=1000");
     }
     let level = level.map(|level| format!("?consistency={}", level.name())).unwrap_or_default();
     format!("/v1/tables/{table}/items/{key}{level}")
 }
 
-fn headers(token: Option<&str>, how: &How) -> Vec<(&'static str, String)> {
-    let condition = how.condition.as_ref().map(|condition| match condition {
-        Condition::Absent => ("If-None-Match", "*".to_owned()),
-        Condition::Present => ("If-Match", "*".to_owned()),
-        Condition::Version(version) => ("If-Match", tag(version)),
+fn headers(token: Option<&str>, options: &CallOptions) -> Vec<(&'static str, String)> {
+    let condition = options.condition.as_ref().map(|condition| match condition {
+        RecordedCondition::Absent => ("If-None-Match", "*".to_owned()),
+        RecordedCondition::Present => ("If-Match", "*".to_owned()),
+        RecordedCondition::Version(version) => ("If-Match", tag(version)),
     });
     let token = token.map(|token| ("Tombolo-Session", token.to_owned()));
-    let name = how.name.clone().map(|name| ("Idempotency-Key", name));
+    let name = options.idempotency_key.clone().map(|name| ("Idempotency-Key", name));
     [token, condition, name].into_iter().flatten().collect()
 }
 
@@ -217,15 +223,17 @@ fn tag(version: &VersionVector) -> String {
 }
 
 /// Returns the item's values in a response, if it has any.
-fn shown(asked: &Asked, body: &Value) -> Option<Vec<String>> {
+fn shown(asked: &RecordedRequest, body: &Value) -> Option<Vec<String>> {
     let values = |list: &Value, value: &dyn Fn(&Value) -> Option<String>| -> Vec<String> {
         list.as_array().into_iter().flatten().filter_map(value).collect()
     };
     let value = |of: &Value| of.get("value").map(Value::to_string);
     match asked {
-        Asked::ReadLost => Some(values(&body["conflicts"], &|record| value(&record["lost"]))),
+        RecordedRequest::ReadLost => {
+            Some(values(&body["conflicts"], &|record| value(&record["lost"])))
+        }
         _ if body.get("siblings").is_some() => Some(values(&body["siblings"], &value)),
-        Asked::Read => Some(value(body).into_iter().collect()),
+        RecordedRequest::Read => Some(value(body).into_iter().collect()),
         _ => value(body).map(|value| vec![value]),
     }
 }

@@ -5,11 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tempfile::TempDir;
 use tombolo_causality::RegionId;
 use tombolo_topology::Settings;
-use tombolo_topology::settings::Member;
+use tombolo_topology::settings::MemberSettings;
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::region::Change;
-use super::{PATIENCE, Region, Turn, free_ports, until};
+use super::{Region, TestPermit, WAIT_TIMEOUT, free_ports, until};
 
 /// The regions, in their order.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -29,7 +29,7 @@ pub(crate) struct Cluster {
     regions: Vec<Region>,
     wan: Option<Wan>,
     folder: TempDir,
-    _turn: Turn,
+    _permit: TestPermit,
 }
 
 impl Cluster {
@@ -43,8 +43,8 @@ impl Cluster {
         let cluster = Self::start_unsettled(distance, change);
         cluster.wait_connected();
         for region in cluster.all() {
-            until(PATIENCE, "the agreement has a leader", || {
-                let now = &region.ask_admin("GET", "/v1/members").expect(200)["agreement"];
+            until(WAIT_TIMEOUT, "the agreement has a leader", || {
+                let now = &region.call_admin("GET", "/v1/members").expect(200)["agreement"];
                 now["leader"].is_string().then_some(()).ok_or_else(|| now.to_string())
             });
         }
@@ -70,7 +70,7 @@ impl Cluster {
 
     /// Writes the settings and starts only the relay.
     pub(crate) fn unstarted(distance: Distance, change: Change<'_>) -> Self {
-        let turn = Turn::take();
+        let permit = TestPermit::acquire();
         let folder = tempfile::tempdir().unwrap();
         let ports: [u16; 9] = free_ports();
         let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -90,7 +90,10 @@ impl Cluster {
             let member = |(peer, [_, _, direct]): (&&str, &[SocketAddr; 3])| {
                 let relayed = wan.as_ref().filter(|_| *peer != name);
                 let replication = relayed.map_or(*direct, |wan| wan.address(name, peer).unwrap());
-                Member { name: RegionId::new(peer).unwrap(), replication: replication.into() }
+                MemberSettings {
+                    name: RegionId::new(peer).unwrap(),
+                    replication: replication.into(),
+                }
             };
             settings.cluster.regions = NAMES.iter().zip(&listeners).map(member).collect();
             change(&mut settings);
@@ -98,14 +101,14 @@ impl Cluster {
         };
         let regions = NAMES.iter().zip(&listeners);
         let regions = regions.map(|(name, listen)| Region::new(&settings(name, *listen))).collect();
-        Self { regions, wan, folder, _turn: turn }
+        Self { regions, wan, folder, _permit: permit }
     }
 
     /// Waits until every region has completed its handshake with each peer.
     pub(crate) fn wait_connected(&self) {
         for region in self.all() {
             for peer in NAMES.into_iter().filter(|peer| *peer != region.name) {
-                until(PATIENCE, "every link is connected", || {
+                until(WAIT_TIMEOUT, "every link is connected", || {
                     let link = region.link(peer);
                     (link["breaker"] == "closed").then_some(()).ok_or_else(|| link.to_string())
                 });
@@ -124,7 +127,7 @@ impl Cluster {
     }
 
     /// Returns the region `name` mutably, and the other regions.
-    pub(crate) fn one_of(&mut self, name: &str) -> (&mut Region, Vec<&Region>) {
+    pub(crate) fn split_mut(&mut self, name: &str) -> (&mut Region, Vec<&Region>) {
         let (one, others): (Vec<_>, Vec<_>) =
             self.regions.iter_mut().partition(|region| region.name == name);
         (one.into_iter().next().unwrap(), others.into_iter().map(|other| &*other).collect())

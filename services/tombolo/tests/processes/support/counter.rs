@@ -22,7 +22,7 @@ impl Counter {
 }
 
 #[test]
-fn a_counter_is_what_was_acknowledged_and_some_of_what_is_unknown() {
+fn a_counter_may_include_any_subset_of_unknown_increments() {
     let counter = Counter { acknowledged: 10, unknown: vec![5, 20] };
     let possible: Vec<_> = (0..50).filter(|shown| counter.may_be(*shown)).collect();
     assert_eq!(possible, [10, 15, 30, 35]);

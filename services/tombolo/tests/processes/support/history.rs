@@ -6,9 +6,9 @@ use std::sync::{Condvar, Mutex, MutexGuard};
 use std::time::Instant;
 
 use tombolo_causality::RegionId;
-use tombolo_simulation::history::{Event, History, Moment, Operation};
+use tombolo_simulation::history::{ClientHistory, HistoryEvent, Moment, Operation};
 
-use super::PATIENCE;
+use super::WAIT_TIMEOUT;
 
 /// A history that client threads share.
 #[derive(Debug)]
@@ -22,17 +22,17 @@ pub(crate) struct Recorder {
 struct Record {
     moments: u64,
     operations: usize,
-    history: History,
+    history: ClientHistory,
 }
 
 impl Recorder {
     /// Begins a history of these tables, each with the name of its resolver.
-    pub(crate) fn of(tables: &[(&str, &str)]) -> Self {
-        let table = |(name, resolver): &(&str, &str)| Event::Table {
+    pub(crate) fn new(tables: &[(&str, &str)]) -> Self {
+        let table = |(name, resolver): &(&str, &str)| HistoryEvent::Table {
             name: (*name).to_owned(),
             resolver: resolver.parse().unwrap(),
         };
-        let history = History { events: tables.iter().map(table).collect() };
+        let history = ClientHistory { events: tables.iter().map(table).collect() };
         let record = Mutex::new(Record { history, ..Record::default() });
         Self { record, grows: Condvar::new(), started: Instant::now() }
     }
@@ -53,30 +53,31 @@ impl Recorder {
         let mut record = self.record.lock().unwrap();
         let ended = self.moment(&mut record);
         record.operations += 1;
-        record.history.events.push(Event::Operation(Operation { ended, ..operation }));
+        record.history.events.push(HistoryEvent::Operation(Operation { ended, ..operation }));
         self.grows.notify_all();
     }
 
     /// Records that a region will start on a directory that may have lost writes. Returns the moment.
-    pub(crate) fn forgot(&self, region: RegionId) -> u64 {
+    pub(crate) fn record_rollback(&self, region: RegionId) -> u64 {
         let mut record = self.record.lock().unwrap();
         let at = self.moment(&mut record).order;
-        record.history.events.push(Event::Forgot { region, at });
+        record.history.events.push(HistoryEvent::Forgot { region, at });
         at
     }
 
     /// Records that writes have stopped and all regions have converged.
-    pub(crate) fn level(&self) {
+    pub(crate) fn record_convergence(&self) {
         let mut record = self.record.lock().unwrap();
         let at = self.moment(&mut record).order;
-        record.history.events.push(Event::Level { at });
+        record.history.events.push(HistoryEvent::Level { at });
     }
 
     /// Waits until `count` operations have ended.
     pub(crate) fn wait_for(&self, count: usize) {
         let record = self.record.lock().unwrap();
         let is_short = |record: &mut Record| record.operations < count;
-        let (record, waited) = self.grows.wait_timeout_while(record, PATIENCE, is_short).unwrap();
+        let (record, waited) =
+            self.grows.wait_timeout_while(record, WAIT_TIMEOUT, is_short).unwrap();
         let ended = record.history.events.clone();
         drop(record);
         let last = &ended[ended.len().saturating_sub(20)..];
@@ -89,15 +90,15 @@ impl Recorder {
     }
 
     /// Returns a copy of the history.
-    pub(crate) fn history(&self) -> History {
+    pub(crate) fn history(&self) -> ClientHistory {
         self.record.lock().unwrap().history.clone()
     }
 }
 
 /// Asserts that a history breaks no guarantee. A failing history is saved to a file.
 #[track_caller]
-pub(crate) fn assert_kept(history: &History) {
-    let broken = history.broken();
+pub(crate) fn assert_guarantees(history: &ClientHistory) {
+    let broken = history.violations();
     if broken.is_empty() {
         return;
     }

@@ -33,7 +33,7 @@ pub(crate) struct Reply {
 pub(crate) enum CallError {
     /// There was no connection.
     #[error("nothing was asked: {0}")]
-    NotAsked(#[source] io::Error),
+    NotSent(#[source] io::Error),
     /// The request was at least partly sent, and its outcome is unknown.
     #[error("what was asked is not answered: {0}")]
     Unanswered(#[source] io::Error),
@@ -66,7 +66,7 @@ impl Client {
     ) -> Result<Reply, CallError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.connect().map_err(CallError::NotAsked)?,
+            None => self.connect().map_err(CallError::NotSent)?,
         };
         let head = self.head(method, path, headers, body.len());
         let answered = exchange(&mut connection, &head, body);

@@ -11,12 +11,12 @@ use tombolo_simulation::Random;
 
 use super::http::CallError;
 use super::region::item;
-use super::{Client, Cluster, Counter, Region, rarely};
+use super::{Client, Cluster, Counter, Region, throttle};
 
 /// Clients of each region.
 const CLIENTS: u64 = 2;
 /// The pause after a refused or unsent increment.
-const AWAY: Duration = Duration::from_millis(20);
+const BACKOFF: Duration = Duration::from_millis(20);
 
 /// The outcomes of all writes.
 #[derive(Debug, Default)]
@@ -60,9 +60,9 @@ impl Load {
         let places = regions.iter().flat_map(|region| (0..CLIENTS).map(move |nth| (region, nth)));
         let clients = places.map(|(region, nth)| {
             let (client, is_over) = (region.client(), Arc::clone(&is_over));
-            let who = format!("{seed}-{}-{nth}", region.name);
+            let client_id = format!("{seed}-{}-{nth}", region.name);
             let random = Random::new(seeds.next_u64());
-            thread::spawn(move || work(client, &who, random, &is_over))
+            thread::spawn(move || work(client, &client_id, random, &is_over))
         });
         let clients = clients.collect();
         Self { is_over, clients }
@@ -77,18 +77,18 @@ impl Load {
     }
 }
 
-fn work(mut client: Client, who: &str, mut random: Random, is_over: &AtomicBool) -> Tally {
+fn work(mut client: Client, client_id: &str, mut random: Random, is_over: &AtomicBool) -> Tally {
     let mut tally = Tally::default();
     for nth in 0_u64.. {
         if is_over.load(Ordering::Relaxed) {
             break;
         }
-        let mark = format!("{who}-{nth}");
+        let mark = format!("{client_id}-{nth}");
         let put = attempt(&mut client, "PUT", &item("marks", &mark), &json!(mark));
         if let Outcome::Acknowledged = put {
             tally.registers.push(mark);
         }
-        for counter in ["everyone", who] {
+        for counter in ["everyone", client_id] {
             let by = i64::try_from(1 + random.below(1_000)).unwrap();
             let body = json!({"increment": by});
             let outcome = attempt(&mut client, "PATCH", &item("hits", counter), &body);
@@ -96,7 +96,7 @@ fn work(mut client: Client, who: &str, mut random: Random, is_over: &AtomicBool)
             match outcome {
                 Outcome::Acknowledged => counter.acknowledged += by,
                 Outcome::Unknown => counter.unknown.push(by),
-                Outcome::NotApplied => rarely(AWAY),
+                Outcome::NotApplied => throttle(BACKOFF),
             }
         }
     }
@@ -111,7 +111,7 @@ fn attempt(client: &mut Client, method: &str, path: &str, body: &Value) -> Outco
             assert_eq!(reply.body["outcome"], "not_applied", "{reply:?}");
             Outcome::NotApplied
         }
-        Err(CallError::NotAsked(_)) => Outcome::NotApplied,
+        Err(CallError::NotSent(_)) => Outcome::NotApplied,
         Err(CallError::Unanswered(_)) => Outcome::Unknown,
     }
 }

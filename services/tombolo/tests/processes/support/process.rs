@@ -9,7 +9,7 @@ use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{PATIENCE, until};
+use super::{WAIT_TIMEOUT, until};
 
 /// A child process. Dropping it kills the process and waits for it.
 #[derive(Debug)]
@@ -54,13 +54,13 @@ impl Process {
 
     /// Returns the next line of output, or panics with the log.
     pub(crate) fn line(&mut self) -> String {
-        self.lines.recv_timeout(PATIENCE).unwrap_or_else(|_| {
+        self.lines.recv_timeout(WAIT_TIMEOUT).unwrap_or_else(|_| {
             panic!("{} prints no more, {:?}:\n{}", self.pid(), self.child.try_wait(), self.log())
         })
     }
 
     /// Returns the remaining lines of output.
-    pub(crate) fn rest(&mut self) -> Vec<String> {
+    pub(crate) fn remaining_lines(&mut self) -> Vec<String> {
         self.lines.iter().collect()
     }
 
@@ -85,8 +85,8 @@ impl Process {
     }
 
     /// Waits for the process to exit.
-    pub(crate) fn ended(&mut self) -> ExitStatus {
-        until(PATIENCE, "the process ends", || {
+    pub(crate) fn wait_exit(&mut self) -> ExitStatus {
+        until(WAIT_TIMEOUT, "the process ends", || {
             self.child.try_wait().unwrap().ok_or_else(|| "it runs".to_owned())
         })
     }
@@ -130,6 +130,8 @@ pub(crate) fn is_gone(pid: u32) -> bool {
     let mut stat = String::new();
     let read = BufReader::new(file).read_line(&mut stat);
     let has_ended = read.is_err()
-        || stat.rsplit_once(") ").is_none_or(|(_, rest)| rest.starts_with(['Z', 'X']));
+        || stat
+            .rsplit_once(") ")
+            .is_none_or(|(_, remaining_lines)| remaining_lines.starts_with(['Z', 'X']));
     has_ended && threads.count() <= 1
 }

@@ -28,7 +28,7 @@ pub(crate) struct Region {
 }
 
 /// The log line that precedes each process's output.
-const BIRTH: &str = "-- started --";
+const START_MARKER: &str = "-- started --";
 
 /// Changes settings before they are written.
 pub(crate) type Change<'a> = &'a dyn Fn(&mut Settings);
@@ -59,10 +59,10 @@ impl Region {
     }
 
     /// Starts the region on a new or restored directory, and waits until it has caught up.
-    pub(crate) fn start_anew(&mut self) {
+    pub(crate) fn start_and_catch_up(&mut self) {
         self.start();
         eventually("it has what the others have", || {
-            self.ask("GET", "/readyz", None).status == 200
+            self.call("GET", "/readyz", None).status == 200
         });
     }
 
@@ -77,17 +77,17 @@ impl Region {
         command.envs(variables.iter().copied());
         command.arg("serve").arg("--end-with-parent").arg("--config").arg(&self.settings_file);
         let mut log = OpenOptions::new().create(true).append(true).open(&self.log).unwrap();
-        writeln!(log, "{BIRTH}").unwrap();
+        writeln!(log, "{START_MARKER}").unwrap();
         self.process = Some(Process::start(&mut command, &self.log));
     }
 
     /// Waits for the ready line, and checks its addresses.
     pub(crate) fn wait_ready(&mut self) {
         let Self { name, api, admin, replication, .. } = self;
-        let said = format!("{name} ready api=http://{api} admin=http://{admin}");
+        let expected = format!("{name} ready api=http://{api} admin=http://{admin}");
         let process = self.process.as_mut().unwrap();
         let pid = process.pid();
-        assert_eq!(process.line(), format!("{said} replication={replication} pid={pid}"));
+        assert_eq!(process.line(), format!("{expected} replication={replication} pid={pid}"));
     }
 
     pub(crate) fn process(&self) -> &Process {
@@ -103,7 +103,7 @@ impl Region {
     pub(crate) fn stop(&mut self) {
         let mut process = self.process.take().unwrap();
         process.signal(Signal::TERM);
-        let status = process.ended();
+        let status = process.wait_exit();
         assert!(status.success(), "{status}\n{}", process.log());
     }
 
@@ -119,20 +119,20 @@ impl Region {
 
     /// Sends an API request over a new connection.
     #[track_caller]
-    pub(crate) fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
+    pub(crate) fn call(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
         let reply = self.client().call(method, path, body);
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }
 
     /// Sends an admin request over a new connection.
     #[track_caller]
-    pub(crate) fn ask_admin(&self, method: &str, path: &str) -> Reply {
-        self.tell_admin(method, path, None)
+    pub(crate) fn call_admin(&self, method: &str, path: &str) -> Reply {
+        self.send_admin(method, path, None)
     }
 
     /// Sends an admin request with a body.
     #[track_caller]
-    pub(crate) fn tell_admin(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
+    pub(crate) fn send_admin(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
         let reply = Client::new(self.admin).call(method, path, body);
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }
@@ -141,26 +141,26 @@ impl Region {
     #[track_caller]
     pub(crate) fn define(&self, table: &str, data_type: &str) {
         let definition = json!({"type": data_type});
-        self.ask("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        self.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
     }
 
     /// Writes an item of a register table.
     #[track_caller]
     pub(crate) fn put(&self, table: &str, key: &str, value: impl Into<Value>) {
-        let reply = self.ask("PUT", &item(table, key), Some(&value.into()));
+        let reply = self.call("PUT", &item(table, key), Some(&value.into()));
         assert!(matches!(reply.status, 200 | 201), "{reply:?}");
     }
 
     /// Increments a counter.
     #[track_caller]
     pub(crate) fn increment(&self, table: &str, key: &str, by: i64) {
-        self.ask("PATCH", &item(table, key), Some(&json!({"increment": by}))).expect(200);
+        self.call("PATCH", &item(table, key), Some(&json!({"increment": by}))).expect(200);
     }
 
     /// Returns an item's value, or null if this region lacks the item or the table.
     #[track_caller]
     pub(crate) fn value(&self, table: &str, key: &str) -> Value {
-        let reply = self.ask("GET", &item(table, key), None);
+        let reply = self.call("GET", &item(table, key), None);
         assert!(matches!(reply.status, 200 | 404), "{reply:?}");
         reply.body["value"].clone()
     }
@@ -168,7 +168,7 @@ impl Region {
     /// Returns the status of the link to `peer`.
     #[track_caller]
     pub(crate) fn link(&self, peer: &str) -> Value {
-        let links = self.ask_admin("GET", "/v1/links").expect(200);
+        let links = self.call_admin("GET", "/v1/links").expect(200);
         let mut links = links["links"].as_array().unwrap().iter();
         links.find(|link| link["peer"] == peer).unwrap().clone()
     }
@@ -183,21 +183,21 @@ impl Region {
     /// Returns the value of the metric `series`.
     #[track_caller]
     pub(crate) fn metric(&self, series: &str) -> f64 {
-        let page = self.ask_admin("GET", "/metrics").text();
+        let page = self.call_admin("GET", "/metrics").text();
         let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
         value.unwrap_or_else(|| panic!("no {series}: {page}")).parse().unwrap()
     }
 
     /// Pauses or resumes (`action`) the link to `peer`, and returns its new status.
     #[track_caller]
-    pub(crate) fn steer(&self, peer: &str, action: &str) -> Value {
-        self.ask_admin("POST", &format!("/v1/links/{peer}/{action}")).expect(200)
+    pub(crate) fn control_link(&self, peer: &str, action: &str) -> Value {
+        self.call_admin("POST", &format!("/v1/links/{peer}/{action}")).expect(200)
     }
 
     /// Returns the region's identity and progress.
     #[track_caller]
-    pub(crate) fn about(&self) -> Value {
-        self.ask("GET", "/v1/region", None).expect(200)
+    pub(crate) fn describe(&self) -> Value {
+        self.call("GET", "/v1/region", None).expect(200)
     }
 }
 
@@ -223,7 +223,7 @@ fn second_connection(log: &str) -> Option<&str> {
     let mut up = BTreeSet::new();
     log.lines().find(|line| {
         let peer = line.split("peer=").nth(1).map(|rest| rest.split(' ').next().unwrap());
-        if *line == BIRTH {
+        if *line == START_MARKER {
             up.clear();
         } else if line.contains("the link is down") {
             up.remove(&peer);
@@ -238,7 +238,7 @@ fn second_connection(log: &str) -> Option<&str> {
 fn a_link_that_is_up_twice_at_a_time_is_found() {
     let up = |peer| format!("INFO: the link is up peer={peer}");
     let down = |peer| format!("INFO: the link is down peer={peer} reason=closed");
-    let again = [up("b"), down("b"), up("b"), up("c"), BIRTH.to_owned(), up("c"), up("b")];
+    let again = [up("b"), down("b"), up("b"), up("c"), START_MARKER.to_owned(), up("c"), up("b")];
     assert_eq!(second_connection(&again.join("\n")), None);
     let twice = [up("b"), up("c"), down("c"), up("b")];
     assert_eq!(second_connection(&twice.join("\n")), Some(&*up("b")));

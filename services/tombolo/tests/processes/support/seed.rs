@@ -30,9 +30,9 @@ impl Seed {
 impl Drop for Seed {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let told = format!("\nseed {}: repeat it with {}\n", self.seed, self.command());
+            let message = format!("\nseed {}: repeat it with {}\n", self.seed, self.command());
             // A failed write to standard error cannot be reported.
-            std::io::Write::write_all(&mut std::io::stderr(), told.as_bytes()).ok();
+            std::io::Write::write_all(&mut std::io::stderr(), message.as_bytes()).ok();
         }
     }
 }

@@ -27,7 +27,7 @@ impl SmallDisk {
         fs::create_dir(directory).unwrap();
         match mount("tmpfs", directory, "tmpfs", MountFlags::empty(), Some(SIZE)) {
             Ok(()) => Some(Self(directory.to_owned())),
-            Err(error @ (Errno::PERM | Errno::ACCESS)) => without(&format!("mounting: {error}")),
+            Err(error @ (Errno::PERM | Errno::ACCESS)) => skip(&format!("mounting: {error}")),
             Err(error) => panic!("{}: {error}", directory.display()),
         }
     }
@@ -40,7 +40,7 @@ impl SmallDisk {
         File::create(&image).unwrap().set_len(BTRFS_BYTES).unwrap();
         match Command::new("mkfs.btrfs").arg("-q").arg(&image).output() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return without(&format!("mkfs.btrfs: {error}"));
+                return skip(&format!("mkfs.btrfs: {error}"));
             }
             made => assert_succeeded(&made.unwrap()),
         }
@@ -80,9 +80,9 @@ impl Drop for SmallDisk {
     }
 }
 
-fn without(reason: &str) -> Option<SmallDisk> {
-    let said = format!("NOT CHECKED: no disk was filled up ({reason})\n");
-    io::stderr().write_all(said.as_bytes()).unwrap();
+fn skip(reason: &str) -> Option<SmallDisk> {
+    let message = format!("NOT CHECKED: no disk was filled up ({reason})\n");
+    io::stderr().write_all(message.as_bytes()).unwrap();
     None
 }
 

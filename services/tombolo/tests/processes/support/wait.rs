@@ -4,34 +4,36 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 /// The default timeout, after which a test fails.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Polls until the check succeeds. Panics with its last error after `within`.
 pub(crate) fn until<T>(
     within: Duration,
     what: &str,
-    mut look: impl FnMut() -> Result<T, String>,
+    mut check: impl FnMut() -> Result<T, String>,
 ) -> T {
     let started = Instant::now();
     loop {
         let late = started.elapsed() > within;
-        match look() {
+        match check() {
             Ok(seen) => return seen,
-            Err(objection) if late => panic!("not within {within:?}: {what}: {objection}"),
-            Err(_) => rarely(LOOK_EVERY),
+            Err(error) if late => panic!("not within {within:?}: {what}: {error}"),
+            Err(_) => throttle(POLL_INTERVAL),
         }
     }
 }
 
-/// Polls until the check holds. Panics after [`PATIENCE`].
-pub(crate) fn eventually(what: &str, mut look: impl FnMut() -> bool) {
-    until(PATIENCE, what, || look().then_some(()).ok_or_else(|| "it does not hold".to_owned()));
+/// Polls until the check holds. Panics after [`WAIT_TIMEOUT`].
+pub(crate) fn eventually(what: &str, mut check: impl FnMut() -> bool) {
+    until(WAIT_TIMEOUT, what, || {
+        check().then_some(()).ok_or_else(|| "it does not hold".to_owned())
+    });
 }
 
 /// Sleeps between polls, so that polling does not overload the region.
-pub(crate) fn rarely(pause: Duration) {
-    let (_nobody, news) = channel::<()>();
-    assert_eq!(news.recv_timeout(pause), Err(RecvTimeoutError::Timeout));
+pub(crate) fn throttle(pause: Duration) {
+    let (_sender, receiver) = channel::<()>();
+    assert_eq!(receiver.recv_timeout(pause), Err(RecvTimeoutError::Timeout));
 }

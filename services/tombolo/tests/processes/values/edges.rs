@@ -22,22 +22,22 @@ fn a_depth_of_64_comes_back_and_65_is_refused() {
     for (key, inner) in [("empty", ""), ("full", "1")] {
         let deepest = nested(DEPTH_MAX, inner);
         send(a, "PUT", &in_path("notes", key), deepest.as_bytes()).expect(201);
-        cluster.level();
+        cluster.converge();
         assert_eq!(value_text(b, &in_path("notes", key)), deepest);
     }
-    let told = (400, "malformed_json");
+    let expected = (400, "malformed_json");
     let deeper = nested(DEPTH_MAX + 1, "1");
-    refused(a, "PUT", &in_path("notes", "empty"), deeper.as_bytes(), told);
-    refused(a, "PUT", &in_path("tags", "k"), deeper.as_bytes(), told);
+    refused(a, "PUT", &in_path("notes", "empty"), deeper.as_bytes(), expected);
+    refused(a, "PUT", &in_path("tags", "k"), deeper.as_bytes(), expected);
     let patch = format!("{{\"add\":[{}]}}", nested(DEPTH_MAX - 1, "1"));
-    refused(a, "PATCH", &in_path("tags", "k"), patch.as_bytes(), told);
+    refused(a, "PATCH", &in_path("tags", "k"), patch.as_bytes(), expected);
     // The body's depth is allowed, but the value is not a valid element.
     let patch = format!("{{\"add\":[{}]}}", nested(DEPTH_MAX - 2, "1"));
     refused(a, "PATCH", &in_path("tags", "k"), patch.as_bytes(), (400, "bad_patch"));
     let bottomless = "[".repeat(VALUE_BYTES_MAX);
-    refused(a, "PUT", &in_path("notes", "empty"), bottomless.as_bytes(), told);
+    refused(a, "PUT", &in_path("notes", "empty"), bottomless.as_bytes(), expected);
     assert_eq!(value_text(a, &in_path("notes", "empty")), nested(DEPTH_MAX, ""));
-    assert_eq!(cluster.level().items, 2);
+    assert_eq!(cluster.converge().items, 2);
 }
 
 #[test]
@@ -45,11 +45,11 @@ fn a_value_of_exactly_1_mib_comes_back_and_one_byte_more_is_refused() {
     let cluster = with_tables(&[("notes", "register"), ("tags", "set")]);
     let [a, _, c] = cluster.all();
     let text = |bytes: usize| format!("\"{}\"", "x".repeat(bytes - 2));
-    let told = (413, "value_too_large");
+    let expected = (413, "value_too_large");
 
     let longest = text(VALUE_BYTES_MAX);
     send(a, "PUT", &in_path("notes", "k"), longest.as_bytes()).expect(201);
-    refused(a, "PUT", &in_path("notes", "k"), text(VALUE_BYTES_MAX + 1).as_bytes(), told);
+    refused(a, "PUT", &in_path("notes", "k"), text(VALUE_BYTES_MAX + 1).as_bytes(), expected);
 
     // A set's size is the sum of its elements' sizes. The request body has the same limit as a value.
     let element = text(VALUE_BYTES_MAX - ELEMENT_BYTES);
@@ -58,16 +58,16 @@ fn a_value_of_exactly_1_mib_comes_back_and_one_byte_more_is_refused() {
         [("put", "PUT", ["[", "]"]), ("patch", "PATCH", ["{\"add\":[", "]}"])]
     {
         let with = |element: &str| around.join(element);
-        refused(a, method, &in_path("tags", key), with(&heavier).as_bytes(), told);
+        refused(a, method, &in_path("tags", key), with(&heavier).as_bytes(), expected);
         assert!(send(a, method, &in_path("tags", key), with(&element).as_bytes()).status < 300);
-        refused(a, "PATCH", &in_path("tags", key), b"{\"add\":[1]}", told);
+        refused(a, "PATCH", &in_path("tags", key), b"{\"add\":[1]}", expected);
         let short = with("\"x\"");
         let padded = |bytes: usize| short.clone() + &" ".repeat(bytes - short.len());
         let path = in_path("tags", "padded");
         assert!(send(a, method, &path, padded(VALUE_BYTES_MAX).as_bytes()).status < 300);
-        refused(a, method, &path, padded(VALUE_BYTES_MAX + 1).as_bytes(), told);
+        refused(a, method, &path, padded(VALUE_BYTES_MAX + 1).as_bytes(), expected);
     }
-    cluster.level();
+    cluster.converge();
     assert!(value_text(c, &in_path("notes", "k")) == longest);
     for key in ["put", "patch"] {
         assert!(value_text(c, &in_path("tags", key)) == format!("[{element}]"), "{key}");
@@ -76,23 +76,23 @@ fn a_value_of_exactly_1_mib_comes_back_and_one_byte_more_is_refused() {
 }
 
 #[test]
-fn a_name_that_stands_twice_is_refused_wherever_it_stands() {
+fn duplicate_member_names_are_refused_at_any_depth() {
     let cluster = with_tables(&[("notes", "register"), ("tags", "set"), ("lit", "flag")]);
     let a = cluster.at("a");
-    let told = (400, "malformed_json");
+    let expected = (400, "malformed_json");
     for twice in ["{\"x\":1,\"x\":1}", "[{\"x\":{\"\\u0061\":1,\"a\":2}}]", "{\"\":1,\"\":2}"] {
-        refused(a, "PUT", &in_path("notes", "k"), twice.as_bytes(), told);
+        refused(a, "PUT", &in_path("notes", "k"), twice.as_bytes(), expected);
     }
-    refused(a, "PATCH", &in_path("tags", "k"), b"{\"add\":[1],\"add\":[2]}", told);
-    refused(a, "PATCH", &in_path("lit", "k"), b"{\"enable\":true,\"enable\":true}", told);
+    refused(a, "PATCH", &in_path("tags", "k"), b"{\"add\":[1],\"add\":[2]}", expected);
+    refused(a, "PATCH", &in_path("lit", "k"), b"{\"enable\":true,\"enable\":true}", expected);
     let kept = "{\"x\":{\"a\":1},\"A\":{\"a\":1},\"\":[{\"a\":1},{\"a\":2}]}";
     let put = send(a, "PUT", &in_path("notes", "k"), kept.as_bytes());
     assert_eq!((put.status, value_text(a, &in_path("notes", "k"))), (201, kept.to_owned()));
-    assert_eq!(cluster.level().items, 1);
+    assert_eq!(cluster.converge().items, 1);
 }
 
 #[test]
-fn white_space_goes_and_everything_else_stays() {
+fn only_white_space_is_removed_from_a_value() {
     let cluster = with_tables(&[("notes", "register"), ("tags", "set")]);
     let a = cluster.at("a");
     let spaced = " {\t\"b\" : [ 1.0 ,\r\n \"\\u00e9\\/ x\" ] , \"a\" :null } ";

@@ -57,7 +57,7 @@ fn a_key_is_the_same_in_both_forms_of_its_address() {
         assert_eq!((&read.body["key"], &read.body["value"]), (&json!(key), &json!(key)));
         send(a, "PUT", &other, json!([key]).to_string().as_bytes()).expect(200);
     }
-    cluster.level();
+    cluster.converge();
     for key in &keys {
         let [one, other] = [in_path("notes", key), in_query("notes", key)];
         let one = send(b, "GET", &one, b"");
@@ -73,28 +73,28 @@ fn a_key_is_the_same_in_both_forms_of_its_address() {
         send(a, "DELETE", &in_query("notes", key), b"").expect(204);
         assert_eq!(send(a, "GET", &in_path("notes", key), b"").status, 404, "{key:?}");
     }
-    assert_eq!(cluster.level().items, 0);
+    assert_eq!(cluster.converge().items, 0);
 }
 
 #[test]
-fn what_is_no_key_is_refused_in_both_forms_of_its_address() {
+fn invalid_keys_are_refused_in_both_address_forms() {
     let cluster = with_tables(&[("notes", "register")]);
     let a = cluster.at("a");
-    let told = (400, "bad_key");
+    let expected = (400, "bad_key");
     let long = ["x".repeat(KEY_BYTES_MAX + 1), "é".repeat(KEY_BYTES_MAX / 2) + "x"];
     for key in [".", "..", &long[0], &long[1]] {
         for path in [in_path("notes", key), in_query("notes", key)] {
-            refused(a, "PUT", &path, b"1", told);
-            refused(a, "GET", &path, b"", told);
+            refused(a, "PUT", &path, b"1", expected);
+            refused(a, "GET", &path, b"", expected);
         }
     }
     for raw in ["%", "%4", "%zz", "%ff", "%C3", "%ED%A0%80", "%C0%AF", "%F4%90%80%80"] {
         for path in ["/v1/tables/notes/items/", "/v1/tables/notes/item?key="] {
-            refused(a, "PUT", &format!("{path}{raw}"), b"1", told);
+            refused(a, "PUT", &format!("{path}{raw}"), b"1", expected);
         }
     }
     for path in ["/v1/tables/notes/items/", "/v1/tables/notes/item?key=", "/v1/tables/notes/item"] {
-        refused(a, "PUT", path, b"1", told);
+        refused(a, "PUT", path, b"1", expected);
     }
-    assert_eq!(cluster.level().items, 0);
+    assert_eq!(cluster.converge().items, 0);
 }

@@ -36,7 +36,7 @@ const REPEATED: [&str; 6] =
     ["0", "0.0", "-0.0e-0", "1.0", "1e0", "100000000000000000000000000000e-30"];
 
 /// Returns the elements of a set of `numbers`: each value once, in the spelling that sorts first.
-fn each_once(numbers: &[String]) -> Vec<String> {
+fn deduplicate(numbers: &[String]) -> Vec<String> {
     let (listed, doubles) = numbers.split_at(NUMBERS.len());
     let listed = listed.iter().filter(|number| !REPEATED.contains(&number.as_str()));
     let doubles = doubles.chunks(2).filter_map(|same| same.iter().min());
@@ -66,12 +66,12 @@ fn a_number_keeps_the_digits_it_was_sent_with() {
     let all = format!("{{\"all\":[{}]}}", numbers.join(","));
     send(a, "PUT", &in_path("notes", "all"), all.as_bytes()).expect(201);
 
-    let elements = each_once(&numbers);
+    let elements = deduplicate(&numbers);
     let added = format!("{{\"add\":[{}]}}", numbers.join(","));
     send(a, "PATCH", &in_path("tags", "numbers"), added.as_bytes()).expect(200);
     send(a, "PUT", &in_path("tags", "put"), format!("[{}]", numbers.join(",")).as_bytes())
         .expect(201);
-    cluster.level();
+    cluster.converge();
 
     for region in [a, b, c] {
         for (nth, number) in NUMBERS.iter().enumerate() {
@@ -99,23 +99,29 @@ fn a_number_keeps_the_digits_it_was_sent_with() {
 }
 
 #[test]
-fn what_is_no_number_is_refused() {
+fn invalid_numbers_are_refused() {
     let cluster = with_tables(&[("notes", "register"), ("tags", "set"), ("hits", "counter")]);
     let a = cluster.at("a");
     for bad in ["01", "+1", ".5", "1.", "1e", "0x10", "NaN", "Infinity", "-", "1_000", "١"] {
-        let told = (400, "malformed_json");
-        refused(a, "PUT", &in_path("notes", "k"), bad.as_bytes(), told);
-        refused(a, "PUT", &in_path("tags", "k"), format!("[{bad}]").as_bytes(), told);
-        refused(a, "PATCH", &in_path("tags", "k"), format!("{{\"add\":[{bad}]}}").as_bytes(), told);
+        let expected = (400, "malformed_json");
+        refused(a, "PUT", &in_path("notes", "k"), bad.as_bytes(), expected);
+        refused(a, "PUT", &in_path("tags", "k"), format!("[{bad}]").as_bytes(), expected);
+        refused(
+            a,
+            "PATCH",
+            &in_path("tags", "k"),
+            format!("{{\"add\":[{bad}]}}").as_bytes(),
+            expected,
+        );
     }
-    for (by, told) in [
+    for (by, expected) in [
         ("123456789012345678901234567890", (422, "counter_overflow")),
         ("9007199254740992", (422, "counter_overflow")),
         ("1e3", (400, "bad_patch")),
         ("1.0", (400, "bad_patch")),
     ] {
         let body = format!("{{\"increment\":{by}}}");
-        refused(a, "PATCH", &in_path("hits", "k"), body.as_bytes(), told);
+        refused(a, "PATCH", &in_path("hits", "k"), body.as_bytes(), expected);
     }
-    assert_eq!(cluster.level().items, 0);
+    assert_eq!(cluster.converge().items, 0);
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{in_path, in_query, refused, send, value_text, with_tables};
-use crate::support::Asked;
+use crate::support::CliRun;
 
 /// The length of each string, below the value limit.
 const TEXT_BYTES: usize = 1_000_000;
@@ -46,7 +46,7 @@ fn every_scalar_value_comes_back_in_texts_and_in_elements() {
         let added = json!({"add": elements(text)}).to_string();
         send(a, "PATCH", &in_path("tags", &key), added.as_bytes()).expect(200);
     }
-    cluster.level();
+    cluster.converge();
     for (nth, text) in texts.iter().enumerate() {
         let key = nth.to_string();
         let sent = json!(text).to_string();
@@ -63,9 +63,9 @@ fn every_scalar_value_comes_back_in_keys_in_the_order_of_their_bytes() {
     let keys = texts(KEY_BYTES);
     let line = |(nth, key): (usize, &String)| json!({"key": key, "value": nth}).to_string() + "\n";
     let lines: String = keys.iter().enumerate().map(line).collect();
-    Asked::with_input(a, &["put", "notes", "--from", "-"], &lines).expect(0);
-    cluster.level();
-    let scanned = Asked::of(b, &["scan", "notes", "-o", "json"]).expect(0);
+    CliRun::with_input(a, &["put", "notes", "--from", "-"], &lines).expect(0);
+    cluster.converge();
+    let scanned = CliRun::at(b, &["scan", "notes", "-o", "json"]).expect(0);
     let scanned =
         scanned.lines().into_iter().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let mut count = 0;
@@ -86,10 +86,10 @@ fn every_scalar_value_comes_back_in_keys_in_the_order_of_their_bytes() {
 }
 
 #[test]
-fn what_is_not_unicode_is_refused() {
+fn invalid_unicode_is_refused() {
     let cluster = with_tables(&[("notes", "register"), ("tags", "set")]);
     let a = cluster.at("a");
-    let told = (400, "malformed_json");
+    let expected = (400, "malformed_json");
     for bad in [
         &b"\"\xff\""[..],
         b"\"\xed\xa0\x80\"",
@@ -105,11 +105,11 @@ fn what_is_not_unicode_is_refused() {
         b"\"\0\"",
         b"\xff\xfe\"\0x\0\"\0",
     ] {
-        refused(a, "PUT", &in_path("notes", "k"), bad, told);
-        refused(a, "PUT", &in_path("tags", "k"), &[b"[", bad, b"]"].concat(), told);
-        refused(a, "PATCH", &in_path("tags", "k"), &[b"{\"add\":[", bad, b"]}"].concat(), told);
+        refused(a, "PUT", &in_path("notes", "k"), bad, expected);
+        refused(a, "PUT", &in_path("tags", "k"), &[b"[", bad, b"]"].concat(), expected);
+        refused(a, "PATCH", &in_path("tags", "k"), &[b"{\"add\":[", bad, b"]}"].concat(), expected);
     }
     let pair = send(a, "PUT", &in_path("notes", "k"), b"\"\\ud83e\\udd80\"");
     assert_eq!((pair.status, &*value_text(a, &in_path("notes", "k"))), (201, "\"\\ud83e\\udd80\""));
-    assert_eq!(cluster.level().items, 1);
+    assert_eq!(cluster.converge().items, 1);
 }

@@ -6,21 +6,21 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{Entry, ItemState, JsonText, Live, RegisterState, TypeState};
 use tombolo_replication::idempotency::LedgerLimits;
-use tombolo_replication::{ItemKey, Key, SetAside};
+use tombolo_replication::{ItemKey, Key, QuarantineReason};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalOptions;
-use tombolo_storage::{Begun, OverlayOptions, Store, StoreOptions};
+use tombolo_storage::{OpenMode, OverlayOptions, Store, StoreOptions};
 
 /// A function that corrupts an item's state.
 pub(super) type Damage = fn(&ItemState) -> ItemState;
 
 /// Resets the item to its empty state.
-pub(super) fn forgotten(state: &ItemState) -> ItemState {
+pub(super) fn erased(state: &ItemState) -> ItemState {
     ItemState::new(state.data_type())
 }
 
 /// Keeps the visible value, but drops the replaced writes from its context.
-pub(super) fn without_what_is_hidden(state: &ItemState) -> ItemState {
+pub(super) fn without_context(state: &ItemState) -> ItemState {
     let TypeState::Register(register) = state.value() else { panic!("not a register: {state:?}") };
     let shown = register.live.iter().map(|entry| entry.dot);
     let context: VersionVector = shown.map(|dot| (dot.replica, dot.seq)).collect();
@@ -31,7 +31,7 @@ pub(super) fn without_what_is_hidden(state: &ItemState) -> ItemState {
 /// Drops the settlements of the item's conflicts.
 pub(super) fn with_nothing_settled(state: &ItemState) -> ItemState {
     let TypeState::Register(register) = state.value() else { panic!("not a register: {state:?}") };
-    assert!(register.live.has_aside(), "nothing is settled");
+    assert!(register.live.has_settled(), "nothing is settled");
     let entries = register.live.all().cloned().map(|entry| Entry { settled: None, ..entry });
     let live = Live::from_entries(entries.collect());
     let value = TypeState::Register(RegisterState { live, kept: register.kept.clone() });
@@ -63,8 +63,8 @@ pub(super) fn damage(directory: &Path, table: &str, items: &[(&str, Damage)]) {
 }
 
 /// Marks a change as quarantined in `directory`. The region must be stopped.
-pub(super) fn set_aside(directory: &Path, dot: Dot) {
-    let exceptions = [(dot, SetAside::Unseen)].into_iter().collect();
+pub(super) fn quarantine(directory: &Path, dot: Dot) {
+    let exceptions = [(dot, QuarantineReason::Unseen)].into_iter().collect();
     change(directory, |store| store.overlay.stage_exceptions(&exceptions).unwrap());
 }
 
@@ -83,7 +83,7 @@ fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };
-    let mut store = Store::open(&disk, Begun::Before, &options).unwrap();
+    let mut store = Store::open(&disk, OpenMode::Existing, &options).unwrap();
     let catalog = Arc::clone(store.recovered.catalog());
     stage(&mut store);
     let group = store.overlay.close_group(&catalog).unwrap().unwrap();

@@ -36,7 +36,7 @@ fn a_member_is_added_by_one_change_which_carries_the_list() {
     assert_eq!(a.catalog().members().map(|members| &**members), Some(&list));
     // Repeating the command changes nothing.
     let again = a.decide_members(1_000, &founding(), add("c"));
-    assert_eq!(again, Ok(MemberDecision::AsIs(Some(since))));
+    assert_eq!(again, Ok(MemberDecision::Unchanged(Some(since))));
     assert_eq!(a.applied().get(&replica("a")), 1);
 
     let mut b = leader("b");
@@ -55,13 +55,13 @@ fn a_region_that_has_applied_its_removal_writes_nothing_any_more() {
     b.apply(&removal, no_state).unwrap();
     assert!(a.is_member() && !b.is_member());
     let refused = b.decide(1_000, command(table, "alice", put("2")), None);
-    assert_eq!(refused, Err(Refusal::NotAMember));
+    assert_eq!(refused, Err(WriteRefusal::NotAMember));
     let refused = b.decide_members(1_000, &founding(), add("c"));
-    assert_eq!(refused, Err(Refusal::NotAMember));
+    assert_eq!(refused, Err(WriteRefusal::NotAMember));
 }
 
 #[test]
-fn the_region_that_orders_removes_itself_last_and_the_next_goes_on_from_there() {
+fn the_next_member_succeeds_a_sequencer_that_removes_itself() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let removal = decide(&mut a, MemberCommand::Remove { region: region("a"), is_lost: false });
     assert!(!a.is_member());
@@ -70,15 +70,15 @@ fn the_region_that_orders_removes_itself_last_and_the_next_goes_on_from_there() 
     // The next sequencer's changes depend on the removal.
     assert!(added.deps.contains(&removal.dot));
     let members = b.catalog().members().unwrap();
-    assert_eq!((members.epoch(), members.orderer()), (2, Some(region("b"))));
+    assert_eq!((members.epoch(), members.sequencer()), (2, Some(region("b"))));
 }
 
 #[test]
-fn nothing_is_taken_of_who_was_removed_from_the_very_change_on() {
+fn a_removed_sender_is_refused_at_once() {
     let mut a = leader("a");
-    assert!(a.takes_from(region("b")));
+    assert!(a.accepts_from(region("b")));
     decide(&mut a, add("c"));
-    assert!(a.takes_from(region("b")) && a.takes_from(region("c")));
+    assert!(a.accepts_from(region("b")) && a.accepts_from(region("c")));
     decide(&mut a, MemberCommand::Remove { region: region("b"), is_lost: false });
-    assert!(!a.takes_from(region("b")) && a.takes_from(region("c")));
+    assert!(!a.accepts_from(region("b")) && a.accepts_from(region("c")));
 }

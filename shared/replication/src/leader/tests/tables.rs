@@ -9,11 +9,11 @@ fn an_equal_definition_is_no_change_and_another_one_is_refused() {
     define(&mut a, "users", DataType::Register);
     let name = TableName::new("users").unwrap();
     assert_eq!(a.define(1, &name, &shape(DataType::Register)), Ok(None));
-    assert_eq!(a.define(1, &name, &shape(DataType::Counter)), Err(Refusal::TableExists));
+    assert_eq!(a.define(1, &name, &shape(DataType::Counter)), Err(WriteRefusal::TableExists));
 }
 
 #[test]
-fn a_table_is_altered_by_one_change_and_not_by_an_equal_wish() {
+fn repeating_an_alteration_changes_nothing() {
     let mut a = leader("a");
     let table = TableId(define(&mut a, "users", DataType::Register).dot);
     let change = a.alter(1_000, "users", Consistency::Session).unwrap().unwrap();
@@ -21,21 +21,21 @@ fn a_table_is_altered_by_one_change_and_not_by_an_equal_wish() {
     assert_eq!(change.body, Body::Alter { table, consistency: Consistency::Session });
     let before = a.applied().clone();
     assert_eq!(a.alter(1_000, "users", Consistency::Session), Ok(None));
-    assert_eq!(a.alter(1_000, "absent", Consistency::Session), Err(Refusal::NoSuchTable));
+    assert_eq!(a.alter(1_000, "absent", Consistency::Session), Err(WriteRefusal::NoSuchTable));
     assert_eq!(*a.applied(), before);
     let altered = a.catalog().by_id(&table).unwrap();
     assert_eq!(
-        (altered.shape.consistency, altered.settled_by()),
+        (altered.shape.consistency, altered.last_changed_by()),
         (Consistency::Session, change.dot)
     );
     // The original definition no longer matches the table.
     let name = TableName::new("users").unwrap();
     let asked = a.define(1_000, &name, &shape(DataType::Register));
-    assert_eq!(asked, Err(Refusal::TableExists));
+    assert_eq!(asked, Err(WriteRefusal::TableExists));
 }
 
 #[test]
-fn an_alteration_is_applied_where_it_stands_in_the_log() {
+fn an_alteration_is_applied_in_log_order() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "users", DataType::Register);
     let altered = a.alter(1_000, "users", Consistency::Session).unwrap().unwrap();
@@ -54,7 +54,7 @@ fn an_alteration_is_applied_where_it_stands_in_the_log() {
 fn an_alteration_of_a_table_that_is_gone_has_no_effect() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let table = TableId(Dot::new(replica("c"), 1));
-    let written = a.next_name(1_000, None).unwrap();
+    let written = a.allocate_dot(1_000, None).unwrap();
     let alter = a.change(written, Body::Alter { table, consistency: Consistency::Session });
     assert!(b.apply(&alter, no_state).unwrap().is_new);
     assert!(b.catalog().is_empty());
@@ -65,17 +65,22 @@ fn on_users(operation: TableOperation, condition: Option<Condition>) -> TableCom
     TableCommand { name, operation, condition, request: None }
 }
 
-fn named(operation: TableOperation, name: u8, hash: u8) -> TableCommand {
-    let request = NamedRequest { name: RequestName([name; 16]), hash: RequestHash([hash; 16]) };
+fn idempotent(operation: TableOperation, name: u8, hash: u8) -> TableCommand {
+    let request =
+        IdempotentRequest { key: IdempotencyKeyHash([name; 16]), hash: RequestHash([hash; 16]) };
     TableCommand { request: Some(request.into()), ..on_users(operation, None) }
 }
 
 #[test]
-fn the_answer_to_a_named_call_is_in_its_change_and_known_wherever_that_is_applied() {
+fn an_idempotency_record_replicates_with_its_change() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let register = TableOperation::Define(shape(DataType::Register));
     let to_session = TableOperation::Alter(Some(Consistency::Session));
-    let calls = [named(register, 1, 1), named(to_session, 2, 1), named(TableOperation::Drop, 3, 1)];
+    let calls = [
+        idempotent(register, 1, 1),
+        idempotent(to_session, 2, 1),
+        idempotent(TableOperation::Drop, 3, 1),
+    ];
     let mut answers = Vec::new();
     for call in calls {
         let request = call.request.unwrap();
@@ -85,10 +90,10 @@ fn the_answer_to_a_named_call_is_in_its_change_and_known_wherever_that_is_applie
         for region in [&mut a, &mut b] {
             let kept = region.repeated(&request).unwrap().unwrap();
             assert_eq!((kept.dot, Some(&kept.record)), (change.dot, change.idempotency.as_ref()));
-            let other = NamedRequest { hash: RequestHash([2; 16]), ..request.request }.into();
-            assert_eq!(region.repeated(&other), Err(Refusal::RequestNameReused));
+            let other = IdempotentRequest { hash: RequestHash([2; 16]), ..request.request }.into();
+            assert_eq!(region.repeated(&other), Err(WriteRefusal::IdempotencyKeyReused));
         }
-        answers.push(change.idempotency.unwrap().answer);
+        answers.push(change.idempotency.unwrap().response);
     }
     let name = TableName::new("users").unwrap();
     let id = TableId(Dot::new(replica("a"), 1));
@@ -96,15 +101,15 @@ fn the_answer_to_a_named_call_is_in_its_change_and_known_wherever_that_is_applie
     let mut altered =
         TableDefinition { altered: Some(Dot::new(replica("a"), 2)), ..defined.clone() };
     altered.shape.consistency = Consistency::Session;
-    let told: Vec<_> = answers.iter().map(|answer| answer.told.clone()).collect();
-    let [defined, altered] = [defined, altered].map(|table| Told::Table(Arc::new(table)));
-    assert_eq!(told, [defined, altered, Told::Nothing]);
+    let bodies: Vec<_> = answers.iter().map(|answer| answer.body.clone()).collect();
+    let [defined, altered] = [defined, altered].map(|table| RecordedBody::Table(Arc::new(table)));
+    assert_eq!(bodies, [defined, altered, RecordedBody::Empty]);
     let existed: Vec<_> = answers.iter().map(|answer| answer.existed).collect();
     assert_eq!(existed, [false, true, true]);
 }
 
 #[test]
-fn a_named_call_that_changes_nothing_is_not_remembered() {
+fn an_idempotent_call_without_effect_is_not_recorded() {
     let mut a = leader("a");
     define(&mut a, "users", DataType::Register);
     let before = a.applied().clone();
@@ -114,7 +119,7 @@ fn a_named_call_that_changes_nothing_is_not_remembered() {
         TableOperation::Alter(None),
     ];
     for operation in equal {
-        let call = named(operation, 1, 1);
+        let call = idempotent(operation, 1, 1);
         assert_eq!(a.decide_table(1_000, call.clone()), Ok(None));
         assert_eq!(a.repeated(&call.request.unwrap()), Ok(None));
     }
@@ -122,16 +127,16 @@ fn a_named_call_that_changes_nothing_is_not_remembered() {
 }
 
 #[test]
-fn a_condition_on_a_table_holds_of_its_present_version_and_of_no_other() {
+fn a_table_condition_matches_only_the_current_version() {
     let mut a = leader("a");
     let register = || TableOperation::Define(shape(DataType::Register));
     let only = |condition: &Condition| Some(condition.clone());
     let missing = a.decide_table(1_000, on_users(register(), only(&Condition::Present)));
-    assert_eq!(missing, Err(Refusal::VersionMismatch));
+    assert_eq!(missing, Err(WriteRefusal::VersionMismatch));
     let created = a.decide_table(1_000, on_users(register(), only(&Condition::Absent)));
     assert!(created.unwrap().is_some());
     let again = a.decide_table(1_000, on_users(register(), only(&Condition::Absent)));
-    assert_eq!(again, Err(Refusal::VersionMismatch));
+    assert_eq!(again, Err(WriteRefusal::VersionMismatch));
 
     let version =
         |a: &Leader| Condition::Versions(vec![a.catalog().by_name("users").unwrap().version()]);
@@ -147,11 +152,11 @@ fn a_condition_on_a_table_holds_of_its_present_version_and_of_no_other() {
         [alter(Consistency::Eventual), alter(Consistency::Session), TableOperation::Drop]
     {
         let stale = a.decide_table(1_000, on_users(operation, only(&first)));
-        assert_eq!(stale, Err(Refusal::VersionMismatch));
+        assert_eq!(stale, Err(WriteRefusal::VersionMismatch));
     }
     assert_eq!(*a.applied(), before);
     assert!(a.decide_table(1_000, on_users(TableOperation::Drop, only(&second))).is_ok());
     // A missing table is reported before the condition is checked.
     let gone = a.decide_table(1_000, on_users(TableOperation::Drop, only(&second)));
-    assert_eq!(gone, Err(Refusal::NoSuchTable));
+    assert_eq!(gone, Err(WriteRefusal::NoSuchTable));
 }

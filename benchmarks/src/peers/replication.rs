@@ -1,0 +1,120 @@
+//! Measures a store's replication lag and bytes per write.
+//!
+//! Lag runs from the acknowledgement until the replica returns the write. The replica is polled, so the
+//! resolution is one read. A relay counts the bytes and adds some hundredths of a millisecond.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use hdrhistogram::Histogram;
+use tokio::time::Instant;
+
+use super::running::{RunningStore, StoreReplica};
+use crate::load::{self, KeyNumber, Load, LoadLength, StoreClient, Work, WriteNumber};
+use crate::report::quotient;
+
+const ARRIVAL_TIME_MAX: Duration = Duration::from_mins(2);
+/// The longest idle time before reconnecting. Some servers close a connection after five seconds.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(1);
+/// The number of connections that write while bytes are counted.
+const CONNECTIONS: u32 = 64;
+
+/// The replication results of one store.
+#[derive(Debug, Clone)]
+pub(super) struct ReplicationCost {
+    /// The time from an acknowledgement until the replica returns the write.
+    pub(super) lag_ns: Histogram<u64>,
+    /// TCP payload bytes in both directions, per write and replica.
+    pub(super) bytes_per_write: f64,
+}
+
+/// Measures lag and bytes for about `time` each. Trial numbers from `turn` on must be unused.
+pub(super) async fn measure(
+    running: &RunningStore,
+    keys: u32,
+    time: Duration,
+    trial: u32,
+) -> anyhow::Result<ReplicationCost> {
+    let copy = running.replica.as_ref().context("a store without a copy")?;
+    let mut stamp = WriteNumber::before(trial, 0);
+    let mut ends = Ends::open(running, copy).await?;
+    // The first write arrives once the replica has caught up.
+    ends.lag(KeyNumber(0), stamp).await?;
+
+    let mut lag_ns = load::histogram()?;
+    let mut was_idle = true;
+    let started = Instant::now();
+    for key in (1..keys).map(KeyNumber).cycle() {
+        if started.elapsed() > time {
+            break;
+        }
+        if was_idle {
+            ends = Ends::open(running, copy).await?;
+        }
+        stamp = stamp.next();
+        let lag = ends.lag(key, stamp).await?;
+        lag_ns.saturating_record(u64::try_from(lag.as_nanos()).unwrap_or(u64::MAX));
+        was_idle = lag > IDLE_TIME_MAX;
+    }
+    let bytes_per_write = bytes_per_write(running, copy, keys, time, trial + 1).await?;
+    Ok(ReplicationCost { lag_ns, bytes_per_write })
+}
+
+/// A client of the primary and one of the replica.
+struct Ends {
+    writer: StoreClient,
+    reader: StoreClient,
+}
+
+impl Ends {
+    async fn open(running: &RunningStore, copy: &StoreReplica) -> anyhow::Result<Self> {
+        let writer = StoreClient::open(running.server, &running.protocol).await?;
+        let reader = StoreClient::open(copy.server, &running.protocol).await?;
+        Ok(Self { writer, reader })
+    }
+
+    /// Writes an item and returns the time until the replica has it.
+    async fn lag(&mut self, key: KeyNumber, stamp: WriteNumber) -> anyhow::Result<Duration> {
+        self.writer.put(key, stamp).await?;
+        let written = Instant::now();
+        arrival(&mut self.reader, key, stamp).await?;
+        Ok(written.elapsed())
+    }
+}
+
+async fn bytes_per_write(
+    running: &RunningStore,
+    copy: &StoreReplica,
+    keys: u32,
+    time: Duration,
+    trial: u32,
+) -> anyhow::Result<f64> {
+    running.wait_idle().await?;
+    let before = copy.carried_bytes()?;
+    let extent = LoadLength::Time { warm_up: Duration::ZERO, measured: time };
+    let (server, connections) = (running.server, CONNECTIONS);
+    let load = Load { server, connections, keys, trial, work: Work::Put, extent };
+    let outcome = load.run_in(&running.protocol).await?;
+    let mut reader = StoreClient::open(copy.server, &running.protocol).await?;
+    for (key, stamp) in outcome.written {
+        arrival(&mut reader, key, stamp).await?;
+    }
+    let bytes = copy.carried_bytes()? - before;
+    Ok(quotient(bytes, outcome.answered * copy.replicas))
+}
+
+/// Polls until `reader` sees the write, which must be the item's last.
+async fn arrival(
+    reader: &mut StoreClient,
+    key: KeyNumber,
+    stamp: WriteNumber,
+) -> anyhow::Result<()> {
+    let expected = Some(load::parsed_value(stamp)?);
+    let started = Instant::now();
+    while reader.value(key).await? != expected {
+        if started.elapsed() > ARRIVAL_TIME_MAX {
+            bail!("{key} has not arrived after {ARRIVAL_TIME_MAX:?}");
+        }
+    }
+    Ok(())
+}

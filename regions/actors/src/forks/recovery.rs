@@ -1,0 +1,92 @@
+//! Recovery swaps a forked data directory for a new one.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustix::fs::{AtFlags, CWD, RenameFlags, StatxAttributes, StatxFlags, renameat_with, statx};
+use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_storage::disk::{Disk, RealDisk, sync_parent};
+use tombolo_topology::Settings;
+
+use super::rewrite::{ForkedDisk, Rewritten};
+use super::{ForkRecovery, ForkRecoveryError};
+
+/// Recovers the region of `settings`, which must not be running. Skips the peers in `without`. Needs a tokio
+/// runtime, and blocks it.
+///
+/// A failure before the swap changes nothing. After the swap, the old directory lies beside the new one.
+pub async fn recover_fork(
+    settings: &Settings,
+    without: &[RegionId],
+) -> Result<ForkRecovery, ForkRecoveryError> {
+    let data_dir = &settings.region.data_dir;
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(data_dir)?);
+    let forked = ForkedDisk::find(&disk, settings, without).await?;
+
+    if is_mount_point(data_dir) {
+        return Err(ForkRecoveryError::MountPoint { path: data_dir.clone() });
+    }
+    let beside = beside(data_dir, "anew");
+    if beside.exists() {
+        return Err(ForkRecoveryError::LeftoverDirectory { path: beside });
+    }
+    let new_disk = RealDisk::open(&beside)?;
+    let rewritten = forked.rewrite(&new_disk).inspect_err(|_| {
+        // The new directory holds nothing that the old one lacks.
+        fs::remove_dir_all(&beside).ok();
+    })?;
+    let old_directory = exchange(data_dir, &beside, forked.own)?;
+    // The locks kept any region from starting on either directory until now.
+    drop((new_disk, forked, disk));
+    let Rewritten { from, common, successor, reauthored, carried, left_over, .. } = rewritten;
+    Ok(ForkRecovery { from, common, successor, reauthored, carried, left_over, old_directory })
+}
+
+/// Returns true for a mount point, which cannot be swapped.
+fn is_mount_point(data_dir: &Path) -> bool {
+    let found = statx(CWD, data_dir, AtFlags::SYMLINK_NOFOLLOW, StatxFlags::empty());
+    found.is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+}
+
+/// Returns the path of `data_dir` with a suffix.
+fn beside(data_dir: &Path, suffix: &str) -> PathBuf {
+    // Strip a trailing slash, which would put the result inside `data_dir`.
+    let mut name = data_dir.components().collect::<PathBuf>().into_os_string();
+    name.push(format!(".{suffix}"));
+    name.into()
+}
+
+/// Swaps the two directories atomically and renames the old one. Returns its path once that is durable.
+fn exchange(data_dir: &Path, new: &Path, own: ReplicaId) -> Result<PathBuf, ForkRecoveryError> {
+    let failed = |path: &Path| {
+        let path = path.to_owned();
+        move |source: std::io::Error| ForkRecoveryError::Io { path, source }
+    };
+    let exchanged = renameat_with(CWD, new, CWD, data_dir, RenameFlags::EXCHANGE);
+    exchanged.map_err(|error| failed(data_dir)(error.into()))?;
+    let old_directory = beside(data_dir, &format!("forked-{}", own.incarnation));
+    fs::rename(new, &old_directory).map_err(failed(&old_directory))?;
+    sync_parent(data_dir).map_err(failed(data_dir))?;
+    Ok(old_directory)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_beside_another_is_not_within_it() {
+        for data_dir in ["/var/region", "/var/region/", "/var//region/."] {
+            assert_eq!(beside(Path::new(data_dir), "anew"), Path::new("/var/region.anew"));
+        }
+    }
+
+    #[test]
+    fn a_mount_point_is_detected() {
+        let directory = tempfile::tempdir().unwrap();
+        let inner = directory.path().join("inner");
+        fs::create_dir(&inner).unwrap();
+        assert!(!is_mount_point(&inner) && is_mount_point(Path::new("/proc")));
+    }
+}

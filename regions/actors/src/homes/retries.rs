@@ -1,0 +1,54 @@
+//! A stranded write brings its idempotency record along, but the success in that record was never confirmed.
+
+use tombolo_causality::Dot;
+use tombolo_protocol::decode_change;
+use tombolo_replication::{ReignEnd, TableDefinition};
+use tombolo_resolvers::ResolverKind;
+use tombolo_storage::{LogRead, LogReader, StorageError};
+
+use super::Homes;
+use crate::error::{RequestError, SubmitError};
+use crate::host;
+use crate::leader::{ItemAfterWrite, WriteAnswer};
+
+impl Homes {
+    /// Returns true if `answer` repeats a stranded write that may never have been visible.
+    pub(crate) async fn may_have_lost(
+        &self,
+        table: &TableDefinition,
+        answer: &WriteAnswer,
+    ) -> Result<bool, RequestError> {
+        let (ItemAfterWrite::Repeated(kept), ResolverKind::LastWriteWins) =
+            (&answer.after, table.shape.resolver)
+        else {
+            return Ok(false);
+        };
+        let (reign, dot) = (&table.reign, answer.dot);
+        let may_strand =
+            |end: &&ReignEnd| end.replica == dot.replica && reign.has_stranded(end.epoch, dot);
+        let Some(end) = reign.ends.iter().find(may_strand) else { return Ok(false) };
+        let latest =
+            self.replicas.views.load().get(&answer.item)?.and_then(|state| state.latest_stamp());
+        if latest.is_some_and(|latest| latest.time() == kept.stamp) {
+            return Ok(false);
+        }
+        // Its author may have been the home again since. Without the journal, assume that it was not.
+        let log = self.journal.log();
+        let found = host::blocking(move || epoch_of(log, dot)).await;
+        let epoch = found.map_err(|_| SubmitError::Stopping)??.unwrap_or(end.epoch);
+        Ok(reign.has_stranded(epoch, dot)
+            && latest.is_none_or(|latest| latest.epoch().reign > epoch))
+    }
+}
+
+/// The epoch in which `dot` was written, if the journal still has the change.
+fn epoch_of(mut log: LogReader, dot: Dot) -> Result<Option<u32>, StorageError> {
+    let LogRead::ChangeRun(run) =
+        log.read(dot.replica, dot.seq.saturating_sub(1), dot.seq, usize::MAX)?
+    else {
+        return Ok(None);
+    };
+    let change = run.changes.first().map(|bytes| decode_change(bytes)).transpose();
+    let change = change.map_err(|source| StorageError::Decode { what: "change", source })?;
+    Ok(change.map(|change| change.stamp.epoch().reign))
+}

@@ -1,0 +1,83 @@
+//! The join check decides whether a region with an empty directory needs a state transfer first.
+//!
+//! A founding member whose peers are empty too opens at once. If the peers have data, it has lost its
+//! directory or starts late. A region added later, or not added yet, learns that from their refusals. Both
+//! kinds copy a member's state before they serve, and retry until they are admitted.
+//!
+//! If no peer answers, the settings decide. If a peer reports a duplicate process, the region does not start.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep, timeout_at};
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_protocol::{Hello, Purpose, RefusalCode, Welcome, initial_donor as met_of};
+use tombolo_replication::state_transfer::furthest_ahead;
+use tombolo_storage::PendingTransfer;
+
+use crate::connection::ConnectionError;
+use crate::error::StartError;
+use crate::handshake::{dial, hello};
+use crate::identity_check::{REDIAL_INTERVAL, join_all};
+use crate::links::Link;
+
+/// Returns the state transfer that `own` needs before it serves, judging by the answers within `wait`.
+///
+/// It needs one if a member has data or does not know it as a founder, or if it `joins`. Fails if a peer
+/// keeps reporting a duplicate process.
+pub(crate) async fn initial_transfer(
+    cluster: &str,
+    own: ReplicaId,
+    peers: &[Arc<Link>],
+    wait: Duration,
+    joins: bool,
+) -> Result<Option<PendingTransfer>, StartError> {
+    let hello = hello(cluster, own, VersionVector::new(), Purpose::Identify);
+    let until = Instant::now() + wait;
+    let answers = join_all(peers.iter().map(|link| query_peer(link, &hello, until))).await;
+    let (mut refusals, mut vectors) = (Vec::new(), Vec::new());
+    for (link, answer) in peers.iter().zip(answers) {
+        match answer {
+            Some(Ok(welcome)) => vectors.push((link.peer, welcome.vector)),
+            Some(Err(ConnectionError::Refused { code, .. })) => refusals.push((link.peer, code)),
+            _ => {}
+        }
+    }
+    if let Some((peer, _)) = refusals.iter().find(|(_, code)| *code == RefusalCode::Running) {
+        return Err(StartError::Running { peer: *peer });
+    }
+    let any_peer = || peers.first().filter(|_| joins).map(|link| link.peer);
+    let vectors = vectors.iter().map(|(peer, vector)| (*peer, vector));
+    let ahead = || furthest_ahead(vectors, &VersionVector::new());
+    let donor = met_of(&refusals).or_else(ahead).or_else(any_peer);
+    Ok(donor.map(PendingTransfer::new))
+}
+
+/// Returns the peer's last answer before `until`. Retries if the peer is not listening, since it may be
+/// starting too, or if it reports a duplicate, since old frames may be in transit.
+async fn query_peer(
+    link: &Link,
+    hello: &Hello,
+    until: Instant,
+) -> Option<Result<Welcome, ConnectionError>> {
+    let mut last_answer = None;
+    let attempts = async {
+        loop {
+            let (host, port) = &link.address;
+            let answer = dial((host, *port), hello.clone(), link.peer).await;
+            let may_change = matches!(
+                answer,
+                Err(ConnectionError::Closed
+                    | ConnectionError::Io(_)
+                    | ConnectionError::Refused { code: RefusalCode::Running, .. })
+            );
+            last_answer = Some(answer.map(|(_, _, welcome)| welcome));
+            if !may_change {
+                return;
+            }
+            sleep(REDIAL_INTERVAL).await;
+        }
+    };
+    timeout_at(until, attempts).await.ok();
+    last_answer
+}

@@ -1,0 +1,59 @@
+//! The leader drafts catalog changes for the agreement, without staging them.
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_replication::leader::{CatalogCommand, Draft, WriteRefusal};
+use tombolo_replication::{Catalog, RunningHash};
+
+use super::LeaderActor;
+use crate::clock::wall_ms;
+use crate::error::SubmitError;
+
+/// Drafts `command` as the next change of `stream`. The region must have applied `frontier`.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct DraftChange {
+    pub(crate) command: CatalogCommand,
+    pub(crate) stream: ReplicaId,
+    pub(crate) frontier: VersionVector,
+    pub(crate) reply: oneshot::Sender<Result<Drafted, SubmitError>>,
+}
+
+/// A decision that is valid only if no change outside `basis` is agreed before it.
+#[derive(Debug)]
+pub(crate) struct Drafted {
+    pub(crate) draft: Result<Draft, WriteRefusal>,
+    pub(crate) basis: VersionVector,
+    pub(crate) hash_before: RunningHash,
+}
+
+/// Fails if the leader would refuse a write now.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<(), SubmitError>")]
+pub(crate) struct CheckWritable;
+
+impl Handler<DraftChange> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, message: DraftChange, _: &mut Self::Context) {
+        let DraftChange { command, stream, frontier, reply } = message;
+        if let Some(error) = self.admission_error() {
+            return super::send_reply(reply, Err(error));
+        }
+        let mut basis = Catalog::changes(&self.machine.catalog().named(), self.machine.applied());
+        basis.join(&frontier);
+        let founding = self.membership.founding();
+        let draft = self.machine.draft(wall_ms(), (stream, &basis), founding, command);
+        let hash_before = self.overlay.position().streams.get(&stream).hash;
+        super::send_reply(reply, Ok(Drafted { draft, basis, hash_before }));
+    }
+}
+
+impl Handler<CheckWritable> for LeaderActor {
+    type Result = Result<(), SubmitError>;
+
+    fn handle(&mut self, _: CheckWritable, _: &mut Self::Context) -> Self::Result {
+        self.admission_error().map_or(Ok(()), Err)
+    }
+}

@@ -1,0 +1,150 @@
+//! The leader commits groups on its own thread.
+//!
+//! Messages queue in the mailbox during a sync and form the next group. A separate journal thread would let
+//! the leader decide meanwhile, but its two extra wake-ups per group take longer than deciding does.
+
+use actix::prelude::*;
+use tokio::time::sleep;
+use tombolo_storage::journal::JournalPosition;
+use tombolo_storage::{CommitGroup, Exhausted, SPACE_RETRY_INTERVAL};
+
+use super::{LeaderActor, Waiters};
+use crate::clock::instant;
+use crate::host;
+
+/// A group that accepts no more changes, with its waiters.
+pub(super) struct PendingGroup {
+    group: CommitGroup,
+    pub(super) waiters: Waiters,
+}
+
+/// Releases the journal segments before the given one.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct ReleaseSegments {
+    pub(crate) before: u64,
+}
+
+impl LeaderActor {
+    /// Closes and commits the current group, unless the previous one still waits for the disk.
+    pub(super) fn flush(&mut self, ctx: &mut Context<Self>) {
+        if self.pending_group.is_some() || self.is_failed {
+            return;
+        }
+        match self.overlay.close_group(self.machine.catalog()) {
+            Ok(None) => self.stop_if_done(ctx),
+            Ok(Some(group)) => {
+                #[expect(clippy::cast_precision_loss, reason = "groups are small")]
+                self.metrics.group_changes.observe(group.changes as f64);
+                let waiters = core::mem::take(&mut self.group_waiters);
+                self.commit_after_latency(PendingGroup { group, waiters }, ctx);
+            }
+            Err(error) => self.fail(&error),
+        }
+    }
+
+    /// Commits at once, or after a simulated disk's latency. During that delay only the leader's mailbox
+    /// waits.
+    fn commit_after_latency(&mut self, closed: PendingGroup, ctx: &mut Context<Self>) {
+        let Some(latency) = host::with_simulated(|host| host.commit_time()) else {
+            return self.commit(closed, ctx);
+        };
+        self.pending_group = Some(closed);
+        let waited = sleep(latency).into_actor(self);
+        ctx.wait(waited.map(|(), leader, ctx| leader.commit_pending(ctx)));
+    }
+
+    fn commit(&mut self, closed: PendingGroup, ctx: &mut Context<Self>) {
+        match self.journal.append(&closed.group) {
+            Ok(Ok(end)) => {
+                self.publish(closed, end, ctx);
+                self.prepare_segment(ctx);
+                self.flush(ctx);
+            }
+            Ok(Err(exhausted)) => {
+                self.pending_group = Some(closed);
+                self.begin_shortage(exhausted, ctx);
+            }
+            Err(error) => {
+                self.group_waiters.extend(closed.waiters);
+                self.fail(&error);
+            }
+        }
+    }
+
+    /// Makes a durable group visible and notifies its waiters.
+    fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
+        let now = instant();
+        let sealed = self.overlay.publish(&closed.group, end);
+        if let Some(observer) = self.observer_slot.get() {
+            observer.committed(&closed.group.payload);
+        }
+        for waiter in closed.waiters {
+            waiter.notify(Ok(now), &self.metrics);
+        }
+        self.published.send_modify(|published| *published += 1);
+        self.membership.notify_watchers();
+        if let Some(sealed) = sealed {
+            self.materialize(sealed, ctx);
+        }
+    }
+
+    /// Prepares the next segment on another thread, so that a rollover need not wait.
+    pub(super) fn prepare_segment(&mut self, ctx: &mut Context<Self>) {
+        let Some(preparer) = self.journal.begin_preparation() else { return };
+        let work = host::blocking(move || preparer.prepare());
+        Self::spawn_then(ctx, work, |leader, result, ctx| {
+            leader.journal.end_preparation();
+            let Ok(Err(error)) = result else { return leader.resume_commits(ctx) };
+            if let Some(exhausted) = error.exhausted() {
+                return leader.begin_shortage(exhausted, ctx);
+            }
+            tracing::warn!(error = &error as &dyn std::error::Error, "no segment prepared");
+            // If the error persists, the append that needs the segment reports it.
+            leader.journal.end_shortage();
+            leader.commit_pending(ctx);
+        });
+    }
+
+    /// Refuses new writes and schedules a retry.
+    fn begin_shortage(&mut self, resource: Exhausted, ctx: &mut Context<Self>) {
+        if self.journal.begin_shortage(resource) {
+            ctx.run_later(SPACE_RETRY_INTERVAL, Self::poll_for_space);
+        }
+    }
+
+    fn poll_for_space(&mut self, ctx: &mut Context<Self>) {
+        if !self.journal.has_shortage() {
+            return;
+        }
+        self.commit_pending(ctx);
+        self.prepare_segment(ctx);
+        if !self.journal.is_preparing() {
+            self.resume_commits(ctx);
+        }
+        ctx.run_later(SPACE_RETRY_INTERVAL, Self::poll_for_space);
+    }
+
+    fn resume_commits(&mut self, ctx: &mut Context<Self>) {
+        self.commit_pending(ctx);
+        if self.pending_group.is_none() {
+            self.journal.end_shortage();
+        }
+        self.prepare_segment(ctx);
+    }
+
+    fn commit_pending(&mut self, ctx: &mut Context<Self>) {
+        if let Some(pending) = self.pending_group.take() {
+            self.commit(pending, ctx);
+        }
+    }
+}
+
+impl Handler<ReleaseSegments> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, release: ReleaseSegments, ctx: &mut Self::Context) {
+        self.journal.release_before(release.before);
+        self.prepare_segment(ctx);
+    }
+}

@@ -1,0 +1,102 @@
+//! The leader repairs differing items by joining a peer's states.
+
+use std::sync::Arc;
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_datatypes::ItemState;
+use tombolo_replication::leader::MergeAuthority;
+use tombolo_replication::{Key, TableId};
+use tombolo_storage::StateImporter;
+
+use super::LeaderActor;
+use crate::error::SubmitError;
+
+/// Joins a peer's states of distinct items. `reply` fires once the result is durable, and the other channel
+/// once the leader has capacity for more.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct RepairItems {
+    pub(crate) table: TableId,
+    pub(crate) items: Vec<(Key, Arc<ItemState>)>,
+    pub(crate) authority: MergeAuthority,
+    pub(crate) reply: oneshot::Sender<Result<RepairCounts, ItemRepairError>>,
+    pub(crate) capacity: oneshot::Sender<()>,
+}
+
+/// The result of a repair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub(crate) struct RepairCounts {
+    /// The number of items whose state changed.
+    pub(crate) changed: u64,
+    /// The number of items that could not be joined.
+    pub(crate) left_over: u64,
+}
+
+/// The reason why a repair failed.
+#[derive(Debug, Clone, thiserror::Error)]
+pub(crate) enum ItemRepairError {
+    #[error(transparent)]
+    Closed(#[from] SubmitError),
+    #[error("a state was refused: {detail}")]
+    Refused { detail: String },
+    #[error("the present state cannot be read: {detail}")]
+    Unreadable { detail: String },
+}
+
+impl Handler<RepairItems> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, repair: RepairItems, ctx: &mut Self::Context) {
+        let RepairItems { table, items, authority, reply, capacity } = repair;
+        match self.repair(table, items, &authority) {
+            Ok(joined) => {
+                self.schedule_flush(ctx);
+                self.when_durable(move |result| {
+                    super::send_reply(
+                        reply,
+                        result.map(|()| joined).map_err(ItemRepairError::from),
+                    );
+                });
+            }
+            Err(error) => super::send_reply(reply, Err(error)),
+        }
+        self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
+    }
+}
+
+impl LeaderActor {
+    /// Joins and stages `items`. Stages none if one is refused.
+    fn repair(
+        &mut self,
+        table: TableId,
+        items: Vec<(Key, Arc<ItemState>)>,
+        authority: &MergeAuthority,
+    ) -> Result<RepairCounts, ItemRepairError> {
+        // A full disk or overlay delays the sender instead of failing, as for shipped changes.
+        let is_full = |error: &SubmitError| {
+            matches!(error, SubmitError::StorageFull | SubmitError::Overloaded)
+        };
+        if let Some(error) = self.admission_error().filter(|error| !is_full(error)) {
+            return Err(error.into());
+        }
+        let repaired = self.states().repair(table, items, authority).map_err(|error| {
+            if !error.is_refused() {
+                return ItemRepairError::Unreadable { detail: error.to_string() };
+            }
+            self.metrics.states_refused.inc();
+            tracing::warn!(%table, %error, "a peer's state was refused");
+            ItemRepairError::Refused { detail: error.to_string() }
+        })?;
+        for error in &repaired.skipped {
+            tracing::info!(%table, %error, "a peer's state was not joined");
+        }
+        self.metrics.states_joined.inc_by(repaired.changed);
+        Ok(RepairCounts { changed: repaired.changed, left_over: repaired.skipped.len() as u64 })
+    }
+
+    /// Returns the interface that joins peers' states into the overlay.
+    pub(super) fn states(&mut self) -> StateImporter<'_> {
+        StateImporter { leader: &mut self.machine, overlay: &mut self.overlay }
+    }
+}

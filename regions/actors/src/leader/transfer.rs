@@ -1,0 +1,115 @@
+//! The leader performs the steps of a state transfer on the recipient.
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_replication::Streams;
+use tombolo_replication::state_transfer::{CausalBound, Donor, PartContent, StateHead};
+use tombolo_storage::StateImportError;
+
+use super::LeaderActor;
+use crate::error::SubmitError;
+
+/// Performs one step. `reply` returns the adopted streams once the step is durable. The other channel fires
+/// once the leader has capacity for more.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct RunTransferStep {
+    pub(crate) step: TransferStep,
+    pub(crate) reply: oneshot::Sender<Result<Streams, TransferStepError>>,
+    pub(crate) capacity: oneshot::Sender<()>,
+}
+
+/// One step of a state transfer.
+#[derive(Debug)]
+pub(crate) enum TransferStep {
+    /// Stops accepting writes.
+    Begin,
+    /// Joins a part of the donor's state.
+    JoinPart { content: PartContent, donor: Box<Donor> },
+    /// Adopts the donor's stream positions, after all parts have arrived.
+    Adopt(StateHead),
+    /// Gives up on missing changes that no region has any more.
+    GiveUp(CausalBound),
+    /// Accepts writes again.
+    End,
+}
+
+/// The reason why a step failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TransferStepError {
+    #[error(transparent)]
+    Closed(#[from] SubmitError),
+    #[error(transparent)]
+    Rejected(#[from] StateImportError),
+}
+
+impl TransferStepError {
+    /// Returns true if changes from the log may let the step succeed.
+    pub(crate) fn needs_log(&self) -> bool {
+        matches!(self, Self::Rejected(error) if error.needs_log())
+    }
+}
+
+impl Handler<RunTransferStep> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, message: RunTransferStep, ctx: &mut Self::Context) {
+        let RunTransferStep { mut step, reply, capacity } = message;
+        let dropped = self.drop_unlisted(&mut step);
+        if matches!(dropped, Ok(true)) {
+            self.schedule_flush(ctx);
+            let (wake, has_capacity) = oneshot::channel();
+            self.when_capacity_available(move || super::send_reply(wake, ()), ctx);
+            return Self::spawn_then(ctx, has_capacity, move |leader, _, ctx| {
+                leader.handle(RunTransferStep { step, reply, capacity }, ctx);
+            });
+        }
+        match dropped.and_then(|_| self.step(step)) {
+            Ok(streams) => {
+                self.schedule_flush(ctx);
+                self.when_durable(move |result| {
+                    super::send_reply(
+                        reply,
+                        result.map(|()| streams).map_err(TransferStepError::from),
+                    );
+                });
+            }
+            Err(error) => super::send_reply(reply, Err(error)),
+        }
+        self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
+    }
+}
+
+impl LeaderActor {
+    /// Drops some of the items that the donor has removed, before a part is joined. Returns true if more
+    /// remain.
+    fn drop_unlisted(&mut self, step: &mut TransferStep) -> Result<bool, TransferStepError> {
+        // A full disk or overlay delays the sender instead of failing, as for shipped changes.
+        if self.is_failed {
+            return Err(SubmitError::Unknown.into());
+        }
+        if self.stopping.is_some() {
+            return Err(SubmitError::Stopping.into());
+        }
+        let TransferStep::JoinPart { content, donor } = step else { return Ok(false) };
+        Ok(self.states().prune_unlisted(content, donor).map_err(StateImportError::from)?)
+    }
+
+    fn step(&mut self, step: TransferStep) -> Result<Streams, TransferStepError> {
+        match step {
+            TransferStep::Begin => self.is_catching_up = true,
+            TransferStep::End => self.is_catching_up = false,
+            TransferStep::JoinPart { content, donor } => {
+                let taken = self.states().import(content, &donor).inspect_err(|error| {
+                    if error.is_refused() {
+                        self.metrics.states_refused.inc();
+                    }
+                })?;
+                self.metrics.states_joined.inc_by(taken);
+            }
+            TransferStep::Adopt(head) => return Ok(self.states().adopt(&head)?),
+            TransferStep::GiveUp(seen) => return Ok(self.states().skip_lost_changes(&seen)?),
+        }
+        Ok(Streams::default())
+    }
+}

@@ -1,0 +1,87 @@
+//! The membership watcher opens a link to each added member and closes the link to each removed one.
+//!
+//! It follows the published view, so confirmations and retention use the new list once it is durable here.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tombolo_causality::RegionId;
+use tombolo_replication::{LinkChanges, Member, Membership};
+use tombolo_storage::PausedLinks;
+use tombolo_storage::disk::Disk;
+
+use crate::connector::LinkConnector;
+use crate::links::Links;
+use crate::membership_view::MembershipView;
+
+/// The task that keeps the links in step with the membership.
+#[derive(Debug)]
+pub(crate) struct MembershipWatcher {
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) connector: LinkConnector,
+    pub(crate) disk: Arc<dyn Disk>,
+}
+
+impl MembershipWatcher {
+    /// Runs until its thread ends, starting from the members whose links are already open.
+    pub(crate) async fn run(self, mut linked: Arc<Membership>) {
+        let mut epochs = self.membership.watch();
+        loop {
+            let members = self.membership.members();
+            if members.epoch() != linked.epoch() {
+                self.update_links(&members).await;
+                linked = members;
+            }
+            // The sender lives as long as the membership view.
+            if epochs.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn update_links(&self, members: &Membership) {
+        let own = self.links.own();
+        if !members.contains(own) {
+            tracing::warn!(epoch = members.epoch(), "this region is no longer a member");
+        }
+        let links: Vec<_> = self.links.all().iter().map(|link| (link.peer, link.since)).collect();
+        let LinkChanges { to_close, to_open } = members.link_changes(own, &links);
+        for peer in to_close {
+            self.remove_link(peer, members.epoch()).await;
+        }
+        for member in &to_open {
+            self.add_link(member, members.epoch());
+        }
+    }
+
+    fn add_link(&self, member: &Member, epoch: u64) {
+        let peer = member.region;
+        let Some(address) = self.membership.address(member) else {
+            tracing::error!(%peer, address = member.address.as_str(), "it cannot be dialled there");
+            return;
+        };
+        tracing::info!(%peer, epoch, "a member was added");
+        let link = self.links.add(peer, address, member.since, false);
+        self.connector.open(&link);
+    }
+
+    async fn remove_link(&self, peer: RegionId, epoch: u64) {
+        tracing::info!(%peer, epoch, "a member was removed");
+        let Some(link) = self.links.get(&peer) else { return };
+        let was_paused = link.is_paused();
+        self.links.remove(peer);
+        if let Some(replication) = link.replication() {
+            // An actor that has stopped needs no notice.
+            replication.pause_changed().await.ok();
+        }
+        if was_paused {
+            let links = self.links.all();
+            let paused = links.iter().filter(|link| link.is_paused()).map(|link| link.peer);
+            let written = PausedLinks(paused.collect::<BTreeSet<_>>()).write(&*self.disk);
+            if let Err(error) = written {
+                tracing::warn!(%peer, %error, "its pause is remembered, and is without effect");
+            }
+        }
+    }
+}

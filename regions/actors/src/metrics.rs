@@ -1,0 +1,122 @@
+//! Counts and times a region's own work.
+//!
+//! Recording takes a few atomic operations, with no lock and no allocation. Each region owns its
+//! instruments, because a simulation runs many regions in one process. The API names and labels
+//! them when it is scraped. Nothing is counted by table or key.
+
+mod instruments;
+mod write_times;
+
+use prometheus::core::{AtomicU64, GenericGauge};
+use prometheus::{Histogram, IntCounter};
+
+pub use self::instruments::{counter, durations};
+use self::instruments::{gauge, histogram};
+pub use self::write_times::WriteTimes;
+
+/// Bucket bounds for the size of a group, in changes.
+const GROUP_BOUNDS: &[f64] =
+    &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1_024.0, 4_096.0];
+
+/// The instruments of one region. Durations are in seconds.
+#[derive(Debug)]
+pub struct RegionMetrics {
+    /// The time that a command spends in the leader's mailbox.
+    pub mailbox: Histogram,
+    /// The time to decide and stage a command.
+    pub decide: Histogram,
+    /// The time from staging until the group is durable and visible.
+    pub journal: Histogram,
+    /// Repeated requests that got their recorded answer.
+    pub repeated: IntCounter,
+    /// Commands refused because their condition failed.
+    pub conditions_unmet: IntCounter,
+    /// Writes that too few regions were known to hold in time.
+    pub concerns_unmet: IntCounter,
+    /// Reads that too few regions answered.
+    pub quorums_unmet: IntCounter,
+    /// Requests that were refused because their table's home did not serve.
+    pub homes_unavailable: IntCounter,
+    /// Takeovers that this region has seen begin.
+    pub takeovers: IntCounter,
+    /// The time that requests wait for this region to be fresh enough.
+    pub freshness_wait: Histogram,
+    /// Requests that a peer has answered in this region's place.
+    pub forwards_answered: IntCounter,
+    /// Forwarded requests that got no answer.
+    pub forwards_unanswered: IntCounter,
+    /// Requests that could not be forwarded.
+    pub forwards_not_sent: IntCounter,
+    /// Requests refused at the limit of waiting requests.
+    pub refused_waiting: IntCounter,
+    /// Commands refused because the leader's mailbox was full.
+    pub refused_mailbox: IntCounter,
+    /// Commands refused because the overlay waited for the materializer.
+    pub refused_overlay: IntCounter,
+    /// Changes in one write to the journal.
+    pub group_changes: Histogram,
+    /// The write and fdatasync of a group.
+    pub sync: Histogram,
+    /// Bytes of groups written to the journal.
+    pub journal_bytes: IntCounter,
+    /// The time to move a layer into the state file.
+    pub materialize: Histogram,
+    /// Items collected from the state file because they held only tombstones.
+    pub items_collected: IntCounter,
+    /// Changes of this region.
+    pub changes_local: IntCounter,
+    /// Changes of other regions.
+    pub changes_remote: IntCounter,
+    /// Conflicts opened: live writes that lost.
+    pub conflicts: IntCounter,
+    /// Bytes of changes that wait for what they depend on.
+    pub held_back_bytes: GenericGauge<AtomicU64>,
+    /// Spans compared in verifications that this region began.
+    pub spans_compared: IntCounter,
+    /// Items changed by joining a peer's state.
+    pub states_joined: IntCounter,
+    /// Peers' states that were invalid or refused.
+    pub states_refused: IntCounter,
+}
+
+impl RegionMetrics {
+    pub(crate) fn new() -> Self {
+        Self {
+            mailbox: durations(),
+            decide: durations(),
+            journal: durations(),
+            repeated: counter(),
+            conditions_unmet: counter(),
+            concerns_unmet: counter(),
+            quorums_unmet: counter(),
+            homes_unavailable: counter(),
+            takeovers: counter(),
+            freshness_wait: durations(),
+            forwards_answered: counter(),
+            forwards_unanswered: counter(),
+            forwards_not_sent: counter(),
+            refused_waiting: counter(),
+            refused_mailbox: counter(),
+            refused_overlay: counter(),
+            group_changes: histogram(GROUP_BOUNDS),
+            sync: durations(),
+            journal_bytes: counter(),
+            materialize: durations(),
+            items_collected: counter(),
+            changes_local: counter(),
+            changes_remote: counter(),
+            conflicts: counter(),
+            held_back_bytes: gauge(),
+            spans_compared: counter(),
+            states_joined: counter(),
+            states_refused: counter(),
+        }
+    }
+
+    /// Records the leader's steps of a write.
+    pub(crate) fn observe(&self, times: &WriteTimes) {
+        self.mailbox.observe((times.dequeued - times.enqueued).as_secs_f64());
+        self.decide.observe((times.staged - times.dequeued).as_secs_f64());
+        self.journal.observe((times.durable - times.staged).as_secs_f64());
+    }
+}

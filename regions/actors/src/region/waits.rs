@@ -1,0 +1,249 @@
+//! Requests wait here until this region is fresh enough, or enough regions hold their write.
+//!
+//! Published views and acknowledgements wake them. Requests over the configured limit are refused before
+//! anything is done.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::sleep;
+use tombolo_causality::{Dot, RegionId, VersionVector};
+use tombolo_replication::acknowledgements::{ConcernStatus, WriteConcern};
+use tombolo_replication::read_router::{
+    Hop, LocalView, ReadCandidate, ReadRouter, RoutingContext, RoutingDecision,
+};
+
+use super::Region;
+use crate::clock::{instant, monotonic_ms, ms};
+use crate::error::{RouteError, Shortfall};
+use crate::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
+
+/// The region that should answer a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Routed {
+    /// This region, from any view loaded from now on.
+    Here,
+    /// This peer.
+    There(RegionId),
+}
+
+/// A permit for one request to wait.
+#[derive(Debug)]
+pub struct WaitPermit(
+    #[expect(dead_code, reason = "it is held, and let go of")] OwnedSemaphorePermit,
+);
+
+impl Region {
+    /// Creates a router for a request that waits up to `wait` for the changes in `required`.
+    pub fn router(&self, required: VersionVector, wait: Duration, hop: Hop) -> ReadRouter {
+        ReadRouter::new(required, monotonic_ms().saturating_add(ms(wait)), hop)
+    }
+
+    /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost.
+    pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
+        {
+            let view = self.view();
+            let staleness_ms = self.staleness(router, view.vector()).ms;
+            if router.is_met_by(LocalView { vector: view.vector(), staleness_ms }) {
+                return Ok(Routed::Here);
+            }
+        }
+        let _permit = self.wait_permit().ok_or(RouteError::Overloaded)?;
+        let began = instant();
+        let found = self.wait_for_route(router).await;
+        self.0.metrics.freshness_wait.observe((instant() - began).as_secs_f64());
+        found
+    }
+
+    async fn wait_for_route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
+        let mut published = self.0.published.clone();
+        let mut answered = self.0.links.watch_acknowledged();
+        loop {
+            published.mark_seen();
+            answered.mark_seen();
+            let view = self.view();
+            let staleness = self.staleness(router, view.vector());
+            let shown = LocalView { vector: view.vector(), staleness_ms: staleness.ms };
+            match router.route(monotonic_ms(), shown, self.peers()) {
+                RoutingDecision::Serve => return Ok(Routed::Here),
+                RoutingDecision::Forward { to } => return Ok(Routed::There(to)),
+                RoutingDecision::Refuse if self.drop_lost(router, view.vector()) => {}
+                RoutingDecision::Refuse => {
+                    let behind = staleness.behind.filter(|_| router.has_required(view.vector()));
+                    return Err(
+                        behind.map_or(RouteError::Stale, |peer| RouteError::TooOld { peer })
+                    );
+                }
+                RoutingDecision::Wait { until_ms } => {
+                    tokio::select! {
+                        biased;
+                        changed = published.changed() => changed.map_err(|_| RouteError::Stopping)?,
+                        changed = answered.changed(), if router.is_bounded() => {
+                            changed.map_err(|_| RouteError::Stopping)?;
+                        }
+                        () = sleep_until_ms(until_ms) => {}
+                    }
+                }
+            }
+        }
+    }
+
+    /// Drops lost changes from the router's requirement. Returns true if there were any.
+    fn drop_lost(&self, router: &mut ReadRouter, visible: &VersionVector) -> bool {
+        let members = self.members();
+        let peers = self.peers().collect();
+        router.waive_lost(&RoutingContext {
+            own: self.replica(),
+            visible,
+            members: &members,
+            peers,
+        })
+    }
+
+    /// Forwards a request to `peer`.
+    pub async fn forward(
+        &self,
+        peer: RegionId,
+        request: ForwardRequest,
+    ) -> Result<ForwardReply, ForwardError> {
+        let metrics = &self.0.metrics;
+        let link = self.0.links.get(&peer);
+        let answered = match link.as_ref().and_then(|link| link.forwarder()) {
+            Some(forwarder) => forwarder.forward(request).await,
+            None => Err(ForwardError::NotSent),
+        };
+        match &answered {
+            Ok(_) => metrics.forwards_answered.inc(),
+            Err(ForwardError::Unanswered) => metrics.forwards_unanswered.inc(),
+            Err(ForwardError::NotSent) => metrics.forwards_not_sent.inc(),
+        }
+        answered
+    }
+
+    /// Sends an operator's read to `peer`. It does not count as a forwarded request and opens no circuit
+    /// breaker.
+    pub async fn inspect(
+        &self,
+        peer: RegionId,
+        request: ForwardRequest,
+    ) -> Result<ForwardReply, ForwardError> {
+        let link = self.0.links.get(&peer).ok_or(ForwardError::NotSent)?;
+        link.forwarder().ok_or(ForwardError::NotSent)?.inspect(request).await
+    }
+
+    /// Sets the handler for requests that peers forward. The region holds it weakly.
+    pub fn set_forward_handler(&self, handler: &Arc<dyn ForwardHandler>) {
+        self.0.handlers.set_request_handler(handler);
+    }
+
+    /// Returns a permit to wait, or `None` at the limit.
+    pub fn wait_permit(&self) -> Option<WaitPermit> {
+        let permit = Arc::clone(&self.0.wait_permits).try_acquire_owned().ok();
+        if permit.is_none() {
+            self.0.metrics.refused_waiting.inc();
+        }
+        permit.map(WaitPermit)
+    }
+
+    /// Waits until `regions_min` regions are known to have applied `dot` durably. Returns all known holders.
+    pub async fn wait_for_copies(
+        &self,
+        dot: Dot,
+        regions_min: usize,
+        wait: Duration,
+        _permit: WaitPermit,
+    ) -> Result<Vec<RegionId>, Shortfall> {
+        let held = self.wait_for_holders(dot, regions_min, wait).await;
+        if held.is_err() {
+            self.0.metrics.concerns_unmet.inc();
+        }
+        held
+    }
+
+    async fn wait_for_holders(
+        &self,
+        dot: Dot,
+        regions_min: usize,
+        wait: Duration,
+    ) -> Result<Vec<RegionId>, Shortfall> {
+        let until_ms = monotonic_ms().saturating_add(ms(wait));
+        let concern = WriteConcern { regions_min, until_ms };
+        let mut published = self.0.published.clone();
+        let mut acknowledged = self.0.links.watch_acknowledged();
+        // This channel closes with the region, which ends the wait.
+        let mut failed = self.0.failed.clone();
+        loop {
+            published.mark_seen();
+            acknowledged.mark_seen();
+            let holders = self.holders(&dot);
+            match concern.progress(monotonic_ms(), holders.len()) {
+                ConcernStatus::Met => return Ok(holders),
+                ConcernStatus::Unmet => {
+                    return Err(self.0.replicas.shortfall(regions_min, holders));
+                }
+                ConcernStatus::Wait { until_ms } => {
+                    // Once the change is visible here, only acknowledgements matter.
+                    let is_here = holders.contains(&self.name());
+                    let changed = tokio::select! {
+                        biased;
+                        changed = published.changed(), if !is_here => changed,
+                        changed = acknowledged.changed() => changed,
+                        changed = failed.changed() => changed,
+                        () = sleep_until_ms(until_ms) => Ok(()),
+                    };
+                    if changed.is_err() {
+                        return Err(self.0.replicas.shortfall(regions_min, holders));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the regions known to have applied `dot` durably, in membership order.
+    pub fn holders(&self, dot: &Dot) -> Vec<RegionId> {
+        let own = self.name();
+        let holds = |region: &RegionId| {
+            if *region == own {
+                return self.view().has_applied(dot);
+            }
+            let link = self.0.links.get(region);
+            link.is_some_and(|link| link.facts().known.contains(dot))
+        };
+        let members = self.0.membership.members();
+        let regions = members.members().iter().map(|member| member.region);
+        regions.filter(holds).collect()
+    }
+
+    /// Returns the changes that every region is known to have applied.
+    pub fn applied_everywhere(&self) -> VersionVector {
+        let mut everywhere = (**self.view().vector()).clone();
+        for link in self.0.links.all() {
+            everywhere.meet(&link.facts().known.vector());
+        }
+        everywhere
+    }
+
+    fn peers(&self) -> impl Iterator<Item = ReadCandidate> {
+        let silence_ms_max = ms(self.0.settings.replication.silence_max);
+        self.0.links.all().into_iter().map(move |link| {
+            let is_usable = link.is_usable(silence_ms_max);
+            let facts = link.facts();
+            // After twice the silence timeout, all changes from an earlier incarnation have arrived and been
+            // reported.
+            let is_settled = monotonic_ms() > facts.incarnation_since_ms + 2 * silence_ms_max;
+            ReadCandidate {
+                region: link.peer,
+                replica: facts.known.replica().filter(|_| is_settled),
+                vector: facts.known.vector(),
+                is_usable,
+                rtt_us: facts.rtt_us,
+            }
+        })
+    }
+}
+
+/// Sleeps until `until_ms`, in monotonic ms.
+async fn sleep_until_ms(until_ms: u64) {
+    sleep(Duration::from_millis(until_ms.saturating_sub(monotonic_ms()))).await;
+}

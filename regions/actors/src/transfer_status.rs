@@ -1,0 +1,89 @@
+//! The transfer status tracks whether a state transfer is running, and which changes its items may reflect.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{Notify, mpsc};
+use tombolo_replication::state_transfer::{CausalBound, EndOfLog};
+use tombolo_storage::PendingTransfer;
+
+/// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
+const ENDS_MAX: usize = 64;
+
+/// The status of this region's state transfer, shared between tasks.
+#[derive(Debug)]
+pub(crate) struct TransferStatus {
+    is_running: AtomicBool,
+    knowledge: Mutex<TransferKnowledge>,
+    ends: mpsc::Sender<EndOfLog>,
+    /// Notified when a transfer ends.
+    ended: Notify,
+}
+
+/// The basis of the answer to a starting region. One lock keeps both fields consistent.
+#[derive(Debug, Default)]
+pub(crate) struct TransferKnowledge {
+    /// The unapplied changes that local items may reflect, now or later in the transfer.
+    pub(crate) seen: CausalBound,
+    /// The number of identity checks that starting peers have requested.
+    pub(crate) starts: u64,
+}
+
+impl TransferStatus {
+    /// Restores the status of the last run. Also returns the receiver of the peers' end-of-log reports.
+    pub(crate) fn new(begun: Option<&PendingTransfer>) -> (Arc<Self>, mpsc::Receiver<EndOfLog>) {
+        let (ends, told) = mpsc::channel(ENDS_MAX);
+        let seen = begun.map(|begun| begun.goal.seen.clone()).unwrap_or_default();
+        let is_running = AtomicBool::new(begun.is_some());
+        (
+            Arc::new(Self {
+                is_running,
+                knowledge: Mutex::new(TransferKnowledge { seen, starts: 0 }),
+                ends,
+                ended: Notify::new(),
+            }),
+            told,
+        )
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.is_running.load(Ordering::Acquire)
+    }
+
+    /// Reports that a peer's log no longer has changes that are missing here.
+    pub(crate) fn report_end_of_log(&self, end: EndOfLog) {
+        if self.ends.try_send(end).is_err() {
+            // The peer repeats the report on its next connection.
+            tracing::debug!(peer = %end.peer, "more ends of logs than may wait");
+        }
+    }
+
+    /// A copy of [`TransferKnowledge::seen`].
+    pub(crate) fn knowledge(&self) -> CausalBound {
+        self.locked().seen.clone()
+    }
+
+    /// Counts a peer's identity check. This invalidates earlier pulls whose results are not recorded yet.
+    pub(crate) fn record_peer_start(&self) {
+        self.locked().starts += 1;
+    }
+
+    /// Marks the transfer as running. The region stops answering clients.
+    pub(crate) fn begin(&self) {
+        self.is_running.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn end(&self) {
+        self.is_running.store(false, Ordering::Release);
+        self.ended.notify_one();
+    }
+
+    /// Waits until a transfer has ended since the last call.
+    pub(crate) async fn ended(&self) {
+        self.ended.notified().await;
+    }
+
+    pub(crate) fn locked(&self) -> MutexGuard<'_, TransferKnowledge> {
+        self.knowledge.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

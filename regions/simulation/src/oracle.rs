@@ -1,0 +1,438 @@
+//! The oracle records every change that became durable anywhere, and derives the expected state from the
+//! guarantees alone. No region sees it, and all are checked against it continuously.
+
+mod adoption;
+mod cell;
+mod forks;
+mod item;
+mod members;
+mod quarantined;
+mod recovery;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
+use tombolo_datatypes::{DataType, Operation};
+use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
+use tombolo_replication::idempotency::IdempotencyKeyHash;
+use tombolo_replication::{Body, Change, ItemKey, Membership, SpanContext, TableId};
+use tombolo_resolvers::ResolverKind;
+use tombolo_storage::View;
+
+pub(crate) use self::forks::ForkPoints;
+use self::forks::Renamed;
+pub(crate) use self::item::Item;
+use self::item::WriteContext;
+use self::members::MembershipLog;
+use crate::invariant::{Invariant, Violation};
+use crate::network::RegionIndex;
+
+/// A client's request to a leader.
+#[derive(Clone, Debug)]
+pub(crate) struct SubmittedWrite {
+    pub(crate) item: ItemKey,
+    pub(crate) operation: Operation,
+    /// The versions in a write's condition.
+    pub(crate) if_match: Option<Vec<VersionVector>>,
+    pub(crate) request: Option<IdempotencyKeyHash>,
+    /// The client, and the number of its request.
+    pub(crate) by: (usize, u64),
+}
+
+#[derive(Clone, Debug)]
+struct DurableChange {
+    bytes: Vec<u8>,
+    change: Arc<Change>,
+    /// The regions that hold the change durably.
+    holders: BTreeSet<RegionIndex>,
+    /// True if the change has ever reached a region other than its origin.
+    has_spread: bool,
+}
+
+/// The state that one region must retain.
+#[derive(Clone, Debug, Default)]
+struct RegionRecord {
+    /// Its durable, visible changes.
+    vector: VersionVector,
+    /// The changes that it acknowledged to clients.
+    acknowledged: VersionVector,
+    /// Its idempotency keys, each with the first change that used it.
+    requests: BTreeMap<IdempotencyKeyHash, Dot>,
+    /// Its membership epoch.
+    epoch: u64,
+}
+
+/// The global record of durable changes and expected item states.
+#[derive(Debug)]
+pub(crate) struct Oracle {
+    streams: BTreeMap<ReplicaId, Vec<DurableChange>>,
+    /// The dots of all changes, in the order in which they first became durable.
+    assigned: Vec<Dot>,
+    /// All requests, by client and number.
+    submissions: BTreeMap<(usize, u64), SubmittedWrite>,
+    /// The request behind each change.
+    decisions: BTreeMap<Dot, SubmittedWrite>,
+    /// The collection horizons, by the change that agreed on each.
+    horizons: BTreeMap<Dot, VersionVector>,
+    tables: BTreeMap<TableId, (DataType, ResolverKind)>,
+    items: BTreeMap<ItemKey, Item>,
+    promised: Vec<RegionRecord>,
+    names: Vec<RegionId>,
+    memberships: MembershipLog,
+    /// True if a region kept parts of streams that no region has in full. The oracle does not track those
+    /// parts, so it stops checking values.
+    pub(crate) has_partial_streams: bool,
+    /// Changes that cannot be applied.
+    forged: BTreeSet<Dot>,
+    /// The changes rewritten after a fork, by their new dots.
+    renamed: BTreeMap<Dot, Renamed>,
+    /// The changes lost with their only disk, which lied or was restored.
+    pub(crate) lost: BTreeSet<Dot>,
+    /// The lost dots that were reused, because no other region had seen them.
+    pub(crate) reused: BTreeSet<Dot>,
+    /// The content of lost changes, in case a region turns out to hold their effects.
+    lost_changes: BTreeMap<Dot, DurableChange>,
+}
+
+impl Oracle {
+    pub(crate) fn new(names: Vec<RegionId>, founding: Arc<Membership>) -> Self {
+        Self {
+            streams: BTreeMap::new(),
+            assigned: Vec::new(),
+            submissions: BTreeMap::new(),
+            decisions: BTreeMap::new(),
+            horizons: BTreeMap::new(),
+            tables: BTreeMap::new(),
+            items: BTreeMap::new(),
+            promised: vec![RegionRecord::default(); names.len()],
+            names,
+            memberships: MembershipLog::new(founding),
+            forged: BTreeSet::new(),
+            renamed: BTreeMap::new(),
+            lost: BTreeSet::new(),
+            reused: BTreeSet::new(),
+            has_partial_streams: false,
+            lost_changes: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn add_region(&mut self, name: RegionId) {
+        self.names.push(name);
+        self.promised.push(RegionRecord::default());
+    }
+
+    /// Records a request sent to a leader.
+    pub(crate) fn submitted(&mut self, decision: SubmittedWrite) {
+        self.submissions.insert(decision.by, decision);
+    }
+
+    /// Binds a dot to a new change, replacing any lost one. The change's span identifies its request.
+    fn assign(&mut self, change: &Change) {
+        let dot = change.dot;
+        if self.lost.remove(&dot) {
+            self.lost_changes.remove(&dot);
+            self.reused.insert(dot);
+        }
+        self.assigned.push(dot);
+        let by = change.span.map(|SpanContext { trace, .. }| {
+            let number = |bytes: &[u8]| {
+                bytes.iter().rev().fold(0, |number, byte| (number << 8) | u64::from(*byte))
+            };
+            (usize::try_from(number(&trace[..8])).unwrap_or(usize::MAX), number(&trace[8..]))
+        });
+        match by.and_then(|by| self.submissions.get(&by)) {
+            Some(decision) => {
+                let mut decision = decision.clone();
+                for version in decision.if_match.iter_mut().flatten() {
+                    *version = self.translate_version(&dot, version);
+                }
+                if let Operation::Settle(settlement) = &mut decision.operation {
+                    settlement.dot = self.translate_dot(&dot, settlement.dot);
+                }
+                self.decisions.insert(dot, decision);
+            }
+            None => drop(self.decisions.remove(&dot)),
+        }
+    }
+
+    /// Returns the assigned dots in order. A lost dot may appear again.
+    pub(crate) fn assigned(&self) -> &[Dot] {
+        &self.assigned
+    }
+
+    /// Records a group that is durable in `region` and visible in `view`.
+    pub(crate) fn durable(
+        &mut self,
+        region: RegionIndex,
+        payload: &[u8],
+        view: &View,
+    ) -> Result<(), Violation> {
+        let unreadable = |error| Invariant::I5.violated(format!("a journal frame: {error}"));
+        let frame = JournalFrame::decode(payload).map_err(unreadable)?;
+        for record in frame.records() {
+            match record.map_err(unreadable)? {
+                JournalRecord::Change(bytes) => {
+                    let change = decode_change(bytes).map_err(unreadable)?;
+                    self.record_applied(region, change, bytes)?;
+                }
+                JournalRecord::Position(bytes) => {
+                    let adopted = decode_position(bytes).map_err(unreadable)?;
+                    self.adopted(region, &adopted.streams, view)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn record_applied(
+        &mut self,
+        region: RegionIndex,
+        change: Change,
+        bytes: &[u8],
+    ) -> Result<(), Violation> {
+        let dot = change.dot;
+        let promised = &mut self.promised[region];
+        if dot.seq != promised.vector.get(&dot.replica) + 1 {
+            let at = promised.vector.get(&dot.replica);
+            return Err(Invariant::I6.violated(format!("{dot} is shown after {at}")));
+        }
+        if !promised.vector.descends(&change.deps) {
+            return Err(Invariant::I12.violated(format!(
+                "{dot} is shown without {:?}, which its author had seen",
+                change.deps
+            )));
+        }
+        promised.vector.learn(dot);
+        let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
+        let is_known = self.streams.get(&dot.replica).is_some_and(|stream| index < stream.len());
+        // A copy of the last disk that held the change was restored.
+        let is_back = self.lost.contains(&dot)
+            && (is_known || self.lost_changes.get(&dot).is_some_and(|known| known.bytes == bytes));
+        if is_back {
+            self.lost.remove(&dot);
+        } else if !is_known {
+            self.assign(&change);
+        }
+        self.count_request(region, &change)?;
+        let is_elsewhere = self.names[region] != dot.replica.region;
+        let stream = self.streams.entry(dot.replica).or_default();
+        if let Some(known) = stream.get_mut(index) {
+            if known.bytes != bytes {
+                return Err(Invariant::I5.violated(format!("{dot} has two payloads")));
+            }
+            let name = self.names[region];
+            let memberships = &self.memberships;
+            let is_admitted = || memberships.admits(&change, &self.promised[region].vector);
+            if is_elsewhere && !known.has_spread && !is_admitted() {
+                let detail = format!("{name} takes {dot} of who was removed, and nobody had it");
+                return Err(Invariant::I8.violated(detail));
+            }
+            known.has_spread |= is_elsewhere;
+            known.holders.insert(region);
+            return if is_back { self.revive(&change) } else { Ok(()) };
+        }
+        if index != stream.len() {
+            return Err(Invariant::I6.violated(format!("{dot} is durable before those before it")));
+        }
+        let holders = BTreeSet::from([region]);
+        let (change, has_spread) = (Arc::new(change), is_elsewhere);
+        let bytes = bytes.to_vec();
+        stream.push(DurableChange { bytes, change: Arc::clone(&change), holders, has_spread });
+        self.memberships.learn(&change)?;
+        if is_back { self.revive(&change) } else { self.learn(&change) }
+    }
+
+    /// Checks that no region reapplies an idempotent request whose record it has.
+    fn count_request(&mut self, region: RegionIndex, change: &Change) -> Result<(), Violation> {
+        let dot = change.dot;
+        let name = self.decisions.get(&dot).and_then(|decision| decision.request);
+        let Some(name) = name else { return Ok(()) };
+        let seen = self.decided_on(change);
+        let first = self.promised[region].requests.entry(name).or_insert(dot);
+        let had_seen = dot.replica == first.replica || seen.contains(first);
+        if *first != dot && had_seen && !self.lost.contains(first) {
+            let first = *first;
+            return Err(Invariant::I3.violated(format!("{first} and {dot} are the same request")));
+        }
+        Ok(())
+    }
+
+    fn learn(&mut self, change: &Change) -> Result<(), Violation> {
+        match &change.body {
+            Body::Define(definition) => {
+                let shape = &definition.shape;
+                self.tables.insert(definition.id, (shape.data_type, shape.resolver));
+            }
+            Body::Items(_) if self.forged.contains(&change.dot) => {}
+            Body::Items(_) => {
+                let Some(decision) = self.decisions.get(&change.dot) else {
+                    let dot = change.dot;
+                    return Err(Invariant::I3.violated(format!("{dot} was decided by nobody")));
+                };
+                let Some((data_type, resolver)) = self.tables.get(&decision.item.table) else {
+                    return Ok(());
+                };
+                let seen = self.decided_on(change);
+                let collected = self.horizon_at(&seen, *resolver);
+                let mut author = author(change, decision, (seen, collected));
+                if self.renamed.contains_key(&change.dot) {
+                    author.arrival_horizon = self.horizon_at(&seen_by(change), *resolver);
+                }
+                let item = self.items.entry(decision.item.clone());
+                let item = item.or_insert_with(|| Item::new(*data_type, *resolver));
+                item.apply(&author, &decision.operation);
+            }
+            Body::Collect(horizon) => drop(self.horizons.insert(change.dot, horizon.clone())),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Returns the collection horizon of a region that has applied `seen`.
+    fn horizon_at(&self, seen: &VersionVector, resolver: ResolverKind) -> VersionVector {
+        let mut collected = VersionVector::new();
+        // The `max` and `min` resolvers keep their tombstones.
+        let horizons =
+            self.horizons.iter().filter(|(dot, _)| !resolver.ranks_values() && seen.contains(dot));
+        horizons.for_each(|(_, horizon)| collected.join(horizon));
+        collected
+    }
+
+    /// Returns the latest membership that any region holds.
+    pub(crate) fn members(&self) -> &Arc<Membership> {
+        self.memberships.latest()
+    }
+
+    /// Returns the latest membership known to any other region.
+    pub(crate) fn members_without(&self, region: RegionIndex) -> &Arc<Membership> {
+        let others = self.promised.iter().enumerate().filter(|(other, _)| *other != region);
+        let memberships = others.map(|(_, promised)| self.memberships.known_to(&promised.vector));
+        memberships.max_by_key(|list| list.epoch()).unwrap_or_else(|| self.memberships.latest())
+    }
+
+    /// Returns whether `region` has the latest membership change, or `None` if there was none.
+    pub(crate) fn has_latest_membership(&self, region: RegionIndex) -> Option<bool> {
+        Some(self.promised[region].vector.contains(&self.memberships.latest_dot()?))
+    }
+
+    /// Records a region's membership epoch, which must never decrease.
+    pub(crate) fn check_epoch(&mut self, region: RegionIndex, epoch: u64) -> Result<(), Violation> {
+        let before = core::mem::replace(&mut self.promised[region].epoch, epoch);
+        if epoch < before {
+            let name = self.names[region];
+            let detail = format!("{name} goes back from epoch {before} to {epoch}");
+            return Err(Invariant::I8.violated(detail));
+        }
+        Ok(())
+    }
+
+    /// Returns the changes that `region` must retain.
+    pub(crate) fn promised(&self, region: RegionIndex) -> &VersionVector {
+        &self.promised[region].vector
+    }
+
+    /// Records that `region` acknowledged `dot` and must keep it. A region with only the idempotency record
+    /// may answer a retry.
+    pub(crate) fn acknowledged(&mut self, region: RegionIndex, dot: Dot) {
+        self.promised[region].acknowledged.learn(dot);
+    }
+
+    /// Returns an item's expected values in a region that has applied `seen`.
+    pub(crate) fn visible_at(&self, item: &ItemKey, seen: &VersionVector) -> Vec<String> {
+        self.items.get(item).map(|item| item.visible(seen)).unwrap_or_default()
+    }
+
+    /// Checks that the answer to the write `dot` matches its author's state after it.
+    pub(crate) fn check_answer(
+        &self,
+        dot: Dot,
+        answered: Option<&[String]>,
+    ) -> Result<(), Violation> {
+        let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
+        let known = self.streams.get(&dot.replica).and_then(|stream| stream.get(index));
+        let (Some(known), Some(decision)) = (known, self.decisions.get(&dot)) else {
+            return Ok(());
+        };
+        let mut seen = self.decided_on(&known.change);
+        seen.learn(dot);
+        let shown = self.visible_at(&decision.item, &seen);
+        match answered {
+            Some(answered) if answered != shown && !self.has_partial_streams => {
+                let item = &decision.item;
+                let detail =
+                    format!("{dot} was answered with {answered:?} of {item:?}, not {shown:?}");
+                Err(Invariant::I3.violated(detail))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn items(&self) -> impl Iterator<Item = (&ItemKey, &Item, ResolverKind)> {
+        self.items
+            .iter()
+            .filter_map(|(key, item)| Some((key, item, self.tables.get(&key.table)?.1)))
+    }
+
+    /// Returns true if a table was redefined after its definition was lost, which hides its earlier writes.
+    pub(crate) fn is_redefined(&self, shape: (DataType, ResolverKind)) -> bool {
+        self.tables.values().filter(|other| **other == shape).count() > 1
+    }
+
+    /// Returns true if the change is durable somewhere.
+    pub(crate) fn has(&self, dot: &Dot) -> bool {
+        let stream = self.streams.get(&dot.replica);
+        stream.is_some_and(|stream| stream.len() as u64 >= dot.seq)
+    }
+
+    /// Returns true if the change is durable somewhere and its dot was neither lost nor reused.
+    pub(crate) fn survives(&self, dot: &Dot) -> bool {
+        self.has(dot) && !self.lost.contains(dot) && !self.reused.contains(dot)
+    }
+
+    /// Returns true if the request produced a surviving change.
+    pub(crate) fn was_done(&self, client: usize, number: u64) -> bool {
+        let mut done =
+            self.decisions.iter().filter(|(_, decision)| decision.by == (client, number));
+        done.any(|(dot, _)| self.survives(dot))
+    }
+
+    /// Counts the changes.
+    pub(crate) fn changes(&self) -> u64 {
+        self.streams.values().map(|stream| stream.len() as u64).sum()
+    }
+}
+
+/// Returns the vector that the author of `change` had applied.
+pub(crate) fn seen_by(change: &Change) -> VersionVector {
+    let mut seen = (*change.deps).clone();
+    if change.dot.seq > 1 {
+        seen.raise(change.dot.replica, change.dot.seq - 1);
+    }
+    seen
+}
+
+fn author(
+    change: &Change,
+    decision: &SubmittedWrite,
+    (seen, collected): (VersionVector, VersionVector),
+) -> WriteContext {
+    let dot = change.dot;
+    let time = (change.stamp, dot.replica, dot.seq);
+    let if_match = decision.if_match.clone().map(|versions| {
+        let mut if_match = VersionVector::new();
+        for version in &versions {
+            if_match.join(version);
+        }
+        if_match
+    });
+    WriteContext {
+        dot,
+        time,
+        seen,
+        if_match,
+        horizon: collected,
+        arrival_horizon: VersionVector::new(),
+    }
+}

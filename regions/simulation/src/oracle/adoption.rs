@@ -1,0 +1,112 @@
+//! A state transfer gives a region the effects of streams without their changes. The oracle records those
+//! here.
+
+use std::sync::Arc;
+
+use tombolo_causality::Dot;
+use tombolo_replication::{Change, ItemKey, Streams};
+use tombolo_storage::View;
+
+use super::{Oracle, seen_by};
+use crate::invariant::{Invariant, Violation};
+use crate::network::RegionIndex;
+
+impl Oracle {
+    /// Records that `region` durably adopted `streams`. It may be the only region that still has their
+    /// effects.
+    pub(crate) fn adopted(
+        &mut self,
+        region: RegionIndex,
+        streams: &Streams,
+        view: &View,
+    ) -> Result<(), Violation> {
+        for (replica, at) in streams.iter() {
+            let before = self.promised[region].vector.get(&replica);
+            for seq in before + 1..=at.seq {
+                let dot = Dot::new(replica, seq);
+                let Some(change) = self.add_holder(region, dot, view)? else {
+                    let detail = format!("{dot} was adopted, and was durable nowhere");
+                    return Err(Invariant::I6.violated(detail));
+                };
+                self.count_request(region, &change)?;
+            }
+            self.promised[region].vector.raise(replica, at.seq);
+        }
+        Ok(())
+    }
+
+    /// Marks `region` as a holder of `dot`. Revives a lost change if its effect is present.
+    fn add_holder(
+        &mut self,
+        region: RegionIndex,
+        dot: Dot,
+        view: &View,
+    ) -> Result<Option<Arc<Change>>, Violation> {
+        let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
+        let stream = self.streams.entry(dot.replica).or_default();
+        if index == stream.len() {
+            stream.extend(self.lost_changes.remove(&dot));
+        }
+        let Some(known) = stream.get_mut(index) else { return Ok(None) };
+        known.holders.insert(region);
+        let change = Arc::clone(&known.change);
+        if !self.lost.contains(&dot) {
+            return Ok(Some(change));
+        }
+        let Some(decision) = self.decisions.get(&dot) else {
+            self.lost.remove(&dot);
+            self.memberships.learn(&change)?;
+            self.learn(&change)?;
+            return Ok(Some(change));
+        };
+        // An item's context covers all earlier writes of each replica in it.
+        let state = view.get(&decision.item).ok().flatten();
+        if state.is_some_and(|state| state.context().contains(&dot)) {
+            self.lost.remove(&dot);
+            self.revive(&change)?;
+        }
+        Ok(Some(change))
+    }
+
+    /// Restores the effect of a change that was counted as lost.
+    pub(super) fn revive(&mut self, change: &Change) -> Result<(), Violation> {
+        match self.decisions.get(&change.dot) {
+            Some(decision) => self.rebuild_item(&decision.item.clone()),
+            None => self.learn(change),
+        }
+    }
+
+    /// Rebuilds an item's model from scratch, because an earlier change has reappeared.
+    fn rebuild_item(&mut self, item: &ItemKey) -> Result<(), Violation> {
+        self.items.remove(item);
+        let all = self.streams.values().flatten().map(|known| &known.change);
+        let is_of_it = |change: &&Arc<Change>| {
+            let decision = self.decisions.get(&change.dot);
+            decision.is_some_and(|decision| decision.item == *item)
+                && !self.lost.contains(&change.dot)
+        };
+        let mut changes: Vec<_> = all.filter(is_of_it).cloned().collect();
+        // Sort causally, regardless of stamps.
+        let seen = |change: &Change| -> u128 {
+            seen_by(change).iter().map(|(_, seq)| u128::from(seq)).sum()
+        };
+        changes.sort_by_cached_key(|change| (seen(change), change.dot));
+        changes.iter().try_for_each(|change| self.learn(change))
+    }
+
+    /// Checks that a region which resumes serving has the dependencies of all its changes.
+    pub(crate) fn check_dependencies(&self, region: RegionIndex) -> Result<(), Violation> {
+        let shown = &self.promised[region].vector;
+        for (replica, seq) in shown.iter() {
+            let index = usize::try_from(seq - 1).unwrap_or(usize::MAX);
+            let last = self.streams.get(&replica).and_then(|stream| stream.get(index));
+            // The dependencies of a stream's last change cover those of the earlier ones.
+            if let Some(last) = last.filter(|last| !shown.descends(&last.change.deps)) {
+                let (dot, deps) = (last.change.dot, &last.change.deps);
+                let detail = format!("{dot} is shown without {deps:?}, which its author had seen");
+                return Err(Invariant::I12.violated(detail));
+            }
+        }
+        Ok(())
+    }
+}

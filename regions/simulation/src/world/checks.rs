@@ -1,0 +1,110 @@
+//! The final checks compare healed regions with the oracle.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tombolo_causality::RegionId;
+use tombolo_replication::ItemKey;
+use tombolo_resolvers::{Resolver, VisibleItem};
+use tombolo_storage::{StorageError, View};
+
+use super::World;
+use crate::api::texts;
+use crate::coverage::PathKind;
+use crate::invariant::{Invariant, Violation};
+use crate::oracle::Item;
+use crate::region::SimulatedRegion;
+
+/// A violation with a dump of the affected item.
+type ItemViolation = (Violation, String);
+
+impl World {
+    /// Checks that all regions match the oracle, that digests agree, and that no refused request applied.
+    pub(super) fn check_all(&mut self) {
+        let members = Arc::clone(self.env.oracle.members());
+        let mut digests = Vec::new();
+        let mut violations = Vec::new();
+        for region in &self.regions {
+            // A region in a state transfer has items without their causes, and serves no reads.
+            let Some(view) = region.view().filter(|_| region.is_serving()) else { continue };
+            match view.digest(None) {
+                Ok(digest) if members.contains(region.name) => digests.push(digest),
+                Ok(_) => {}
+                Err(error) => violations.push(unreadable(&error)),
+            }
+            if !self.env.oracle.has_partial_streams {
+                violations.extend(self.check_items(region.name, &view));
+            }
+        }
+        if digests.windows(2).any(|pair| pair[0] != pair[1]) {
+            let detail = format!("equal vectors, digests {digests:?}");
+            violations.push((Invariant::I2.violated(detail), String::new()));
+        }
+        for (client, number) in &self.refused {
+            if self.env.oracle.was_done(*client, *number) {
+                let detail = format!("request {number} of client {client} was refused, and done");
+                violations.push((Invariant::I10.violated(detail), String::new()));
+            }
+        }
+        for (violation, dump) in violations {
+            self.env.log(|| dump);
+            self.env.violations.push(violation);
+        }
+    }
+
+    fn check_items(&self, name: RegionId, view: &View) -> Vec<ItemViolation> {
+        let items = self.env.oracle.items();
+        items
+            .flat_map(|(key, item, kind)| check_item(name, view, (key, item, kind.resolver())))
+            .collect()
+    }
+
+    /// Records coverage if any member keeps a conflict.
+    pub(super) fn count_conflicts(&mut self) {
+        let is_kept = self.env.oracle.items().any(|(key, _, kind)| {
+            let mut views = self.members().filter_map(SimulatedRegion::view);
+            views.any(|view| {
+                let state = view.get(key).ok().flatten();
+                state.is_some_and(|state| !kind.resolver().all_conflicts(&state).is_empty())
+            })
+        });
+        if is_kept {
+            self.env.record_path(PathKind::ConflictKept);
+        }
+    }
+}
+
+fn unreadable(error: &StorageError) -> ItemViolation {
+    (Invariant::Alive.violated(error.to_string()), String::new())
+}
+
+fn check_item(
+    name: RegionId,
+    view: &View,
+    (key, item, resolver): (&ItemKey, &Item, &dyn Resolver),
+) -> Vec<ItemViolation> {
+    let state = match view.get(key) {
+        Ok(state) => state,
+        Err(error) => return vec![unreadable(&error)],
+    };
+    let mut violations = Vec::new();
+    let dump = || format!("{name} holds {state:#?}; what was done: {item:#?}");
+    let shown = texts(&state.as_ref().map_or(VisibleItem::Absent, |state| resolver.visible(state)));
+    let expected = item.visible(view.vector());
+    if shown != expected {
+        let invariant = if expected.is_empty() { Invariant::I4 } else { Invariant::I1 };
+        let detail = format!("{name} shows {shown:?} of {key:?}, not {expected:?}");
+        violations.push((invariant.violated(detail), dump()));
+    }
+    let lost = state.as_ref().map(|state| resolver.all_conflicts(state)).unwrap_or_default();
+    let lost: BTreeSet<_> = lost
+        .into_iter()
+        .map(|lost| (lost.element.cloned(), lost.lost.written.dot, lost.outcome))
+        .collect();
+    let expected = item.records(view.vector());
+    if lost != expected {
+        let detail = format!("{name} keeps {lost:?} of {key:?}, not {expected:?}");
+        violations.push((Invariant::I1.violated(detail), dump()));
+    }
+    violations
+}

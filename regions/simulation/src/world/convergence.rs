@@ -1,0 +1,233 @@
+//! After healing, all regions must converge in time, match the oracle and go idle.
+
+use std::sync::Arc;
+
+use tombolo_causality::VersionVector;
+
+use super::World;
+use crate::coverage::FaultKind;
+use crate::invariant::Invariant;
+use crate::network::{NetworkConditions, RegionIndex};
+use crate::region::SimulatedRegion;
+use crate::versions::{BOTH, OLDER};
+use crate::world::ScheduledEvent;
+use crate::world::faults::FaultFollowUp;
+
+/// The baseline of the idle check, taken once all regions are equal.
+#[derive(Clone, Debug)]
+pub(super) struct IdleBaseline {
+    since_us: u64,
+    /// The common applied vector.
+    applied: Option<VersionVector>,
+    /// The frame counts between all members.
+    frames: Vec<(RegionIndex, RegionIndex, [u64; 2])>,
+}
+
+/// The delay between convergence and the idle check. Requests for changes that have since arrived are still
+/// answered.
+const IDLE_DELAY_US: u64 = 1_000_000;
+
+/// The length of the idle check, in heartbeats.
+const IDLE_HEARTBEATS: u64 = 10;
+
+impl World {
+    /// Ends all faults and stops the clients.
+    pub(super) fn heal(&mut self) {
+        self.healed = true;
+        self.end_duplicates(None);
+        let calm = NetworkConditions { jitter_us_max: 1_000, ..NetworkConditions::default() };
+        self.handles.wire.with(|state| state.network.conditions = calm);
+        for from in 0..self.regions.len() {
+            self.follow_up(FaultFollowUp::Disk { region: from });
+            self.follow_up(FaultFollowUp::Clock { region: from });
+            let region = &mut self.regions[from];
+            if !region.disk_is_excused {
+                region.disk.heal();
+            }
+            if region.disk.has_crashed() {
+                // The region may not notice the crash until it writes.
+                self.end_process(from, false);
+            }
+            for to in 0..self.regions.len() {
+                if from != to {
+                    self.follow_up(FaultFollowUp::Link { from, to });
+                    self.follow_up(FaultFollowUp::Resume { region: from, peer: to });
+                }
+            }
+            if self.env.plan.allows(FaultKind::ProcessUpgraded)
+                && self.regions[from].protocols == OLDER
+            {
+                // Finish the rolling upgrade.
+                self.regions[from].protocols = BOTH;
+                if self.regions[from].open().is_some() {
+                    self.restart_gracefully(from);
+                } else {
+                    self.end_process(from, false);
+                }
+            }
+            let restart = ScheduledEvent::Restart(self.regions[from].process());
+            self.env.queue.schedule(self.env.now_us + 1_000, restart);
+        }
+        // Frames that waited at a cut leave only now, and every link takes less than a second.
+        let last_us = self.handles.wire.with(|state| state.network.last_arrival_us());
+        self.arrived_us = last_us.max(self.env.now_us) + 1_000_000;
+    }
+
+    /// Advances the final checks. Returns true when the world is finished.
+    pub(super) fn is_over(&mut self) -> bool {
+        if self.verification.is_some() {
+            return self.poll_verification();
+        }
+        let plan = &self.env.plan;
+        // Frames on a slowed link may arrive long after healing.
+        let deadline_us = (plan.run_ms * 1_000).max(self.arrived_us) + plan.settle_ms_max * 1_000;
+        if self.env.now_us > deadline_us {
+            let detail = self.describe_regions();
+            self.env.violations.push(Invariant::I2.violated(detail));
+            return true;
+        }
+        // Poll only at intervals.
+        if self.env.now_us < self.next_poll_us {
+            return false;
+        }
+        self.next_poll_us = self.env.now_us + 500_000;
+        if self.quiet.is_none() {
+            self.repair_joining_regions();
+        }
+        match self.quiet.clone() {
+            None => {
+                let now_us = self.env.now_us;
+                if !self.are_equal() {
+                    self.equal_since_us = None;
+                } else if *self.equal_since_us.get_or_insert(now_us) + IDLE_DELAY_US <= now_us {
+                    let (since_us, frames) = (now_us, self.frames());
+                    self.quiet = Some(IdleBaseline { since_us, applied: self.applied(), frames });
+                }
+                false
+            }
+            Some(quiet) => {
+                let watched_us = IDLE_HEARTBEATS * self.env.plan.tuning.heartbeat_ms * 1_000;
+                if self.env.now_us < quiet.since_us + watched_us {
+                    return false;
+                }
+                // Restart the idle check if a collection horizon was agreed, or a comparison began after a
+                // state transfer.
+                let compares = self.members().any(SimulatedRegion::is_verifying);
+                if compares || self.applied() != quiet.applied {
+                    self.quiet = None;
+                    return false;
+                }
+                self.check_idle(&quiet);
+                let checked = self.env.oracle.check_renamed();
+                self.env.check(checked);
+                self.check_all();
+                self.count_conflicts();
+                if !self.env.oracle.has_partial_streams {
+                    let violations = self.check_history();
+                    self.env.violations.extend(violations);
+                }
+                self.start_verification()
+            }
+        }
+    }
+
+    /// Returns the regions in the latest membership.
+    pub(super) fn members(&self) -> impl Iterator<Item = &SimulatedRegion> {
+        let members = Arc::clone(self.env.oracle.members());
+        self.regions.iter().filter(move |region| members.contains(region.name))
+    }
+
+    /// Returns the first member's applied vector.
+    fn applied(&self) -> Option<VersionVector> {
+        Some(self.members().next()?.view()?.vector().as_ref().clone())
+    }
+
+    pub(super) fn are_equal(&self) -> bool {
+        let mut vectors = self.members().map(|region| Some(region.view()?.vector().clone()));
+        let waits = self.clients.iter().any(|client| client.pending.is_some());
+        let Some(Some(first)) = vectors.next() else { return false };
+        let is_stopped = |region: &SimulatedRegion| region.hardware.stopped_until().is_some();
+        !waits
+            && !self.regions.iter().any(is_stopped)
+            && !self.members().any(SimulatedRegion::is_verifying)
+            && self.arrived_us <= self.env.now_us
+            && self.have_one_leader()
+            && vectors.all(|vector| vector.as_ref() == Some(&first))
+            && self.members().all(|region| {
+                region.is_serving()
+                    && region.links_are_up(self.env.oracle.members())
+                    && region.lag_ms() <= self.lag_ms_max()
+            })
+    }
+
+    /// Returns true if all members follow one leader and all vote. With fewer than three, only the first
+    /// votes.
+    fn have_one_leader(&self) -> bool {
+        let members = self.env.oracle.members().members();
+        let voters = &members[..if members.len() < 3 { 1 } else { members.len() }];
+        let mut voters: Vec<_> = voters.iter().map(|member| member.region).collect();
+        voters.sort_unstable();
+        let all =
+            self.members().filter_map(SimulatedRegion::open).map(tombolo_actors::Region::agreement);
+        let all: Vec<_> = all.collect();
+        all.iter().all(|it| {
+            it.leader.is_some()
+                && it.leader == all[0].leader
+                && it.voters == voters
+                && it.silent.is_empty()
+        })
+    }
+
+    pub(super) fn describe_regions(&self) -> String {
+        let regions = self.regions.iter().map(SimulatedRegion::describe);
+        let waits = self.clients.iter().filter(|client| client.pending.is_some()).count();
+        let waits = (waits > 0).then(|| format!("{waits} clients wait"));
+        waits.into_iter().chain(regions).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Returns the largest lag allowed while idle, in ms.
+    fn lag_ms_max(&self) -> u64 {
+        2 * self.env.plan.tuning.heartbeat_ms + 500
+    }
+
+    fn frames(&self) -> Vec<(RegionIndex, RegionIndex, [u64; 2])> {
+        let members: Vec<_> = self.members().map(|region| region.index).collect();
+        let links = members.iter().flat_map(|from| members.iter().map(|to| (*from, *to)));
+        self.handles.wire.with(|state| {
+            links.map(|(from, to)| (from, to, state.network.frames(from, to))).collect()
+        })
+    }
+
+    fn check_idle(&mut self, quiet: &IdleBaseline) {
+        let passed_us = self.env.now_us - quiet.since_us;
+        let beats = passed_us / (self.env.plan.tuning.heartbeat_ms * 1_000) + 1;
+        // Each beat allows a heartbeat and a reply. One more frame may have been in flight.
+        let allowed = 2 * beats + 1;
+        for (from, to, before) in &quiet.frames {
+            let sent = self.handles.wire.with(|s| s.network.frames(*from, *to));
+            // The agreement beats at most half as often, with a report and a heartbeat or its reply.
+            let sent = (sent[0] - before[0]).max(sent[1] - before[1]);
+            if sent > allowed {
+                let (from, to) = (self.regions[*from].name, self.regions[*to].name);
+                let detail = format!(
+                    "{from} says {sent} frames to {to} in {beats} heartbeats while nobody writes"
+                );
+                self.env.violations.push(Invariant::I11.violated(detail));
+            }
+        }
+        let mut violations = Vec::new();
+        let lag_ms_max = self.lag_ms_max();
+        for region in self.members() {
+            let worst = region.lag_ms();
+            if worst > lag_ms_max {
+                let detail = format!(
+                    "{} still says {worst} ms of lag {}",
+                    region.name,
+                    self.describe_regions()
+                );
+                violations.push(Invariant::I11.violated(detail));
+            }
+        }
+        self.env.violations.extend(violations);
+    }
+}

@@ -1,0 +1,359 @@
+//! The world injects faults and schedules their repair.
+
+use super::processes::AfterStop;
+use super::{ScheduledEvent, World};
+use crate::clock::SimulatedClock;
+use crate::coverage::FaultKind;
+use crate::disk::{DiskFault, Lie};
+use crate::network::RegionIndex;
+use crate::random::Random;
+use crate::region::ProcessState;
+use crate::versions::{BOTH, NEWER_ONLY, OLDER};
+
+/// The repair or next step of a fault.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum FaultFollowUp {
+    /// Restores one direction of a link at full speed.
+    Link { from: RegionIndex, to: RegionIndex },
+    /// Toggles a flapping link, about `left` more times.
+    Flap { from: RegionIndex, to: RegionIndex, left: u64 },
+    /// Restores a disk's space and speed.
+    Disk { region: RegionIndex },
+    /// Corrects a clock.
+    Clock { region: RegionIndex },
+    /// Resumes a paused link.
+    Resume { region: RegionIndex, peer: RegionIndex },
+    /// Cuts the power of a disk that has lied.
+    PowerCut { region: RegionIndex },
+    /// Restores an old disk image.
+    Image { region: RegionIndex },
+    /// Rolls a region back to before its isolated writes.
+    Before { region: RegionIndex },
+    /// Restores a region from its backup.
+    Backup { region: RegionIndex },
+}
+
+impl World {
+    /// Draws the time until the next fault, in µs.
+    pub(super) fn next_fault_in_us(&mut self) -> u64 {
+        let every_us = self.env.plan.fault_every_ms * 1_000;
+        every_us / 4 + self.env.random.below(every_us * 3 / 2 + 1)
+    }
+
+    pub(super) fn any_region(&mut self) -> RegionIndex {
+        self.env.any_region()
+    }
+
+    fn any_other(&mut self, region: RegionIndex) -> RegionIndex {
+        let count = self.regions.len() as u64;
+        let step = 1 + self.env.random.below(count.saturating_sub(1));
+        usize::try_from((region as u64 + step) % count).unwrap_or(0)
+    }
+
+    pub(super) fn schedule_follow_up(
+        &mut self,
+        ms_min: u64,
+        ms_max: u64,
+        follow_up: FaultFollowUp,
+    ) {
+        let in_ms = ms_min + self.env.random.below(ms_max - ms_min + 1);
+        self.env
+            .queue
+            .schedule(self.env.now_us + in_ms * 1_000, ScheduledEvent::FollowUp(follow_up));
+    }
+
+    /// Injects a random fault, unless the world has healed.
+    pub(super) fn inject_random_fault(&mut self) {
+        if self.healed {
+            return;
+        }
+        let in_us = self.next_fault_in_us();
+        self.env.queue.schedule(self.env.now_us + in_us, ScheduledEvent::Fault);
+        self.repair_joining_regions();
+        let faults = self.env.plan.faults.clone();
+        if faults.is_empty() {
+            return;
+        }
+        let nth = usize::try_from(self.env.random.below(faults.len() as u64)).unwrap_or(0);
+        let region = self.any_region();
+        if self.inject(faults[nth], region) {
+            let name = self.regions[region].name;
+            self.env.log(|| format!("{name}: {}", faults[nth]));
+            self.env.coverage.fault(faults[nth]);
+            if self.env.plan.has_strategies && faults[nth] == FaultKind::DirectoryLost {
+                // Two copies survive the loss of only one disk.
+                self.env.plan.faults.retain(|fault| *fault != faults[nth]);
+            }
+        }
+        if self.env.plan.allows(FaultKind::RowSetBack) && self.env.random.one_in(3) {
+            let initiator = self.any_region();
+            self.compare(initiator);
+        }
+    }
+
+    /// Injects `fault` if possible. Returns true if the caller should count it.
+    fn inject(&mut self, fault: FaultKind, region: RegionIndex) -> bool {
+        let is_up = self.regions[region].open().is_some();
+        let alone = self.regions.len() == 1;
+        match fault {
+            FaultKind::ProcessKilled | FaultKind::PowerCut => {
+                if matches!(self.regions[region].running, ProcessState::Down) {
+                    return false;
+                }
+                self.end_process(region, fault == FaultKind::PowerCut);
+                self.restart_later(region);
+            }
+            FaultKind::CrashAtCall | FaultKind::SyncFailed if is_up => {
+                let fault = match fault {
+                    FaultKind::CrashAtCall => DiskFault::CrashAtCall(1 + self.env.random.below(60)),
+                    _ => DiskFault::FailSyncData(1 + self.env.random.below(10)),
+                };
+                self.regions[region].disk.inject(fault);
+                self.regions[region].disk_is_bad = true;
+            }
+            FaultKind::ProcessPaused if is_up => {
+                let for_us = 200_000 + self.env.random.below(20_000_000);
+                let until = self.handles.wire.at(self.env.now_us + for_us);
+                let stopped_until = &self.regions[region].hardware.stopped_until;
+                stopped_until.set(stopped_until.get().max(Some(until)));
+            }
+            FaultKind::GracefulRestart if is_up => self.restart_gracefully(region),
+            FaultKind::ProcessUpgraded if is_up => return self.upgrade(region),
+            FaultKind::DiskLied if is_up && !alone => {
+                self.regions[region].disk.inject(DiskFault::Lie(Lie::SyncData));
+                self.regions[region].disk_has_lied = true;
+                self.schedule_follow_up(500, 5_000, FaultFollowUp::PowerCut { region });
+            }
+            FaultKind::DiskFull if is_up => {
+                let space = self.env.random.below(16_384);
+                let used = self.regions[region].disk.used_bytes();
+                self.regions[region].disk.inject(DiskFault::SpaceBytesMax(used + space));
+                if space.is_multiple_of(2) {
+                    self.regions[region].disk.inject(DiskFault::CopyOnWrite);
+                }
+                self.regions[region].hardware.disk_is_full.set(true);
+                self.schedule_follow_up(2_000, 20_000, FaultFollowUp::Disk { region });
+            }
+            FaultKind::DiskSlow => {
+                let slowness = 10 + self.env.random.below(500);
+                self.regions[region].hardware.disk_slowness.set(slowness);
+                self.schedule_follow_up(2_000, 20_000, FaultFollowUp::Disk { region });
+            }
+            FaultKind::ImageRestored | FaultKind::DirectoryCloned
+                if is_up && !alone && self.images[region].is_none() =>
+            {
+                if fault == FaultKind::DirectoryCloned {
+                    // The region resumes after the copy.
+                    self.after_stop.insert(region, AfterStop::Copy);
+                    self.restart_gracefully(region);
+                } else {
+                    self.copy_directory(region);
+                }
+                self.schedule_follow_up(1_000, 20_000, FaultFollowUp::Image { region });
+            }
+            // The restore counts this fault.
+            FaultKind::BackupRestored if is_up && !alone => {
+                if self.back_up(region) {
+                    self.schedule_follow_up(1_000, 20_000, FaultFollowUp::Backup { region });
+                }
+                return false;
+            }
+            FaultKind::StartedTwice if !alone => return self.start_duplicate(region),
+            FaultKind::HistoryForked if is_up && !alone => return self.isolate_for_fork(region),
+            FaultKind::ChangeForged if !alone => return self.ship_forged_change(region),
+            FaultKind::DirectoryLost if !alone && !self.may_lose_membership(region) => {
+                self.erase_directory(region, true);
+            }
+            FaultKind::ClockSkewed
+            | FaultKind::ClockJumpedAhead
+            | FaultKind::ClockJumpedBack
+            | FaultKind::ClockDrifted => self.inject_clock_fault(fault, region),
+            // These rows are restored after writes have stopped.
+            FaultKind::RowSetBack => {
+                self.save_rows(region);
+                return false;
+            }
+            _ if alone => return false,
+            FaultKind::RegionRemoved => return self.request_removal(region),
+            FaultKind::OrdererRemoved => {
+                let sequencer = self.env.oracle.members().sequencer();
+                let sequencer = sequencer.and_then(|name| self.env.index_of(name));
+                return sequencer.is_some_and(|sequencer| self.request_removal(sequencer));
+            }
+            FaultKind::RegionAdded => return self.add_new_region(),
+            FaultKind::RegionReturned => return self.add_removed_region(),
+            FaultKind::LinkCut
+            | FaultKind::LinkCutOneWay
+            | FaultKind::LinkFlapped
+            | FaultKind::RegionCutOff
+            | FaultKind::LinkSlow => self.inject_link_fault(fault, region),
+            FaultKind::ConnectionReset => return self.handles.wire.reset_any(),
+            FaultKind::LinkPaused if is_up => {
+                let peer = self.any_other(region);
+                self.set_paused(region, peer, true);
+                self.schedule_follow_up(1_000, 20_000, FaultFollowUp::Resume { region, peer });
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Upgrades the region to the next version. Returns false if there is none.
+    fn upgrade(&mut self, region: RegionIndex) -> bool {
+        let protocols = match self.regions[region].protocols {
+            OLDER => BOTH,
+            BOTH => NEWER_ONLY,
+            _ => return false,
+        };
+        self.regions[region].protocols = protocols;
+        self.restart_gracefully(region);
+        true
+    }
+
+    fn inject_clock_fault(&mut self, fault: FaultKind, region: RegionIndex) {
+        let random = &mut self.env.random;
+        let by = |random: &mut Random, max: u64| i64::try_from(random.below(max)).unwrap_or(0);
+        let mut clock = self.regions[region].hardware.clock.get();
+        match fault {
+            FaultKind::ClockSkewed => clock.offset_ms = by(random, 900) - 450,
+            FaultKind::ClockJumpedAhead => clock.offset_ms += jump_ms(random),
+            FaultKind::ClockJumpedBack => clock.offset_ms -= jump_ms(random),
+            _ => clock.drift_ppm = by(random, 400) - 200,
+        }
+        self.regions[region].hardware.clock.set(clock);
+        self.schedule_follow_up(2_000, 20_000, FaultFollowUp::Clock { region });
+    }
+
+    fn inject_link_fault(&mut self, fault: FaultKind, region: RegionIndex) {
+        let peer = self.any_other(region);
+        let there = FaultFollowUp::Link { from: region, to: peer };
+        let back = FaultFollowUp::Link { from: peer, to: region };
+        match fault {
+            FaultKind::LinkCutOneWay => {
+                self.cut(region, peer);
+                self.schedule_follow_up(500, 30_000, there);
+            }
+            FaultKind::LinkCut => {
+                self.cut_both_ways(region, peer);
+                self.schedule_follow_up(500, 30_000, there);
+                self.schedule_follow_up(500, 30_000, back);
+            }
+            FaultKind::LinkFlapped => {
+                self.cut_both_ways(region, peer);
+                self.schedule_follow_up(
+                    50,
+                    2_000,
+                    FaultFollowUp::Flap { from: region, to: peer, left: 5 },
+                );
+            }
+            FaultKind::LinkSlow => {
+                let times = 2 + self.env.random.below(30);
+                self.handles.wire.with(|state| state.network.slow_down(region, peer, times));
+                self.schedule_follow_up(2_000, 20_000, there);
+            }
+            _ => {
+                for other in (0..self.regions.len()).filter(|other| *other != region) {
+                    self.cut_both_ways(region, other);
+                    self.schedule_follow_up(
+                        2_000,
+                        40_000,
+                        FaultFollowUp::Link { from: region, to: other },
+                    );
+                    self.schedule_follow_up(
+                        2_000,
+                        40_000,
+                        FaultFollowUp::Link { from: other, to: region },
+                    );
+                }
+            }
+        }
+    }
+
+    fn cut(&self, from: RegionIndex, to: RegionIndex) {
+        self.handles.wire.with(|state| state.network.cut(from, to));
+    }
+
+    pub(super) fn cut_both_ways(&self, one: RegionIndex, other: RegionIndex) {
+        self.cut(one, other);
+        self.cut(other, one);
+    }
+
+    fn set_paused(&mut self, region: RegionIndex, peer: RegionIndex, paused: bool) {
+        let ProcessState::Open(machine, opened) = &self.regions[region].running else {
+            if !paused {
+                // The operator retries until the region is open.
+                let at_us = self.env.now_us + 1_000_000;
+                let again = FaultFollowUp::Resume { region, peer };
+                self.env.queue.schedule(at_us, ScheduledEvent::FollowUp(again));
+            }
+            return;
+        };
+        let (open, peer) = (opened.region.clone(), self.regions[peer].name);
+        machine.run(async move {
+            // Ignore errors: a former peer has no link, and a failing disk stops the region.
+            if paused {
+                open.pause_link(peer).await.ok();
+            } else {
+                open.resume_link(peer).await.ok();
+            }
+        });
+    }
+
+    pub(super) fn follow_up(&mut self, follow_up: FaultFollowUp) {
+        if self.healed
+            && matches!(
+                follow_up,
+                FaultFollowUp::PowerCut { .. }
+                    | FaultFollowUp::Image { .. }
+                    | FaultFollowUp::Before { .. }
+                    | FaultFollowUp::Backup { .. }
+            )
+        {
+            return;
+        }
+        self.env.log(|| format!("mended: {follow_up:?}"));
+        match follow_up {
+            FaultFollowUp::Link { from, to } => self.handles.wire.repair(from, to),
+            FaultFollowUp::Flap { from, to, left } => {
+                let is_cut = self.handles.wire.with(|state| state.network.is_cut(from, to));
+                if is_cut {
+                    self.follow_up(FaultFollowUp::Link { from, to });
+                    self.follow_up(FaultFollowUp::Link { from: to, to: from });
+                } else if !self.healed {
+                    self.cut_both_ways(from, to);
+                }
+                if !self.healed && (left > 0 || !is_cut) {
+                    self.schedule_follow_up(
+                        50,
+                        2_000,
+                        FaultFollowUp::Flap { from, to, left: left.saturating_sub(1) },
+                    );
+                }
+            }
+            FaultFollowUp::Disk { region } => {
+                let repaired = &self.regions[region];
+                repaired.hardware.disk_slowness.set(1);
+                if repaired.hardware.disk_is_full.replace(false) {
+                    repaired.disk.heal();
+                }
+            }
+            FaultFollowUp::Clock { region } => {
+                self.regions[region].hardware.clock.set(SimulatedClock::default());
+            }
+            FaultFollowUp::Resume { region, peer } => self.set_paused(region, peer, false),
+            FaultFollowUp::PowerCut { region } => {
+                self.end_process(region, true);
+                self.restart_later(region);
+            }
+            FaultFollowUp::Backup { region } => self.restore_backup(region),
+            FaultFollowUp::Before { region } => self.roll_back(region),
+            FaultFollowUp::Image { region } => self.restore_directory(region),
+        }
+    }
+}
+
+/// Draws a clock jump: mostly seconds, sometimes up to a month.
+fn jump_ms(random: &mut Random) -> i64 {
+    let max = if random.one_in(4) { 30 * 86_400_000 } else { 20_000 };
+    1_500 + i64::try_from(random.below(max)).unwrap_or(0)
+}

@@ -1,0 +1,154 @@
+//! The world forks histories and recovers them with the code of `tombolo recover-fork`.
+//!
+//! ```text
+//!  cut off, a region writes alone ─▶ copied ─▶ set back to before that ─▶ gives the same names again
+//!                                       └──────────── put back ──▶ refused ─▶ written anew ─▶ starts
+//! ```
+//!
+//! If a region starts on such a copy while its peers are away, the world stops it before it writes.
+
+use tombolo_actors::{ForkRecoveryError, ForkedDisk, Rewritten};
+use tombolo_storage::{OpenMode, RetainedChange, StorageError, Store};
+
+use super::faults::FaultFollowUp;
+use super::{ScheduledEvent, World};
+use crate::coverage::{FaultKind, PathKind};
+use crate::disk::SimulatedDisk;
+use crate::events::ObservedEvent;
+use crate::invariant::Invariant;
+use crate::machine::Machine;
+use crate::network::RegionIndex;
+use crate::oracle::ForkPoints;
+use crate::region::{ProcessState, settings, store_options};
+
+impl World {
+    /// Copies and isolates `region`, so that no peer sees its next writes. Always returns false.
+    pub(super) fn isolate_for_fork(&mut self, region: RegionIndex) -> bool {
+        if self.images[region].is_none() && !self.may_lose_membership(region) {
+            self.copy_directory(region);
+            for other in (0..self.regions.len()).filter(|other| *other != region) {
+                self.cut_both_ways(region, other);
+            }
+            self.schedule_follow_up(1_000, 10_000, FaultFollowUp::Before { region });
+        }
+        // The fault counts when the other history is restored.
+        false
+    }
+
+    /// Rolls the region back to that copy, and saves its isolated writes to restore later.
+    pub(super) fn roll_back(&mut self, region: RegionIndex) {
+        for other in (0..self.regions.len()).filter(|other| *other != region) {
+            self.follow_up(FaultFollowUp::Link { from: region, to: other });
+            self.follow_up(FaultFollowUp::Link { from: other, to: region });
+        }
+        let Some(before) = self.images[region].take() else { return };
+        let is_up = self.regions[region].open().is_some();
+        if is_up && !self.may_lose_membership(region) {
+            let Some((image, ends)) = self.usable(region, before) else { return };
+            self.copy_directory(region);
+            self.restore_image(region, &image);
+            self.record_fork(region, ends);
+            self.schedule_follow_up(5_000, 30_000, FaultFollowUp::Image { region });
+        }
+    }
+
+    /// Records a fork at `ends`, if there are any, after the directory of `region` was replaced.
+    pub(super) fn record_fork(&mut self, region: RegionIndex, ends: ForkPoints) {
+        self.forks.remove(&region);
+        if !ends.is_empty() {
+            let name = self.regions[region].name;
+            self.env.log(|| format!("{name} has another history than it had, from {ends:?} on"));
+            self.env.coverage.fault(FaultKind::HistoryForked);
+            let checked = self.env.oracle.record_fork(region, &ends);
+            self.env.check(checked);
+            self.forks.insert(region, ends);
+        }
+    }
+
+    /// Returns true if another region holds the other history.
+    pub(super) fn has_forked(&self, region: RegionIndex) -> bool {
+        self.forks.get(&region).is_some_and(|ends| self.env.oracle.goes_beyond(ends))
+    }
+
+    /// Starts rewriting the changes that only this history has, as an operator would.
+    pub(super) fn recover_fork(&mut self, region: RegionIndex) {
+        self.end_process(region, false);
+        let Self { regions, env, handles, .. } = self;
+        let recovering = &mut regions[region];
+        recovering.disk_is_excused = true;
+        let (process, seed) = (recovering.process(), env.random.next_u64());
+        handles.wire.on_process_start(region, recovering.protocols);
+        let on = (&recovering.hardware, &handles.wire);
+        let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
+        let (old, settings) = (recovering.disk(), settings(env, recovering.name));
+        let (events, new) = (handles.events.clone(), SimulatedDisk::new(0));
+        machine.run(async move {
+            let result = match ForkedDisk::find(&old, &settings, &[]).await {
+                Ok(forked) => forked.rewrite(&new),
+                Err(error) => Err(error),
+            };
+            events.push(ObservedEvent::Rewritten(process, result, new));
+        });
+        recovering.running = ProcessState::Starting(machine);
+    }
+
+    /// Handles the result of a fork recovery.
+    pub(super) fn on_fork_rewritten(
+        &mut self,
+        region: RegionIndex,
+        result: Result<Rewritten, ForkRecoveryError>,
+        new: &SimulatedDisk,
+    ) {
+        self.end_process(region, false);
+        let name = self.regions[region].name;
+        self.env.log(|| format!("the fork of {name} is recovered: {result:?}"));
+        match result {
+            Ok(rewritten) => {
+                let learned = self.learn_renamed(region, &rewritten);
+                if learned.as_ref().ok() != Some(&rewritten.reauthored) {
+                    let count = rewritten.reauthored;
+                    let detail =
+                        format!("{name} has {learned:?} changes of its own, {count} are kept");
+                    self.env.violations.push(Invariant::I1.violated(detail));
+                }
+                self.env.record_path(PathKind::ForkRewritten);
+                self.forks.remove(&region);
+                self.regions[region].disk.restore(new);
+                self.regions[region].disk_is_excused = true;
+                self.restart_later(region);
+            }
+            Err(ForkRecoveryError::LogTooShort { .. } | ForkRecoveryError::OnlyHere { .. }) => {
+                self.env.record_path(PathKind::ForkGivenUp);
+                self.erase_directory(region, true);
+            }
+            // A peer is away, or no region has the other history any more.
+            Err(ForkRecoveryError::Unanswered { .. } | ForkRecoveryError::NotForked { .. }) => {
+                let again = ScheduledEvent::Restart(self.regions[region].process());
+                self.env.queue.schedule(self.env.now_us + 1_000_000, again);
+            }
+            Err(error) => {
+                let detail = format!("the fork of {name} cannot be recovered: {error}");
+                self.env.violations.push(Invariant::Alive.violated(detail));
+            }
+        }
+    }
+
+    /// Reports the rewritten changes to the oracle and returns their count.
+    fn learn_renamed(
+        &mut self,
+        region: RegionIndex,
+        rewritten: &Rewritten,
+    ) -> Result<u64, StorageError> {
+        let (old, options) = (self.regions[region].disk(), store_options(&mut self.env));
+        let store = Store::open(&old, OpenMode::Existing, &options)?;
+        let oracle = &mut self.env.oracle;
+        let mut count = 0;
+        oracle.cancel_rewrites(region);
+        store.reader.each_change(|RetainedChange { sealed, .. }| {
+            count +=
+                u64::from(oracle.expect_rewrite(region, &sealed.change, &rewritten.incarnations));
+            Ok(())
+        })?;
+        Ok(count)
+    }
+}

@@ -1,0 +1,156 @@
+//! The world checks the regions' events against the invariants, in order.
+
+use tombolo_causality::{Dot, RegionId};
+
+use super::World;
+use crate::coverage::PathKind;
+use crate::events::ObservedEvent;
+use crate::invariant::Invariant;
+use crate::network::{RegionIndex, site_of};
+use crate::region::ProcessFailure;
+use crate::versions::OLDER;
+
+impl World {
+    pub(super) fn drain_events(&mut self) {
+        while self.env.violations.is_empty()
+            && let Some(event) = self.handles.events.next()
+        {
+            self.handle_observed(event);
+        }
+    }
+
+    fn handle_observed(&mut self, event: ObservedEvent) {
+        match event {
+            ObservedEvent::Started(process, result) if self.is_current(process) => {
+                self.on_started(process.region, result);
+            }
+            // A stopping region also signals failure, but reports separately when it has stopped.
+            ObservedEvent::Failed(process)
+                if self.is_current(process) && self.regions[process.region].open().is_some() =>
+            {
+                let reason = self.regions[process.region].last_error.clone();
+                self.on_failure(process.region, ProcessFailure { reason, is_damage: true });
+            }
+            ObservedEvent::Stopped(process) if self.is_current(process) => {
+                self.on_stopped(process.region);
+            }
+            ObservedEvent::Compared(process, result) if self.is_current(process) => {
+                self.on_compared(process.region, result);
+            }
+            ObservedEvent::Rewritten(process, result, disk) if self.is_current(process) => {
+                self.on_fork_rewritten(process.region, result, &disk);
+            }
+            // Ignore the events of ended processes.
+            ObservedEvent::Started(..)
+            | ObservedEvent::Failed(_)
+            | ObservedEvent::Stopped(_)
+            | ObservedEvent::Rewritten(..)
+            | ObservedEvent::Compared(..) => {}
+            ObservedEvent::DuplicateStarted { number, result } => {
+                self.on_duplicate_started(number, result);
+            }
+            // The log lines of a duplicate process trigger no checks.
+            ObservedEvent::PathTaken(machine, path) if site_of(machine) != machine => {
+                self.env.record_path(path);
+            }
+            ObservedEvent::Logged(machine, line) if site_of(machine) != machine => {
+                let name = self.regions[site_of(machine)].name;
+                self.env.log(|| format!("a machine beside {name} says: {line}"));
+            }
+            ObservedEvent::Committed(region, payload) => self.on_committed(region, &payload),
+            ObservedEvent::Submitted(decision) => self.env.oracle.submitted(decision),
+            ObservedEvent::Read { item, shown, vector } => {
+                let expected = self.env.oracle.visible_at(&item, &vector);
+                if shown != expected && !self.env.oracle.has_partial_streams {
+                    let detail = format!("{shown:?} is shown of {item:?}, not {expected:?}");
+                    self.env.check(Err(Invariant::I3.violated(detail)));
+                }
+            }
+            ObservedEvent::SessionTruncated { client, ends } => {
+                self.env.record_path(PathKind::SessionLetGo);
+                self.truncate_session(client, &ends);
+            }
+            ObservedEvent::WorkloadRequest(region, request, client) => {
+                self.on_workload_request(region, *request, client);
+            }
+            ObservedEvent::WorkloadEnded(verdict) => {
+                self.workload = None;
+                self.env.check(verdict);
+            }
+            ObservedEvent::Replied { client, number, reply } => {
+                self.on_reply(client, number, reply);
+            }
+            ObservedEvent::PathTaken(region, path) => self.on_path_taken(region, path),
+            ObservedEvent::Logged(region, line) => {
+                let name = self.regions[region].name;
+                self.env.log(|| format!("{name} says: {line}"));
+                let sender = line.split_once("keep the data directory of ");
+                let sender =
+                    sender.and_then(|(_, rest)| RegionId::new(rest.split(',').next()?).ok());
+                if let Some(sender) = sender {
+                    self.reset_outdated_region(sender);
+                }
+                self.regions[region].last_error = line;
+            }
+        }
+    }
+
+    /// Checks a group that became durable and visible.
+    fn on_committed(&mut self, region: RegionIndex, payload: &[u8]) {
+        self.check_quarantined(region);
+        let Self { regions, env, handles, .. } = self;
+        let committing = &regions[region];
+        let Some(open) = committing.handle() else { return };
+        env.trace.bytes(payload);
+        let assigned = env.oracle.assigned().len();
+        let checked = env.oracle.durable(region, payload, &open.view());
+        env.check(checked);
+        // A region in a state transfer serves nothing yet, and may take the lists of several donors in turn.
+        if !open.is_catching_up() {
+            let checked = env.oracle.check_epoch(region, open.members().epoch());
+            env.check(checked);
+        }
+        let is_own = |dot: &&Dot| dot.replica.region == committing.name && !dot.replica.is_agreed();
+        let own: Vec<_> =
+            env.oracle.assigned()[assigned..].iter().filter(is_own).copied().collect();
+        if !own.is_empty() && env.joined_regions.contains(&committing.name) {
+            env.record_path(PathKind::NewcomerWrote);
+        }
+        if committing.protocols != OLDER {
+            // A newer process sometimes uses the new frame kind.
+            let newer: Vec<_> = own.into_iter().filter(|_| env.random.one_in(10)).collect();
+            for dot in newer {
+                env.coverage.fault(crate::FaultKind::NewerKindWritten);
+                handles.wire.with(|state| state.of_newer_kind.insert(dot));
+            }
+        }
+        let (held, held_max) =
+            (open.metrics().held_back_bytes.get(), env.plan.tuning.held_back_bytes_max as u64);
+        if held > 0 {
+            env.record_path(PathKind::HeldBack);
+        }
+        if held > held_max {
+            let detail = format!("{} holds back {held} bytes, and may {held_max}", committing.name);
+            env.check(Err(Invariant::I9.violated(detail)));
+        }
+    }
+
+    fn on_path_taken(&mut self, region: RegionIndex, path: PathKind) {
+        self.env.record_path(path);
+        match path {
+            PathKind::GivenUp => self.env.oracle.has_partial_streams = true,
+            // A comparison may start by itself after a state transfer. Its frames are not idle traffic.
+            PathKind::Compared | PathKind::NotCompared => {
+                let name = self.regions[region].name;
+                self.quiet =
+                    self.quiet.take().filter(|_| !self.env.oracle.members().contains(name));
+            }
+            PathKind::RemovalTold => self.regions[region].knows_removal = true,
+            PathKind::CaughtUp => {
+                let checked = self.env.oracle.check_dependencies(region);
+                self.env.check(checked);
+            }
+            _ => {}
+        }
+    }
+}

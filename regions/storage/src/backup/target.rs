@@ -1,0 +1,226 @@
+//! This module confines backups to the root directory that the operator has configured.
+//!
+//! A requested path must not escape through `..` or a symbolic link, and must not overwrite existing files.
+//! Missing parent directories are created, and removed again if the backup fails.
+//!
+//! The check does not defend against links created while a backup starts: write access to the root is
+//! trusted.
+
+use std::ffi::OsStr;
+use std::path::{Component, Path, PathBuf};
+use std::{fs, io};
+
+use super::manifest;
+use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, create_directory, sync_parent};
+use crate::exhausted::is_full;
+use crate::state;
+
+/// A new or empty directory for one backup.
+#[derive(Debug)]
+pub struct BackupTarget {
+    directory: PathBuf,
+    /// The directories created for it, outermost first.
+    created: Vec<PathBuf>,
+}
+
+/// The reason that a path cannot hold a backup.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BackupTargetError {
+    /// The path is outside the backup root, or escapes from it.
+    #[error("{} is not a path below {}: {detail}", path.display(), root.display())]
+    Outside {
+        /// The requested path.
+        path: PathBuf,
+        /// The backup root.
+        root: PathBuf,
+        /// The rule that the path breaks.
+        detail: &'static str,
+    },
+    /// The directory exists and is not empty.
+    #[error("{} is there already, and not empty", path.display())]
+    NotEmpty {
+        /// The requested path.
+        path: PathBuf,
+    },
+    /// A file system call failed.
+    #[error("{} cannot be made: {source}", path.display())]
+    Io {
+        /// The affected path.
+        path: PathBuf,
+        /// The underlying error.
+        source: io::Error,
+    },
+}
+
+impl BackupTargetError {
+    /// Returns true if the disk is full.
+    pub fn is_full_disk(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if is_full(source))
+    }
+}
+
+impl BackupTarget {
+    /// Creates the directory `path` below the existing `root`; durable at return.
+    pub fn create(root: &Path, path: &Path) -> Result<Self, BackupTargetError> {
+        let outside = |detail| BackupTargetError::Outside {
+            path: path.to_owned(),
+            root: root.to_owned(),
+            detail,
+        };
+        if !path.is_absolute() {
+            return Err(outside("it is not absolute"));
+        }
+        let below = path.strip_prefix(root).map_err(|_| outside("it lies elsewhere"))?;
+        let names: Option<Vec<&OsStr>> = below.components().map(normal_name).collect();
+        let names = names.ok_or_else(|| outside("it goes up"))?;
+        if names.is_empty() {
+            return Err(outside("it is that directory itself"));
+        }
+        let directory = root.canonicalize();
+        let directory =
+            directory.map_err(|source| BackupTargetError::Io { path: root.to_owned(), source })?;
+        let mut target = Self { directory, created: Vec::new() };
+        for name in names {
+            target.directory.push(name);
+            match target.ensure_directory() {
+                Ok(true) => {}
+                Ok(false) => {
+                    target.remove_created();
+                    return Err(outside("something on the way is no directory, or a link"));
+                }
+                Err(source) => {
+                    let path = target.directory.clone();
+                    target.remove_created();
+                    return Err(BackupTargetError::Io { path, source });
+                }
+            }
+        }
+        match target.is_empty() {
+            Ok(true) => Ok(target),
+            Ok(false) => Err(BackupTargetError::NotEmpty { path: path.to_owned() }),
+            Err(source) => Err(BackupTargetError::Io { path: path.to_owned(), source }),
+        }
+    }
+
+    /// Creates the current directory if it is missing. Returns false if the path is not a directory.
+    fn ensure_directory(&mut self) -> io::Result<bool> {
+        match fs::symlink_metadata(&self.directory) {
+            Ok(found) => Ok(found.is_dir()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                create_directory(&self.directory)?;
+                self.created.push(self.directory.clone());
+                sync_parent(&self.directory)?;
+                Ok(true)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Ignores a lock file left by a previous owner.
+    fn is_empty(&self) -> io::Result<bool> {
+        for entry in fs::read_dir(&self.directory)? {
+            if entry?.file_name() != LOCK_NAME {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Opens and locks the directory. If another process holds the lock, its files stay untouched.
+    pub fn open(&self) -> Result<RealDisk, DiskOpenError> {
+        RealDisk::open(&self.directory).inspect_err(|_| self.remove_created())
+    }
+
+    /// Removes the backup's files and the directories created for it, as far as possible.
+    pub fn remove(&self) {
+        let next = format!("{}.next", manifest::FILE);
+        for name in [manifest::FILE, &next, state::FILE, LOCK_NAME] {
+            if let Err(error) = fs::remove_file(self.directory.join(name))
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                tracing::warn!(%error, name, "what is left of a backup cannot be removed");
+            }
+        }
+        self.remove_created();
+    }
+
+    fn remove_created(&self) {
+        for created in self.created.iter().rev() {
+            // Another backup may have been created in this directory meanwhile.
+            if fs::remove_dir(created).is_err() {
+                break;
+            }
+        }
+    }
+}
+
+/// Returns the name of a normal path component.
+fn normal_name(component: Component<'_>) -> Option<&OsStr> {
+    match component {
+        Component::Normal(name) => Some(name),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn parent_directories_are_created_and_removed() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir(root.path().join("here")).unwrap();
+        let path = root.path().join("here/2026/11");
+        let target = BackupTarget::create(root.path(), &path).unwrap();
+        assert!(path.is_dir());
+        drop(target.open().unwrap());
+        target.remove();
+        assert!(root.path().join("here").is_dir());
+        assert!(!root.path().join("here/2026").exists());
+    }
+
+    #[test]
+    fn paths_outside_the_backup_root_are_refused() {
+        let (root, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        symlink(other.path(), root.path().join("link")).unwrap();
+        fs::write(root.path().join("file"), "").unwrap();
+        let within = |name: &str| root.path().join(name);
+        for path in [
+            PathBuf::from("relative"),
+            other.path().join("x"),
+            root.path().to_owned(),
+            within("../x"),
+            within("a/../../x"),
+            within("link"),
+            within("link/x"),
+            within("file"),
+            within("file/x"),
+        ] {
+            let refused = BackupTarget::create(root.path(), &path);
+            assert!(
+                matches!(refused, Err(BackupTargetError::Outside { .. })),
+                "{}",
+                path.display()
+            );
+        }
+        assert_eq!(fs::read_dir(other.path()).unwrap().count(), 0);
+        assert!(!within("a").exists());
+    }
+
+    #[test]
+    fn existing_files_are_not_overwritten() {
+        let root = tempfile::tempdir().unwrap();
+        let path = root.path().join("backup");
+        fs::create_dir(&path).unwrap();
+        BackupTarget::create(root.path(), &path).unwrap();
+        fs::write(path.join("anything"), "").unwrap();
+        assert!(matches!(
+            BackupTarget::create(root.path(), &path),
+            Err(BackupTargetError::NotEmpty { .. })
+        ));
+        assert!(path.join("anything").exists());
+    }
+}

@@ -1,0 +1,289 @@
+//! The state importer joins item states from other regions through the leader, and stages the results in the
+//! overlay's open group.
+//!
+//! The results become durable with that group. After an error, records that were already staged remain staged
+//! and valid.
+
+mod stale_copy;
+
+use std::sync::Arc;
+
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_datatypes::ItemState;
+use tombolo_protocol::limits::STREAMS_MAX;
+use tombolo_replication::leader::{JoinScope, Leader, MergeAuthority, StateJoinError};
+use tombolo_replication::state_transfer::{
+    Adopted, AdoptionError, CausalBound, Donor, PartContent, StateHead,
+};
+use tombolo_replication::{AgreedHorizon, Catalog, ItemKey, Key, StreamPosition, Streams, TableId};
+
+use crate::{Overlay, StorageError};
+
+/// A failure to import a peer's state.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StateImportError {
+    /// The state of an item cannot be joined.
+    #[error(transparent)]
+    Join(#[from] StateJoinError),
+    /// The streams of a peer cannot be adopted.
+    #[error(transparent)]
+    Adopt(#[from] AdoptionError),
+    /// The import would exceed the stream limit.
+    #[error("there would be more streams than there may be")]
+    TooManyStreams,
+    /// Reading the local state or staging the result failed.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+}
+
+impl StateImportError {
+    /// Returns true if no correct region could have sent the data.
+    pub fn is_refused(&self) -> bool {
+        matches!(self, Self::Join(error) if error.is_refused())
+    }
+
+    /// Returns true if more of the log may resolve the error, as when each side knows tables that the other
+    /// lacks.
+    pub fn needs_log(&self) -> bool {
+        match self {
+            Self::Adopt(error) => !matches!(error, AdoptionError::BeforeTheAddition { .. }),
+            Self::Join(error) => matches!(error, StateJoinError::NoSuchTable),
+            _ => false,
+        }
+    }
+}
+
+/// The result of a repair.
+#[derive(Debug, Default)]
+pub struct Repaired {
+    /// The number of items that changed.
+    pub changed: u64,
+    /// One error for each skipped item.
+    pub skipped: Vec<StateImportError>,
+}
+
+/// The importer of peers' states into a leader and its overlay.
+#[derive(Debug)]
+pub struct StateImporter<'a> {
+    /// The state machine that joins states.
+    pub leader: &'a mut Leader,
+    /// The overlay that stages the results.
+    pub overlay: &'a mut Overlay,
+}
+
+impl StateImporter<'_> {
+    /// Joins a peer's states of divergent items, whose keys must be distinct. Stages nothing if any state is
+    /// refused.
+    pub fn repair(
+        &mut self,
+        table: TableId,
+        items: Vec<(Key, Arc<ItemState>)>,
+        authority: &MergeAuthority,
+    ) -> Result<Repaired, StateImportError> {
+        let (mut repaired, mut states) = (Repaired::default(), Vec::new());
+        for (key, theirs) in items {
+            let item = ItemKey { table, key };
+            let ours = self.overlay.latest(&item)?;
+            match self.leader.join(&item, ours.as_deref(), &theirs, authority, JoinScope::Applied) {
+                Ok(Some(state)) => states.push((item, Arc::new(state))),
+                Ok(None) => {}
+                Err(error) if error.is_refused() => return Err(error.into()),
+                Err(error) => repaired.skipped.push(error.into()),
+            }
+        }
+        for (item, state) in states {
+            match self.overlay.stage_joined(&item, state) {
+                Ok(()) => repaired.changed += 1,
+                Err(error) => repaired.skipped.push(error.into()),
+            }
+        }
+        Ok(repaired)
+    }
+
+    /// Imports one part of a state transfer from `donor`. Returns the number of listed items that changed.
+    pub fn import(&mut self, part: PartContent, donor: &Donor) -> Result<u64, StateImportError> {
+        match part {
+            PartContent::StateHead(head) => {
+                let ours = &self.overlay.position().streams;
+                head.check_addition(self.leader.replica().region, ours)?;
+                let mut catalog = self.merged_catalog(&head);
+                if catalog.members().is_some_and(|members| !members.contains(donor.region)) {
+                    // Applying the donor's removal now would close the link before the remaining parts
+                    // arrive.
+                    catalog = catalog.with_members_of(self.leader.catalog());
+                }
+                self.import_catalog(catalog)?;
+            }
+            PartContent::Items { table, horizon, items } => {
+                let mut rest = donor.span.clone();
+                while let Some(span) = rest {
+                    rest = self.prune_chunk(table, (&horizon, &items), span)?;
+                }
+                let local_horizon = self.horizon_ahead_of(donor, &table);
+                let authority = MergeAuthority {
+                    ours: vec![self.leader.replica().region],
+                    theirs: vec![donor.region],
+                    quarantined: donor.quarantined.clone(),
+                    horizon,
+                };
+                return self.import_items(table, items, &authority, local_horizon.as_ref());
+            }
+            PartContent::Requests(records) => {
+                for kept in records {
+                    self.overlay.stage_request(kept.clone())?;
+                    self.leader.insert_record(kept);
+                }
+            }
+            PartContent::NoSuchTable => {}
+        }
+        Ok(0)
+    }
+
+    fn import_items(
+        &mut self,
+        table: TableId,
+        items: Vec<(Key, Arc<ItemState>)>,
+        authority: &MergeAuthority,
+        local_horizon: Option<&VersionVector>,
+    ) -> Result<u64, StateImportError> {
+        let mut changed = 0;
+        for (key, mut theirs) in items {
+            let item = ItemKey { table, key };
+            let ours = self.overlay.latest(&item)?;
+            if let Some(horizon) = local_horizon {
+                Arc::make_mut(&mut theirs).drop_removed_writes(ours.as_deref(), horizon);
+            }
+            // Discard superseded writes only together with joining their replacements.
+            let pruned =
+                ours.clone().map(|ours| self.prune_item(ours, Some(&theirs), &authority.horizon));
+            // A missing table is an error even if it was dropped: the log and the donor may reflect different
+            // moments, and no item may be skipped.
+            let joined =
+                self.leader.join(&item, pruned.as_deref(), &theirs, authority, JoinScope::Ahead)?;
+            let next = joined.map(Arc::new).or(pruned);
+            if let Some(state) = next.filter(|next| Some(next) != ours.as_ref()) {
+                self.overlay.stage_joined(&item, state)?;
+                changed += 1;
+            }
+        }
+        Ok(changed)
+    }
+
+    /// Adopts the stream positions of `head` after all its states have arrived. Returns the streams that
+    /// advanced.
+    pub fn adopt(&mut self, head: &StateHead) -> Result<Streams, StateImportError> {
+        let ours = &self.overlay.position().streams;
+        let own = self.leader.replica();
+        let quarantined = self.leader.exceptions();
+        let adopted = head.adoptable(own, (ours, quarantined))?;
+        let new = adopted.streams.iter().filter(|(origin, _)| ours.get(origin).seq == 0).count();
+        // Reserve one stream for this replica's own writes.
+        if ours.iter().len() + new >= STREAMS_MAX {
+            return Err(StateImportError::TooManyStreams);
+        }
+        // Merge the catalogs again: the log may have delivered an older definition since.
+        let mut catalog = self.merged_catalog(head);
+        if let Some(collected) =
+            head.catalog.collected().filter(|theirs| !catalog.horizon().descends(&theirs.horizon))
+        {
+            catalog.collect(AgreedHorizon::clone(collected));
+        }
+        self.import_catalog(catalog)?;
+        self.overlay.stage_position(&adopted.streams, head.stamp_floor)?;
+        if !adopted.exceptions.is_empty() {
+            self.overlay.stage_exceptions(&adopted.exceptions)?;
+        }
+        self.leader.adopt(&adopted, head.stamp_floor);
+        Ok(adopted.streams)
+    }
+
+    /// Advances streams to `seen` when no region holds more of the missing changes than was already imported.
+    /// Returns the streams that advanced.
+    pub fn skip_lost_changes(&mut self, seen: &CausalBound) -> Result<Streams, StateImportError> {
+        let ours = &self.overlay.position().streams;
+        let is_behind = |(origin, at): &(ReplicaId, StreamPosition)| ours.get(origin).seq < at.seq;
+        let streams: Streams = seen.streams.iter().filter(is_behind).collect();
+        self.overlay.stage_position(&streams, seen.stamp_floor)?;
+        let adopted = Adopted { streams, ..Adopted::default() };
+        self.leader.adopt(&adopted, seen.stamp_floor);
+        Ok(adopted.streams)
+    }
+
+    /// Merges the local tables and members with those of `head`.
+    fn merged_catalog(&self, head: &StateHead) -> Catalog {
+        let ours = &self.overlay.position().streams;
+        self.leader.catalog().joined(ours, &head.catalog, &head.streams)
+    }
+
+    fn import_catalog(&mut self, catalog: Catalog) -> Result<(), StateImportError> {
+        if catalog != **self.leader.catalog() {
+            let catalog = Arc::new(catalog);
+            self.overlay.stage_catalog(&catalog)?;
+            self.leader.replace_catalog(catalog);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::RegionId;
+    use tombolo_replication::{MemberAddress, MemberCommand, Membership};
+
+    use super::*;
+    use crate::test_store::{NEVER_SEALS, TestStore};
+
+    /// The donor has sequenced its own removal, and no other region has all its data.
+    #[test]
+    fn a_removed_donor_stays_a_member_until_adoption() {
+        let mut region = TestStore::new(NEVER_SEALS);
+        let [here, there] = ["here", "there"].map(|name| RegionId::new(name).unwrap());
+        let address = || MemberAddress::new("x:1").unwrap();
+        let by = tombolo_causality::Dot::new(
+            ReplicaId::new(there, tombolo_causality::Incarnation(1)),
+            1,
+        );
+        let founding = Membership::founding([here, there].map(|name| (name, address())));
+        let mut catalog = Catalog::default();
+        catalog.update_members(
+            founding.after(MemberCommand::Remove { region: there, is_lost: false }, by),
+        );
+        let at = StreamPosition { seq: 1, ..StreamPosition::default() };
+        let streams = [(by.replica, at)].into_iter().collect();
+        let head = StateHead { streams, catalog: Arc::new(catalog), ..StateHead::default() };
+        let TestStore { leader, overlay, .. } = &mut region;
+        let mut states = StateImporter { leader, overlay };
+        states.import(PartContent::StateHead(head.clone()), &Donor::new(there)).unwrap();
+        assert_eq!(states.leader.catalog().members(), None);
+        states.adopt(&head).unwrap();
+        assert_eq!(states.leader.catalog().members(), head.catalog.members());
+    }
+
+    #[test]
+    fn an_older_member_list_does_not_replace_a_newer_one() {
+        let mut region = TestStore::new(NEVER_SEALS);
+        let named = |name: &str| RegionId::new(name).unwrap();
+        let address = || MemberAddress::new("x:1").unwrap();
+        let (mut list, mut heads) = (Membership::founding([(named("a"), address())]), Vec::new());
+        for (seq, name) in (1..).zip(["here", "b"]) {
+            let by = region.leader.replica();
+            let command = MemberCommand::Add { region: named(name), address: address() };
+            list = list.after(command, tombolo_causality::Dot::new(by, seq));
+            let mut catalog = Catalog::default();
+            catalog.update_members(list.clone());
+            let at = StreamPosition { seq, ..StreamPosition::default() };
+            let streams = [(by, at)].into_iter().collect();
+            heads.push(StateHead { streams, catalog: Arc::new(catalog), ..StateHead::default() });
+        }
+        // The first donor fails after sending its head, before its streams are adopted.
+        let TestStore { leader, overlay, .. } = &mut region;
+        let mut states = StateImporter { leader, overlay };
+        for head in heads.into_iter().rev() {
+            let donor = Donor::new(named("a"));
+            states.import(PartContent::StateHead(head), &donor).unwrap();
+        }
+        let epoch = states.leader.catalog().members().map(|members| members.epoch());
+        assert_eq!(epoch, Some(2));
+    }
+}

@@ -1,0 +1,12 @@
+//! Background threads run at a lower priority than requests.
+
+/// The nice value of background threads.
+const NICENESS: i32 = 10;
+
+/// Lowers this thread's priority. On failure, logs a warning that names the thread as `who`.
+pub fn lower_thread_priority(who: &str) {
+    let thread = rustix::thread::gettid();
+    if let Err(error) = rustix::process::setpriority_process(Some(thread), NICENESS) {
+        tracing::warn!(%error, who, "it runs at the same priority as requests");
+    }
+}

@@ -1,0 +1,64 @@
+//! These methods bulk-load a new state file in key order, to copy a region.
+//!
+//! The file is not a valid state until [`StateDatabase::finish_load`] records its checkpoint.
+
+use std::sync::Arc;
+
+use tombolo_datatypes::ItemState;
+use tombolo_replication::Catalog;
+use tombolo_replication::idempotency::LedgerRecord;
+
+use super::rows::ItemTables;
+use super::{CONTESTED, Checkpoint, ITEMS, StateDatabase, requests, write_meta};
+use crate::StorageError;
+use crate::item_bytes::ItemBytes;
+
+/// An item's key, its state, and a flag that is true if it may hold tombstones.
+pub(crate) type BulkRow = (ItemBytes, Arc<ItemState>, bool);
+
+impl StateDatabase {
+    /// Adds items, durably.
+    pub(crate) fn add_rows(&self, rows: &[BulkRow]) -> Result<(), StorageError> {
+        let transaction = self.database.begin_write()?;
+        let mut written = ItemTables::open(&transaction)?;
+        for (key, state, has_tombstones) in rows {
+            written.put(key, state)?;
+            if *has_tombstones {
+                written.tombstones.insert(&**key, ())?;
+            }
+        }
+        drop(written);
+        Ok(transaction.commit()?)
+    }
+
+    /// Adds idempotency records, durably.
+    pub(crate) fn add_requests(&self, records: &[LedgerRecord]) -> Result<(), StorageError> {
+        let transaction = self.database.begin_write()?;
+        requests::write(&transaction, records, &[])?;
+        Ok(transaction.commit()?)
+    }
+
+    /// Clears the member list, durably.
+    pub(crate) fn clear_members(&self, checkpoint: Checkpoint) -> Result<(), StorageError> {
+        let before = checkpoint.catalog.clone();
+        let without = Checkpoint {
+            catalog: checkpoint.catalog.with_members_of(&Catalog::default()),
+            ..checkpoint
+        };
+        let mut transaction = self.database.begin_write()?;
+        transaction.set_quick_repair(true);
+        write_meta(&transaction, &before, &without)?;
+        Ok(transaction.commit()?)
+    }
+
+    /// Records the checkpoint of the loaded data in one durable two-phase commit.
+    pub(crate) fn finish_load(&self, checkpoint: &Checkpoint) -> Result<(), StorageError> {
+        let mut transaction = self.database.begin_write()?;
+        transaction.set_quick_repair(true);
+        // Readers expect these tables even if there are no items.
+        transaction.open_table(ITEMS)?;
+        transaction.open_table(CONTESTED)?;
+        write_meta(&transaction, &Catalog::default(), checkpoint)?;
+        Ok(transaction.commit()?)
+    }
+}

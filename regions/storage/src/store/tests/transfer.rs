@@ -1,0 +1,351 @@
+//! These tests import, store and recover states from other regions.
+
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::{DataType, ItemState, Operation};
+use tombolo_replication::QuarantineReason;
+use tombolo_replication::leader::ItemCommand;
+use tombolo_replication::reconciler::Span;
+use tombolo_replication::state_transfer::{Donor, PartContent, PartSelector, Pull, RecordPosition};
+
+use super::quarantine::forged;
+use super::*;
+use crate::test_store::number;
+use crate::{ListingLimits, PendingTransfer, StateImporter};
+
+fn commit(region: &mut TestStore) {
+    if let Some(sealed) = region.commit() {
+        region.install(&sealed);
+    }
+}
+
+/// A joined state has no sequence number and is replayed in journal order.
+#[test]
+fn a_joined_state_is_replayed_without_a_sequence_number() {
+    for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
+        let (mut region, k) = counted(options, 3);
+        let joined = region.overlay.latest(&k).unwrap().unwrap();
+        let before = region.view();
+        region.operate(&k, Operation::Increment(1));
+        commit(&mut region);
+        // Stage the state from before the last increment.
+        region.overlay.stage_joined(&k, joined).unwrap();
+        commit(&mut region);
+        let view = region.view();
+        assert_eq!((visible(&before, &k), visible(&view, &k)), (Some(3), Some(3)));
+        assert_eq!(view.vector().get(&region.leader.replica()), 5);
+
+        let mut region = region.reopen(options);
+        assert_eq!(visible(&region.view(), &k), Some(3));
+        assert_eq!(region.view().position(), view.position());
+        region.operate(&k, Operation::Increment(10));
+        commit(&mut region);
+        let region = region.reopen(options);
+        assert_eq!(visible(&region.view(), &k), Some(13));
+    }
+}
+
+#[test]
+fn replay_skips_joined_states_of_dropped_tables() {
+    let (mut region, k) = counted(NEVER_SEALS, 1);
+    let joined = region.overlay.latest(&k).unwrap().unwrap();
+    region.drop_table("hits");
+    region.commit();
+    let other = item(k.table, "other");
+    region.overlay.stage_joined(&other, joined).unwrap();
+    region.commit();
+    let region = region.reopen(NEVER_SEALS);
+    assert!(region.view().catalog().is_empty());
+    assert_eq!(region.view().get(&other).unwrap(), None);
+}
+
+/// A faulty disk may lose the end of a transfer but keep the removal of its record. The item may then be in
+/// the journal or in the state.
+#[test]
+fn a_store_with_items_ahead_opens_only_during_a_transfer() {
+    for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
+        assert_opens_only_during_a_transfer(options);
+    }
+}
+
+fn assert_opens_only_during_a_transfer(options: OverlayOptions) {
+    let (there, k) = counted(NEVER_SEALS, 3);
+    let ahead = || {
+        let mut here = TestStore::new(options);
+        here.overlay.stage_catalog(there.view().catalog()).unwrap();
+        here.leader.replace_catalog(Arc::clone(there.view().catalog()));
+        here.overlay.stage_joined(&k, there.view().get(&k).unwrap().unwrap()).unwrap();
+        commit(&mut here);
+        here
+    };
+    let (refused, ..) = ahead().reopen_error(OpenMode::Existing, |_| ());
+    assert!(matches!(refused, StorageError::Lost { .. }), "{refused}");
+    let (disk, _directory) = ahead().close();
+    PendingTransfer::new(there.leader.replica().region).write(&*disk).unwrap();
+    open(&disk, OpenMode::Existing, options).unwrap();
+}
+
+/// Pulls all item keys and counts the idempotency records, in pages of `items_max`.
+fn pulled(region: &TestStore, items_max: usize) -> (Vec<ItemKey>, usize) {
+    let view = region.view();
+    let limits = ListingLimits { items_max, bytes_max: 1 << 20, row_bytes_max: 1 << 20 };
+    let mut all = Vec::new();
+    for table in view.catalog().iter() {
+        let mut span = Span::of(table.id);
+        loop {
+            let (items, is_last) = view.states(&span, limits).unwrap().unwrap();
+            assert!(items.len() <= items_max);
+            span.after = items.last().map(|(key, _)| key.clone());
+            all.extend(items.into_iter().map(|(key, _)| ItemKey { table: table.id, key }));
+            if is_last {
+                break;
+            }
+        }
+    }
+    let (mut requests, mut after) = (0, None);
+    loop {
+        let (records, is_last) = view.requests(after, limits).unwrap();
+        assert!(records.len() <= items_max);
+        requests += records.len();
+        after = records.last().map(RecordPosition::of);
+        if is_last {
+            return (all, requests);
+        }
+    }
+}
+
+fn idempotent_request(nth: u8) -> IdempotentRequest {
+    IdempotentRequest { key: IdempotencyKeyHash([nth; 16]), hash: RequestHash([0; 16]) }
+}
+
+#[test]
+fn transferred_state_survives_a_restart() {
+    for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
+        let mut there = TestStore::new(options);
+        let table = there.define("notes", DataType::Register);
+        for nth in 0..7_u8 {
+            there.put_idempotent(
+                &item(table, &format!("k{nth}")),
+                nth.into(),
+                idempotent_request(nth),
+            );
+            commit(&mut there);
+        }
+        let mut other = there.other_region("elsewhere");
+        let quarantined = there.apply_remote(forged(&mut other, "k0", table)).change.dot;
+        commit(&mut there);
+        let (items, requests) = pulled(&there, 2);
+        assert_eq!((items.len(), requests), (7, 7));
+        assert_eq!(pulled(&there, 100), (items.clone(), requests));
+
+        let mut here = TestStore::new(options);
+        let theirs = there.view();
+        here.overlay.stage_catalog(theirs.catalog()).unwrap();
+        here.leader.replace_catalog(Arc::clone(theirs.catalog()));
+        for item in &items {
+            let state = theirs.get(item).unwrap().unwrap();
+            here.overlay.stage_joined(item, state).unwrap();
+        }
+        let limits = ListingLimits { items_max: 9, bytes_max: 1 << 20, row_bytes_max: 1 };
+        for kept in theirs.requests(None, limits).unwrap().0 {
+            here.overlay.stage_request(kept).unwrap();
+        }
+        commit(&mut here);
+        let position = theirs.position();
+        here.overlay.stage_position(&position.streams, position.stamp_floor).unwrap();
+        here.overlay.stage_exceptions(theirs.exceptions()).unwrap();
+        assert!(here.view().exceptions().is_empty(), "nothing is shown before it is durable");
+        commit(&mut here);
+
+        let mut here = here.reopen(options);
+        let view = here.view();
+        assert_eq!(view.position(), position);
+        assert_eq!(view.catalog(), theirs.catalog());
+        assert_eq!(view.digest(None).unwrap(), theirs.digest(None).unwrap());
+        let expected = [(quarantined, QuarantineReason::WrongType)].into_iter().collect();
+        assert_eq!((&**view.exceptions(), here.leader.exceptions()), (&expected, &expected));
+        assert_eq!(here.leader.applied(), &**theirs.vector());
+        assert_eq!(pulled(&here, 3), (items, 7));
+        for nth in 0..7 {
+            assert!(
+                here.leader.repeated(&idempotent_request(nth).into()).unwrap().is_some(),
+                "{nth}"
+            );
+        }
+    }
+}
+
+/// The tombstone is collected. The donor has applied everything within its horizon, so any such write that it
+/// lacks was removed.
+#[test]
+fn an_old_copy_prunes_only_within_the_donors_horizon() {
+    let mut there = TestStore::new(SEALS_EACH_GROUP);
+    let table = there.define("notes", DataType::Register);
+    let [gone, late, stays] = ["gone", "late", "stays"].map(|key| item(table, key));
+    there.put(&gone, 1);
+    there.put(&stays, 2);
+    commit(&mut there);
+    there.advance_horizon();
+    commit(&mut there);
+    there.put(&late, 3);
+    commit(&mut there);
+    let theirs = there.view();
+    let horizon = theirs.catalog().horizon().clone();
+    let stays_there = (stays.key.clone(), theirs.get(&stays).unwrap().unwrap());
+    let part = |horizon| PartContent::Items { table, horizon, items: vec![stays_there.clone()] };
+    let donor = Donor { span: Some(Span::of(table)), ..Donor::new(there.leader.replica().region) };
+    for (horizon, left) in
+        [(horizon, [None, Some(3), Some(2)]), (VersionVector::new(), [Some(1), Some(3), Some(2)])]
+    {
+        let mut here = TestStore::new(SEALS_EACH_GROUP);
+        here.overlay.stage_catalog(theirs.catalog()).unwrap();
+        here.leader.replace_catalog(Arc::clone(theirs.catalog()));
+        for item in [&gone, &late, &stays] {
+            here.overlay.stage_joined(item, theirs.get(item).unwrap().unwrap()).unwrap();
+        }
+        commit(&mut here);
+        let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+        importer.import(part(horizon), &donor).unwrap();
+        let latest = |item| here.overlay.latest(item).unwrap().and_then(|state| number(&state));
+        assert_eq!([&gone, &late, &stays].map(latest), left);
+    }
+}
+
+/// Peers may have deleted most of a large table since the copy was made.
+#[test]
+fn pruning_uses_bounded_groups() {
+    let mut there = TestStore::new(NEVER_SEALS);
+    let table = there.define("notes", DataType::Register);
+    let items: Vec<_> = (0..2_500).map(|nth| item(table, &format!("k{nth:04}"))).collect();
+    for item in &items {
+        there.put(item, 1);
+    }
+    commit(&mut there);
+    there.advance_horizon();
+    commit(&mut there);
+    let theirs = there.view();
+    let mut here = TestStore::new(NEVER_SEALS);
+    here.overlay.stage_catalog(theirs.catalog()).unwrap();
+    here.leader.replace_catalog(Arc::clone(theirs.catalog()));
+    for item in &items {
+        here.overlay.stage_joined(item, theirs.get(item).unwrap().unwrap()).unwrap();
+    }
+    commit(&mut here);
+    let part = PartContent::Items {
+        table,
+        horizon: theirs.catalog().horizon().clone(),
+        items: Vec::new(),
+    };
+    let region = there.leader.replica().region;
+    let mut donor = Donor { span: Some(Span::of(table)), ..Donor::new(region) };
+    let mut groups = Vec::new();
+    loop {
+        let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+        let is_more = importer.prune_unlisted(&part, &mut donor).unwrap();
+        groups.push(here.overlay.staged_records());
+        commit(&mut here);
+        if !is_more {
+            break;
+        }
+    }
+    assert_eq!(groups, [1_024, 1_024, 452]);
+    assert!(items.iter().all(|item| visible(&here.view(), item).is_none()));
+}
+
+/// The donor was restored from a backup and has not caught up yet.
+#[test]
+fn a_stale_donor_does_not_resurrect_collected_items() {
+    let mut here = TestStore::new(SEALS_EACH_GROUP);
+    let table = here.define("notes", DataType::Register);
+    let [gone, rewritten, stays] = ["gone", "anew", "stays"].map(|key| item(table, key));
+    for item in [&gone, &rewritten, &stays] {
+        here.put(item, 1);
+    }
+    commit(&mut here);
+    let before = here.view();
+    for item in [&gone, &rewritten] {
+        here.operate(item, Operation::Delete);
+    }
+    commit(&mut here);
+    here.advance_horizon();
+    commit(&mut here);
+    here.put(&rewritten, 2);
+    commit(&mut here);
+    let now = here.view();
+    // Writes that the copy made after its restore are kept.
+    let mut copy = here.other_region("copy");
+    let late = item(table, "late");
+    let written =
+        copy.decide(9_000, ItemCommand::new(late.clone(), Operation::Put(3.into())), None);
+    let mut items = vec![(late.key.clone(), Arc::new(written.unwrap().state))];
+    let held = |item: &ItemKey| (item.key.clone(), before.get(item).unwrap().unwrap());
+    items.extend([&gone, &rewritten, &stays].map(held));
+    items.sort_by(|(one, _), (other, _)| one.cmp(other));
+    let part = PartContent::Items { table, horizon: before.catalog().horizon().clone(), items };
+    let shows = VersionVector::clone(before.vector());
+    let donor =
+        Donor { visible: shows, span: Some(Span::of(table)), ..Donor::new(copy.replica().region) };
+    let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+    importer.import(part, &donor).unwrap();
+    commit(&mut here);
+    let view = here.view();
+    let lives = [&gone, &rewritten, &stays, &late].map(|item| visible(&view, item));
+    assert_eq!(lives, [None, Some(2), Some(1), Some(3)]);
+    let is_contested = |item| view.get(item).unwrap().is_some_and(|state| state.is_contested());
+    assert!(!is_contested(&rewritten) && !is_contested(&stays));
+    assert_eq!(view.get(&gone).unwrap(), now.get(&gone).unwrap());
+}
+
+/// Pruning without the join would look like a deletion known to all regions.
+#[test]
+fn a_failed_join_does_not_prune_the_item() {
+    let mut there = TestStore::new(SEALS_EACH_GROUP);
+    let table = there.define("notes", DataType::Register);
+    let k = item(table, "k");
+    there.put(&k, 1);
+    commit(&mut there);
+    there.advance_horizon();
+    commit(&mut there);
+    let before = there.view();
+    there.put(&k, 2);
+    commit(&mut there);
+    let after = there.view();
+    let mut here = TestStore::new(SEALS_EACH_GROUP);
+    here.overlay.stage_catalog(before.catalog()).unwrap();
+    here.leader.replace_catalog(Arc::clone(before.catalog()));
+    here.overlay.stage_joined(&k, before.get(&k).unwrap().unwrap()).unwrap();
+    let horizon = before.catalog().horizon().clone();
+    let part = |state| PartContent::Items {
+        table,
+        horizon: horizon.clone(),
+        items: vec![(k.key.clone(), state)],
+    };
+    let donor = Donor { span: Some(Span::of(table)), ..Donor::new(there.leader.replica().region) };
+    let wrong_type = Arc::new(ItemState::new(DataType::Flag));
+    let right = after.get(&k).unwrap().unwrap();
+    for (state, is_imported, left) in [(wrong_type, false, 1), (right, true, 2)] {
+        let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+        assert_eq!(importer.import(part(state), &donor).is_ok(), is_imported);
+        let state = here.overlay.latest(&k).unwrap().unwrap();
+        assert_eq!(number(&state), Some(left));
+    }
+}
+
+/// The horizon may advance after the head is sent, so later parts may lack more tombstones.
+#[test]
+fn each_part_carries_its_collection_horizon() {
+    let mut there = TestStore::new(SEALS_EACH_GROUP);
+    let table = there.define("notes", DataType::Register);
+    for value in 1..=2 {
+        there.put(&item(table, "k"), value);
+        commit(&mut there);
+        there.advance_horizon();
+        commit(&mut there);
+        let (view, part) = (there.view(), PartSelector::Items(Span::of(table)));
+        let limits = ListingLimits { items_max: 9, bytes_max: 9_999, row_bytes_max: 9_999 };
+        let pulled = view.answer_pull(Pull { request: 1, part }, limits).unwrap();
+        let PartContent::Items { horizon, items, .. } = pulled.content else {
+            panic!("{pulled:?}")
+        };
+        assert_eq!((&horizon, items.len()), (view.catalog().horizon(), 1));
+    }
+}

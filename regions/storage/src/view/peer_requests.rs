@@ -1,0 +1,86 @@
+//! A view answers peers' requests for state transfer and reconciliation.
+
+use std::sync::Arc;
+
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::ItemState;
+use tombolo_protocol::RegionPosition;
+use tombolo_replication::reconciler::{Compare, Compared, Comparison, Offer, Offered, to_join};
+use tombolo_replication::state_transfer::{
+    CausalBound, PartContent, PartSelector, Pull, Pulled, StateHead,
+};
+use tombolo_replication::{Digest, Key};
+
+use super::View;
+use crate::{ListingLimits, StorageError};
+
+/// The reply to an offer, and the offered states to join locally.
+pub type OfferAnswered = (Offered, Vec<(Key, Arc<ItemState>)>);
+
+impl View {
+    /// Returns the requested part of a state transfer. If this region is itself catching up, its items may be
+    /// ahead of its position, and the caller must add its goal.
+    pub fn answer_pull(&self, pull: Pull, limits: ListingLimits) -> Result<Pulled, StorageError> {
+        let Pull { request, part } = pull;
+        let (content, is_last) = match part {
+            PartSelector::StateHead => {
+                let position = self.position();
+                let head = StateHead {
+                    streams: position.streams.clone(),
+                    stamp_floor: position.stamp_floor,
+                    catalog: Arc::clone(self.catalog()),
+                    exceptions: Arc::clone(self.exceptions()),
+                };
+                (PartContent::StateHead(head), true)
+            }
+            PartSelector::Items(span) => match self.states(&span, limits)? {
+                None => (PartContent::NoSuchTable, true),
+                Some((items, is_last)) => {
+                    let horizon = self.catalog().horizon_in(&span.table).clone();
+                    (PartContent::Items { table: span.table, horizon, items }, is_last)
+                }
+            },
+            PartSelector::Requests { after } => {
+                let (records, is_last) = self.requests(after, limits)?;
+                (PartContent::Requests(records), is_last)
+            }
+        };
+        let RegionPosition { streams, stamp_floor } = RegionPosition::clone(self.position());
+        let until = CausalBound { streams, stamp_floor };
+        Ok(Pulled { request, until, content, is_last })
+    }
+
+    /// Compares a span with a peer's digest, and lists the local items if they differ.
+    pub fn compare(
+        &self,
+        compare: Compare,
+        limits: ListingLimits,
+    ) -> Result<Compared, StorageError> {
+        let Compare { request, span, digest, .. } = compare;
+        let answer = match self.list(span, limits)? {
+            None => Comparison::NoSuchTable,
+            Some((listing, None)) if Digest::of_items(&listing.items) == digest => Comparison::Same,
+            Some((listing, rest)) => {
+                let up_to = rest.and(listing.span.to);
+                Comparison::Differs { items: listing.items, up_to }
+            }
+        };
+        Ok(Compared { request, vector: VersionVector::clone(self.vector()), answer })
+    }
+
+    /// Returns the local states of the offered items, and selects the offered states to join.
+    pub fn answer_offer(
+        &self,
+        offer: &Offer,
+        limits: ListingLimits,
+    ) -> Result<OfferAnswered, StorageError> {
+        let keys = offer.items.iter().map(|(key, _)| key.clone());
+        let items = self.held(offer.table, keys, limits)?;
+        let vector = VersionVector::clone(self.vector());
+        let horizon = self.catalog().horizon_in(&offer.table).clone();
+        let differing = to_join(offer, &items, (&vector, &horizon));
+        let states = differing.filter_map(|(key, theirs)| Some((key.clone(), theirs.state()?)));
+        let states = states.map(|(key, state)| (key, Arc::clone(state))).collect();
+        Ok((Offered { request: offer.request, vector, horizon, items }, states))
+    }
+}

@@ -1,0 +1,65 @@
+//! Permits limit the concurrency of expensive reads. The wait for one is bounded, even if the client has
+//! left.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use actix_web::web;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+use tombolo_actors::SubmitError;
+
+use crate::problem::Problem;
+
+/// The most concurrent page reads of one kind.
+pub(crate) const CONCURRENT_PAGES: usize = 8;
+
+/// The longest wait for a permit.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// A semaphore with a timeout.
+#[derive(Debug)]
+pub(crate) struct ReadPermits {
+    free: Arc<Semaphore>,
+    wait: Duration,
+}
+
+impl ReadPermits {
+    pub(crate) fn new(count: usize) -> Self {
+        Self { free: Arc::new(Semaphore::new(count)), wait: WAIT_MAX }
+    }
+
+    /// Waits for a permit. Fails with `overloaded` after the timeout.
+    pub(crate) async fn acquire(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        match timeout(self.wait, Arc::clone(&self.free).acquire_owned()).await {
+            Ok(permit) => permit.map_err(|_| Problem::Stopping),
+            Err(_) => Err(SubmitError::Overloaded.into()),
+        }
+    }
+}
+
+/// Runs `work` on a blocking thread. The permit is held until it ends, even if the client leaves.
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    permit: OwnedSemaphorePermit,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let done = web::block(move || {
+        let _permit = permit;
+        work()
+    });
+    done.await.map_err(|_| Problem::Stopping)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[actix_rt::test]
+    async fn a_call_without_a_permit_in_time_is_refused() {
+        let permits = ReadPermits { wait: Duration::ZERO, ..ReadPermits::new(1) };
+        let first = permits.acquire().await.unwrap();
+        assert_eq!(permits.acquire().await.unwrap_err().entry().code, "overloaded");
+        drop(first);
+        assert!(permits.acquire().await.is_ok());
+    }
+}

@@ -1,0 +1,138 @@
+//! Defines the options that client commands share: addresses, consistency and output format.
+
+use clap::{Args, ValueEnum};
+
+use crate::client::{Address, SessionSource};
+
+/// The API of the first region of a demo.
+pub(crate) const DEFAULT_URL: &str = "http://127.0.0.1:7401";
+
+/// The addresses, the session and the output format.
+#[derive(Debug, Args)]
+pub(crate) struct ClientArgs {
+    /// The region's API.
+    #[arg(
+        long,
+        global = true,
+        env = "TOMBOLO_URL",
+        default_value = DEFAULT_URL,
+        value_name = "URL",
+        help_heading = HEADING
+    )]
+    pub(crate) url: Address,
+    /// The region's admin listener. Defaults to the port after that of --url.
+    #[arg(long, global = true, env = "TOMBOLO_ADMIN_URL", value_name = "URL", help_heading = HEADING)]
+    admin_url: Option<Address>,
+    /// The session to continue: its token, or @FILE, which is read and then updated with the new token.
+    #[arg(long, global = true, value_name = "TOKEN|@FILE", help_heading = HEADING)]
+    pub(crate) session: Option<SessionSource>,
+    /// Tables for people, or JSON for programs.
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_enum,
+        default_value_t = Format::Table,
+        value_name = "FORMAT",
+        help_heading = HEADING
+    )]
+    pub(crate) output: Format,
+}
+
+/// The heading of these options in the help.
+const HEADING: &str = "Asking a region";
+
+impl ClientArgs {
+    /// Returns the address of the admin listener.
+    pub(crate) fn admin(&self) -> Address {
+        self.admin_url.clone().unwrap_or_else(|| self.url.next_port())
+    }
+}
+
+/// The output format of a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    /// For people.
+    Table,
+    /// For programs.
+    Json,
+}
+
+/// The options of a read. The region chooses the defaults.
+#[derive(Debug, Default, Args)]
+pub(crate) struct ReadArgs {
+    /// eventual, `read_your_writes`, `monotonic_reads`, session, bounded, quorum or strong.
+    #[arg(long, value_name = "LEVEL")]
+    pub(crate) consistency: Option<String>,
+    /// The longest time that the region may wait to meet the consistency level.
+    #[arg(long, value_name = "MS")]
+    pub(crate) wait_ms: Option<u64>,
+    /// The maximum staleness of the data. Implies --consistency bounded.
+    #[arg(long, value_name = "MS")]
+    pub(crate) max_staleness_ms: Option<u64>,
+    /// The number of regions to read from. Implies --consistency quorum.
+    #[arg(short, long, value_name = "N")]
+    pub(crate) r: Option<u64>,
+}
+
+impl ReadArgs {
+    /// Returns the query parameters.
+    pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+        let implied = self.max_staleness_ms.map(|_| "bounded").or(self.r.map(|_| "quorum"));
+        present([
+            ("consistency", self.consistency.as_deref().or(implied).map(str::to_owned)),
+            ("wait_ms", self.wait_ms.map(|number| number.to_string())),
+            ("max_staleness_ms", self.max_staleness_ms.map(|number| number.to_string())),
+            ("r", self.r.map(|number| number.to_string())),
+        ])
+    }
+}
+
+/// The write concern and the conditions of a write.
+#[derive(Debug, Default, Args)]
+pub(crate) struct WriteArgs {
+    /// The number of regions that must store the write durably.
+    #[arg(short, long, value_name = "N")]
+    pub(crate) w: Option<u64>,
+    /// The longest wait for those regions.
+    #[arg(long, value_name = "MS")]
+    pub(crate) timeout_ms: Option<u64>,
+    /// Apply the write once, however often it is sent with this key.
+    #[arg(long, value_name = "KEY")]
+    pub(crate) idempotency_key: Option<String>,
+    /// Write only if the item has this version.
+    #[arg(long, value_name = "VERSION", conflicts_with = "if_absent")]
+    pub(crate) if_match: Option<String>,
+    /// Write only if the item does not exist.
+    #[arg(long)]
+    pub(crate) if_absent: bool,
+    /// Decide --if-absent for all regions: only one such claim of a key succeeds.
+    #[arg(long, requires = "if_absent", conflicts_with = "if_match")]
+    pub(crate) global: bool,
+}
+
+impl WriteArgs {
+    /// Returns the query parameters.
+    pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+        present([
+            ("w", self.w.map(|number| number.to_string())),
+            ("scope", self.global.then(|| "global".to_owned())),
+            ("timeout_ms", self.timeout_ms.map(|number| number.to_string())),
+        ])
+    }
+
+    /// Returns the request headers.
+    pub(crate) fn headers(&self) -> Vec<(&'static str, String)> {
+        present([
+            ("idempotency-key", self.idempotency_key.clone()),
+            ("if-match", self.if_match.as_ref().map(|version| format!("\"{version}\""))),
+            ("if-none-match", self.if_absent.then(|| "*".to_owned())),
+        ])
+    }
+}
+
+fn present<const N: usize>(
+    values: [(&'static str, Option<String>); N],
+) -> Vec<(&'static str, String)> {
+    values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+}

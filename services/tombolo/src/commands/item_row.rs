@@ -1,0 +1,66 @@
+//! Formats an item as a table row.
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::output::{Grid, brief, plain};
+
+/// The displayed fields of an item.
+#[derive(Debug, Deserialize)]
+pub(super) struct ListedItem<'a> {
+    pub(super) key: String,
+    #[serde(borrow)]
+    value: Option<&'a RawValue>,
+    #[serde(borrow)]
+    siblings: Option<&'a RawValue>,
+    written_at: Option<String>,
+    written_in: Option<String>,
+}
+
+/// The displayed length of a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ValueLength {
+    /// The whole value.
+    Whole,
+    /// An excerpt that fits a list.
+    Brief,
+}
+
+/// Returns an empty table of items.
+pub(super) fn items() -> Grid<4> {
+    Grid::new(["KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"])
+}
+
+impl ListedItem<'_> {
+    pub(super) fn row(self, extent: ValueLength) -> [String; 4] {
+        let value = match (self.value, self.siblings) {
+            (Some(value), _) => value.get(),
+            (None, Some(siblings)) => siblings.get(),
+            // The parser reads both an absent value and null as `None`.
+            (None, None) => "null",
+        };
+        let value = match extent {
+            ValueLength::Whole => plain(value),
+            ValueLength::Brief => brief(value),
+        };
+        let or_none = |text: Option<String>| plain(&text.unwrap_or_default());
+        [plain(&self.key), or_none(self.written_at), or_none(self.written_in), value]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(json: &str) -> [String; 4] {
+        serde_json::from_str::<ListedItem<'_>>(json).unwrap().row(ValueLength::Whole)
+    }
+
+    #[test]
+    fn a_value_is_shown_as_it_was_sent() {
+        let item = r#"{"key":"a\nb","value":1.50,"version":"AQ","written_in":"us-east"}"#;
+        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "1.50"]);
+        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "null"]);
+        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[3], r#"[{"value":1}]"#);
+    }
+}

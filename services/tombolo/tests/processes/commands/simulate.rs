@@ -1,0 +1,21 @@
+//! `tombolo simulate` is deterministic, and refuses seeds that are out of range.
+
+use crate::support::CliRun;
+
+#[test]
+fn the_same_seed_gives_the_same_trace() {
+    let trace = |seed: &str| {
+        let shown = CliRun::standalone(&["simulate", "--seed", seed, "--minutes", "1"]).expect(0);
+        shown.out.lines().find_map(|line| line.strip_prefix("trace ")).unwrap().to_owned()
+    };
+    assert_eq!(trace("7"), trace("7"));
+    assert_ne!(trace("7"), trace("8"));
+}
+
+#[test]
+fn a_seed_range_that_overflows_is_refused() {
+    let last = u64::MAX.to_string();
+    let asked =
+        CliRun::standalone(&["simulate", "--swarm", "--seed", &last, "--seeds", "3"]).expect(2);
+    assert!(asked.errors.contains("there are no 3 seeds from"), "{asked:?}");
+}

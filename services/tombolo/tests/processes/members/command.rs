@@ -1,0 +1,28 @@
+//! The command line changes the members.
+
+use serde_json::json;
+
+use super::joining_region;
+use crate::support::{CliRun, Cluster};
+
+#[test]
+fn the_command_lists_adds_and_removes_members() {
+    let cluster = Cluster::start();
+    let a = cluster.at("a");
+    let d = joining_region(&cluster, "d");
+    let address = d.replication.to_string();
+    let added = CliRun::at(a, &["members", "add", "d", &address]).expect(0);
+    assert_eq!(added.out, "d is a member\n");
+    let listed = CliRun::at(a, &["members"]).expect(0).out;
+    let rows: Vec<Vec<_>> = listed.lines().map(|row| row.split_whitespace().collect()).collect();
+    assert_eq!(rows[0], ["REGION", "STATE", "REPLICATION", "NOT", "YET", "CONFIRMED", "BY"]);
+    assert_eq!(rows[1][..2], ["a", "orders"]);
+    assert_eq!(rows[4], ["d", "member", &address]);
+    let removed = CliRun::at(a, &["members", "remove", "d", "-o", "json"]).expect(0).json();
+    assert_eq!(removed, json!({"region": "d", "removed": true}));
+    let listed = CliRun::at(a, &["members", "list", "-o", "json"]).expect(0).json();
+    assert_eq!((&listed["epoch"], &listed["removed"][0]["region"]), (&json!(2), &json!("d")));
+    CliRun::at(a, &["members", "remove", "mars"]).expect(3);
+    CliRun::at(a, &["members", "add", "d", "nowhere"]).expect(4);
+    CliRun::at(a, &["members", "remove", "a"]).expect(4);
+}

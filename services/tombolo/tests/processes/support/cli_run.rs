@@ -1,0 +1,70 @@
+//! Runs a client command to completion and captures its output.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use super::{Region, tombolo};
+
+/// A command's exit code, standard output and standard error.
+#[derive(Debug)]
+pub(crate) struct CliRun {
+    pub(crate) code: i32,
+    pub(crate) out: String,
+    pub(crate) errors: String,
+}
+
+impl CliRun {
+    /// Runs `tombolo` against `region`.
+    pub(crate) fn at(region: &Region, arguments: &[&str]) -> Self {
+        Self::with_input(region, arguments, "")
+    }
+
+    /// Runs `tombolo` against `region`, with `input` on standard input.
+    pub(crate) fn with_input(region: &Region, arguments: &[&str], input: &str) -> Self {
+        let mut command = tombolo();
+        command.env("TOMBOLO_URL", format!("http://{}", region.api));
+        command.env("TOMBOLO_ADMIN_URL", format!("http://{}", region.admin));
+        Self::run(command.args(arguments), input)
+    }
+
+    /// Runs `tombolo` with no region address in its environment.
+    pub(crate) fn standalone(arguments: &[&str]) -> Self {
+        let mut command = tombolo();
+        command.env_remove("TOMBOLO_URL").env_remove("TOMBOLO_ADMIN_URL");
+        Self::run(command.args(arguments), "")
+    }
+
+    fn run(command: &mut Command, input: &str) -> Self {
+        let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        // A command that ignores its input may have exited already.
+        child.stdin.take().unwrap().write_all(input.as_bytes()).ok();
+        let output = child.wait_with_output().unwrap();
+        Self {
+            code: output.status.code().unwrap(),
+            out: String::from_utf8(output.stdout).unwrap(),
+            errors: String::from_utf8(output.stderr).unwrap(),
+        }
+    }
+
+    /// Asserts the exit code, and that standard error is empty exactly on success.
+    #[track_caller]
+    pub(crate) fn expect(self, code: i32) -> Self {
+        assert_eq!(self.code, code, "{self:?}");
+        assert_eq!(self.errors.is_empty(), code == 0, "{self:?}");
+        self
+    }
+
+    /// Parses standard output as JSON.
+    #[track_caller]
+    pub(crate) fn json(&self) -> Value {
+        serde_json::from_str(&self.out).unwrap()
+    }
+
+    /// Returns the lines of standard output.
+    pub(crate) fn lines(&self) -> Vec<&str> {
+        self.out.lines().collect()
+    }
+}

@@ -1,0 +1,92 @@
+//! A node founds the first group, or replaces a group that can never agree again.
+//!
+//! The first member founds it once every member is reachable and has the same catalog. Only an operator can
+//! exempt a member, by declaring it lost.
+
+use tombolo_causality::RegionId;
+
+use super::Node;
+use super::reconfiguration::MAJORITY_VOTERS_MIN;
+use crate::AgreementError;
+use crate::group::RaftGroup;
+use crate::state::{GroupId, RaftLog, RaftSnapshot, Role, VoterId};
+
+/// A new group skips this many terms, because departed voters may have used terms that no survivor saw.
+const SKIPPED_TERMS: u64 = 100;
+
+impl Node {
+    pub(super) fn bootstrap(&mut self) -> Result<(), AgreementError> {
+        let is_founder = self.members().find(|it| !self.is_lost(*it)) == Some(self.own.region);
+        if !(is_founder && self.is_defunct() && self.members_have_converged()) {
+            self.defunct_since = None;
+            return Ok(());
+        }
+        // The old group's last packets may still be in flight.
+        let since = *self.defunct_since.get_or_insert(self.ticks);
+        let has_waited = self.ticks - since > self.options.election_ticks;
+        if self.group.is_some() && !has_waited && !self.participants().any(|it| self.is_lost(it)) {
+            return Ok(());
+        }
+        let snapshot = self.first_snapshot();
+        let term = snapshot.term;
+        let log = RaftLog { id: self.own.id, vote: None, snapshot, entries: Vec::new() };
+        let mut group = RaftGroup::open(log, term, &self.options)?;
+        group.lead_as_founder();
+        self.replace_group(Some(group));
+        Ok(())
+    }
+
+    /// True if no group exists, half of its voters are gone, or this region cannot get its changes.
+    fn is_defunct(&self) -> bool {
+        let own = self.snapshot().map(|snapshot| &**snapshot);
+        let reports = self.participants().filter_map(|region| self.report_of(region));
+        let known = reports.filter_map(|report| report.snapshot.as_ref()).chain(own);
+        let Some(latest) = known.max_by_key(|it| (it.group, it.index)) else { return true };
+        let gone = latest.voters().filter(|(id, region)| self.is_gone(*id, *region)).count();
+        let lacks_changes = own.is_some_and(|own| {
+            own.index == latest.index && !self.facts.applied.descends(&own.frontier)
+        });
+        2 * gone >= latest.voters().count() || lacks_changes
+    }
+
+    /// A removed region counts as gone even while reachable: it may be unable to hand over its vote.
+    fn is_gone(&self, id: VoterId, region: RegionId) -> bool {
+        let is_replaced = self.id_of(region).is_some_and(|present| present != id);
+        is_replaced || self.is_lost(region) || !self.participates(region)
+    }
+
+    fn members_have_converged(&self) -> bool {
+        let facts = &self.facts;
+        let mut others = self.members().filter(|it| *it != self.own.region && !self.is_lost(*it));
+        self.is_up_to_date()
+            && others.all(|region| {
+                self.report_of(region).is_some_and(|it| {
+                    it.is_up_to_date && it.catalog == facts.catalog && it.digest == facts.digest
+                })
+            })
+    }
+
+    fn first_snapshot(&self) -> RaftSnapshot {
+        let has_agreed = self.facts.catalog.iter().any(|(replica, _)| replica.is_agreed());
+        let term = match self.highest_term() {
+            0 if has_agreed => u64::from(self.options.recovery_term).max(1),
+            0 => 1,
+            term => term + SKIPPED_TERMS,
+        };
+        let reachable = || self.participants().filter_map(|it| Some((self.id_of(it)?, it)));
+        let all_vote = reachable().count() >= MAJORITY_VOTERS_MIN;
+        let seats = reachable().map(|(id, region)| {
+            let role = if all_vote || id == self.own.id { Role::Voter } else { Role::Learner };
+            (id, self.seat_for(region, role))
+        });
+        RaftSnapshot {
+            group: GroupId { term, founder: self.own.id },
+            index: 1,
+            term,
+            seats: seats.collect(),
+            frontier: self.facts.catalog.clone(),
+            changes: 0,
+            recent: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! A number has several spellings: 5, 5.0 and 5e0 are one element to every client.
+//!
+//! The state keeps each spelling with its own adds and removals, so that all releases compute the same states
+//! and digests. Only operations and reads unify them:
+//!
+//! - Adding a number uses the set's spellings of it, or the client's if the set has none.
+//! - Putting a set writes the listed spellings and removes the others.
+//! - Removing a number removes the set's spellings and the client's.
+//! - A reader sees a number once, in its first present spelling.
+//!
+//! So a concurrent add and removal normally meet in one spelling, and the resolver decides. They miss each
+//! other if the add uses a spelling that the removing region neither held nor named. The number is then
+//! present under either resolver.
+
+use std::collections::BTreeSet;
+
+use super::{Element, Presence, SetState};
+use crate::Operation;
+
+impl SetState {
+    /// Returns the elements that a reader sees under `wins`, in order and without duplicates.
+    pub fn visible(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
+        let mut before: Option<&Element> = None;
+        self.present(wins).filter(move |element| {
+            let is_new = before.is_none_or(|before| !before.is_same(element));
+            before = Some(element);
+            is_new
+        })
+    }
+
+    /// Rewrites `operation` to use this set's spellings of its numbers.
+    #[must_use]
+    pub fn respell(&self, operation: Operation) -> Operation {
+        let Operation::Elements { added, removed } = operation else { return operation };
+        let added = self.respell_elements(Element::distinct(added));
+        let removed = removed.into_iter().flat_map(|element| {
+            let mut spellings = self.spellings(&element);
+            spellings.push(element);
+            spellings
+        });
+        Operation::Elements { added: added.into_iter().collect(), removed: removed.collect() }
+    }
+
+    /// Replaces each number in `elements` with this set's spellings of it, if any.
+    fn respell_elements(&self, elements: BTreeSet<Element>) -> BTreeSet<Element> {
+        let respelled = elements.into_iter().flat_map(|element| {
+            let spellings = self.spellings(&element);
+            if spellings.is_empty() { vec![element] } else { spellings }
+        });
+        respelled.collect()
+    }
+
+    /// Returns the spellings of a number that have a live add. Other elements have none.
+    fn spellings(&self, element: &Element) -> Vec<Element> {
+        if !element.text().is_number() || self.live.is_empty() {
+            return Vec::new();
+        }
+        let before = self.elements.range(..element).rev();
+        let before = before.take_while(|(other, _)| other.is_same(element));
+        let after = self.elements.range(element..);
+        let all = before.chain(after.take_while(|(other, _)| other.is_same(element)));
+        let added = all.filter(|(_, live)| live.iter().any(|e| e.value == Presence::Added));
+        added.map(|(element, _)| element.clone()).collect()
+    }
+}

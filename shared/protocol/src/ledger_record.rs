@@ -1,0 +1,43 @@
+//! The state file stores the response to an idempotent request with the dot and stamp of its change.
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::{HybridTimestamp, ReplicaId};
+use tombolo_replication::idempotency::LedgerRecord;
+
+use crate::change::idempotency;
+use crate::envelope::{append, decode_exact, strip_version};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::wire::IdempotencyV1;
+use crate::{DecodeError, EncodeError};
+
+const VERSION: u8 = 1;
+const WHAT: &str = "request record";
+
+#[derive(Serialize, Deserialize)]
+struct LedgerRecordV1<'a> {
+    replicas: Vec<ReplicaId>,
+    dot: WireDot,
+    stamp: u64,
+    #[serde(borrow)]
+    record: IdempotencyV1<'a>,
+}
+
+/// Encodes the record of an idempotent request.
+pub fn encode_ledger_record(stored: &LedgerRecord) -> Result<Vec<u8>, EncodeError> {
+    let mut replicas = ReplicaTable::default();
+    let dot = replicas.dot(stored.dot)?;
+    let record = idempotency::encode(&stored.record, &mut replicas)?;
+    let (replicas, stamp) = (replicas.into_replicas(), stored.stamp.to_bits());
+    append(WHAT, vec![VERSION], &LedgerRecordV1 { replicas, dot, stamp, record })
+}
+
+/// Decodes the record of an idempotent request.
+pub fn decode_ledger_record(bytes: &[u8]) -> Result<LedgerRecord, DecodeError> {
+    let wire: LedgerRecordV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+    let replicas = ReplicaLookup::new(&wire.replicas)?;
+    Ok(LedgerRecord {
+        record: idempotency::decode(&wire.record, replicas)?,
+        dot: replicas.dot(wire.dot)?,
+        stamp: HybridTimestamp::from_bits(wire.stamp),
+    })
+}

@@ -1,0 +1,95 @@
+//! The leader drafts catalog changes for the agreement. A draft changes no local state.
+//!
+//! An agreed change depends only on catalog changes. An item's write can be lost with its region, and would
+//! then hold the agreed change back forever.
+
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+
+use super::{Applier, Leader, MemberDecision, TableCommand, WriteRefusal};
+use crate::{Catalog, Change, MemberCommand, Membership, RunningHash};
+
+/// A call that changes the catalog.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CatalogCommand {
+    /// A call on a table.
+    Table(Box<TableCommand>),
+    /// A call on the members.
+    Members(MemberCommand),
+}
+
+/// The result of a call on the present catalog.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Draft {
+    /// This change would perform the call.
+    Change(Box<Change>),
+    /// The call has no effect. The dot identifies the change that already performed it, if any.
+    Unchanged(Option<Dot>),
+}
+
+impl Leader {
+    /// Drafts `command` as the next change of `stream`, on the applied catalog changes in `basis`.
+    pub fn draft(
+        &mut self,
+        now_ms: u64,
+        (stream, basis): (ReplicaId, &VersionVector),
+        founding: &Membership,
+        command: CatalogCommand,
+    ) -> Result<Draft, WriteRefusal> {
+        if !self.is_member() {
+            return Err(WriteRefusal::NotAMember);
+        }
+        let mut scratch = Self::resume(stream, Applier::scratch(&self.applier));
+        let mut change = match command {
+            CatalogCommand::Table(command) => {
+                if let Some(request) = &command.request
+                    && let Some(kept) = self.repeated(request)?
+                {
+                    return Ok(Draft::Unchanged(Some(kept.dot)));
+                }
+                let present = self.catalog().by_name(command.name.as_str());
+                match scratch.decide_table(now_ms, *command)? {
+                    Some(change) => Box::new(change),
+                    None => {
+                        return Ok(Draft::Unchanged(present.map(|table| table.last_changed_by())));
+                    }
+                }
+            }
+            CatalogCommand::Members(command) => {
+                match scratch.decide_members(now_ms, founding, command)? {
+                    MemberDecision::Change(change) => change,
+                    MemberDecision::Unchanged(by) => return Ok(Draft::Unchanged(by)),
+                }
+            }
+        };
+        change.deps = Arc::new(basis.iter().filter(|(replica, _)| *replica != stream).collect());
+        Ok(Draft::Change(change))
+    }
+}
+
+impl Catalog {
+    /// The changes that this catalog names.
+    pub fn named(&self) -> VersionVector {
+        let mut named = VersionVector::new();
+        self.dots().for_each(|dot| named.learn(dot));
+        named
+    }
+
+    /// The catalog changes in `applied`: those that a catalog has `named`, and all agreed ones.
+    pub fn changes(named: &VersionVector, applied: &VersionVector) -> VersionVector {
+        let agreed = applied.iter().filter(|(replica, _)| replica.is_agreed());
+        let mut changes: VersionVector = agreed.collect();
+        changes.join(named);
+        changes.meet(applied);
+        changes
+    }
+
+    /// A digest of the tables, the members and the first member.
+    pub fn digest(&self, members: &Membership) -> u64 {
+        let first = members.sequencer().map(|region| region.to_string());
+        let texts = first.into_iter().chain(self.dots().map(|dot| dot.to_string()));
+        let hash = texts.fold(RunningHash::default(), |hash, text| hash.after(text.as_bytes()));
+        u64::from_le_bytes(hash.0.as_chunks().0[0])
+    }
+}

@@ -1,0 +1,176 @@
+//! Pruning bounds the conflicts that an item keeps.
+//!
+//! A writer that sees too many losing writes, or expired ones, replaces them in its own delta, settled ones
+//! first. Pruning is thus part of the log: equal vectors have equal conflicts, and no losing write is dropped
+//! unseen.
+//!
+//! A covered write is pruned with the restoration that covers it, or once a later write prevents an undo from
+//! uncovering it. Until then a restored write is exempt from the age and size limits, because another region
+//! may be undoing the restoration.
+//!
+//! In a register or flag it is also exempt from the count limit unless the delta writes the item: a
+//! concurrent undo and prune would leave neither value. Such a delta adds no conflicts.
+
+use core::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use tombolo_causality::{Dot, VersionVector};
+use tombolo_datatypes::{
+    DecidedWrite, Delta, DeltaBody, Element, FlagDelta, ItemLimits, ItemState, Outcome,
+    RegisterDelta, Restoration,
+};
+use tombolo_resolvers::{LostWrite, Resolver, VisibleValue};
+
+/// The overhead of a losing write.
+const WRITE_BYTES: usize = 64;
+
+/// The maximum number of writes that one delta prunes. The next delta continues.
+const PRUNED_WRITES_MAX: usize = 1_000;
+
+/// The amount by which pruning may grow a delta beyond the value size limit.
+const MARGIN_BYTES: usize = 16 << 10;
+
+/// Extends `delta` to prune the conflicts of `state` that exceed `limits` or lie in `old`.
+pub(super) fn prune_conflicts(
+    resolver: &dyn Resolver,
+    state: &ItemState,
+    delta: &mut Delta,
+    expired: &VersionVector,
+    limits: &ItemLimits,
+) {
+    if !state.is_contested() {
+        return;
+    }
+    let (marks, restorations) = (state.decisions(), state.restorations());
+    let mut records = resolver.all_conflicts(state);
+    records.sort_by_key(|lost| {
+        Reverse((lost.outcome == Outcome::Open, lost.lost.written, lost.element))
+    });
+    let writes_item = writes_item(delta);
+    let (mut kept, mut bytes) = (0, 0);
+    let (_, pruned): (Vec<_>, Vec<_>) = records.into_iter().partition(|lost| {
+        let is_recent = !expired.contains(&lost.lost.written.dot);
+        let fits = |bytes: usize| kept == 0 || bytes <= limits.conflict_bytes_max;
+        bytes +=
+            if is_recent { weight(lost) + weight_covered(lost, &marks, &restorations) } else { 0 };
+        let may_be_undone = may_be_undone(state, delta, lost, &restorations);
+        let stays = may_be_undone && lost.element.is_none() && !writes_item
+            || kept < limits.conflicts_max && (is_recent && fits(bytes) || may_be_undone);
+        kept += usize::from(stays);
+        stays
+    });
+    let mut budget = PruneBudget {
+        bytes: limits.value_bytes_max.saturating_sub(delta.bytes()) + MARGIN_BYTES,
+        writes: PRUNED_WRITES_MAX.min(Delta::REPLACED_MAX.saturating_sub(delta.longest_dot_list())),
+    };
+    for lost in pruned.iter().rev() {
+        budget.end(delta, lost.element, lost.lost.written.dot);
+    }
+    prune_covered(state, (&marks, &restorations), delta, &mut budget);
+}
+
+/// Returns true if `delta` writes a register or flag. Such a write survives any concurrent undo.
+fn writes_item(delta: &Delta) -> bool {
+    match &delta.body {
+        DeltaBody::Register(RegisterDelta(write)) => write.is_some(),
+        DeltaBody::Flag(FlagDelta(to)) => to.is_some(),
+        DeltaBody::Counter(_) | DeltaBody::Set(_) => false,
+    }
+}
+
+/// Returns true if the write that restored `lost` survives `delta`, in effect or covered by a later
+/// restoration.
+fn may_be_undone(
+    state: &ItemState,
+    delta: &Delta,
+    lost: &LostWrite<'_>,
+    restorations: &[Restoration<'_>],
+) -> bool {
+    let is_left = |dot: &Dot| {
+        state.outcome(lost.element, dot).is_some()
+            && delta.superseded(lost.element).binary_search(dot).is_err()
+    };
+    restorations
+        .iter()
+        .any(|restoration| restores(restoration, lost) && is_left(&restoration.by.dot))
+}
+
+fn restores(restoration: &Restoration<'_>, lost: &LostWrite<'_>) -> bool {
+    restoration.element == lost.element && restoration.lost == lost.lost.written
+}
+
+/// The remaining pruning budget of a delta.
+struct PruneBudget {
+    bytes: usize,
+    writes: usize,
+}
+
+impl PruneBudget {
+    /// Makes `delta` replace a write, if the budget allows.
+    fn end(&mut self, delta: &mut Delta, element: Option<&Element>, dot: Dot) {
+        let bytes = self.bytes.checked_sub(Delta::supersede_bytes(element));
+        if let (Some(bytes), Some(writes)) = (bytes, self.writes.checked_sub(1)) {
+            (self.bytes, self.writes) = (bytes, writes);
+            delta.supersede(element, dot);
+        }
+    }
+}
+
+/// Prunes the covered writes that no remaining undo could uncover.
+fn prune_covered(
+    state: &ItemState,
+    (marks, restorations): (&[DecidedWrite<'_>], &[Restoration<'_>]),
+    delta: &mut Delta,
+    budget: &mut PruneBudget,
+) {
+    let is_left = |restoration: &&Restoration<'_>| {
+        let ended = delta.superseded(restoration.element);
+        ended.binary_search(&restoration.lost.dot).is_err()
+    };
+    let restored: BTreeSet<_> = restorations
+        .iter()
+        .filter(is_left)
+        .map(|restoration| (restoration.element, restoration.by))
+        .collect();
+    let mut covered: Vec<_> =
+        marks.iter().filter(|mark| mark.settled.outcome == Outcome::Covered).collect();
+    // A covering write is newer than the write that it covers, so it is pruned first.
+    covered.sort_by_key(|mark| Reverse(mark.settled.by));
+    for mark in covered {
+        let (element, by) = (mark.element, mark.settled.by);
+        let is_there = state.outcome(element, &by.dot).is_some()
+            && delta.superseded(element).binary_search(&by.dot).is_err();
+        let is_uncovered = delta.decisions.as_ref().is_some_and(|settling| {
+            settling.element.as_ref() == element
+                && settling.outcomes.get(&mark.written.dot) == Some(&Outcome::Open)
+        });
+        let may_be_uncovered = is_there && restored.contains(&(element, by));
+        if !is_uncovered && !may_be_uncovered {
+            budget.end(delta, element, mark.written.dot);
+        }
+    }
+}
+
+fn weight(lost: &LostWrite<'_>) -> usize {
+    let value = match lost.lost.value {
+        Some(VisibleValue::Json(text)) => text.as_str().len(),
+        _ => 0,
+    };
+    WRITE_BYTES + value
+}
+
+/// Returns the size of the writes that are kept only to undo the restoration of `lost`.
+fn weight_covered(
+    lost: &LostWrite<'_>,
+    marks: &[DecidedWrite<'_>],
+    restorations: &[Restoration<'_>],
+) -> usize {
+    let restoring = restorations.iter().filter(|restoration| restores(restoration, lost));
+    let restoring: Vec<_> = restoring.map(|restoration| restoration.by).collect();
+    let covered = marks.iter().filter(|mark| {
+        mark.element == lost.element
+            && mark.settled.outcome == Outcome::Covered
+            && restoring.contains(&mark.settled.by)
+    });
+    covered.map(|mark| WRITE_BYTES + mark.value_bytes).sum()
+}

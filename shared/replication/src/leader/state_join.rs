@@ -1,0 +1,188 @@
+//! The leader repairs differences between regions by joining a peer's whole state of an item.
+//!
+//! A join has no dot, because it adds only writes that the log has or should have delivered. A repair
+//! therefore joins only states whose changes are applied here. Any other write would be visible before its
+//! causes.
+
+use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector};
+use tombolo_datatypes::{Disputed, ItemState, Side};
+
+use super::{Applier, Leader};
+use crate::ItemKey;
+
+/// The merge authority decides which side is right when two regions disagree about a write.
+///
+/// Each side lists the regions known to hold its state, and the longer list wins every dispute. On a tie, or
+/// if a list is empty, the side that lists the write's author wins. If both or neither do, the dispute stays
+/// open.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct MergeAuthority {
+    /// The regions that back the local state.
+    pub ours: Vec<RegionId>,
+    /// The regions that back the peer's state.
+    pub theirs: Vec<RegionId>,
+    /// The peer's quarantined changes, ascending. Its states exclude their effects.
+    pub quarantined: Vec<Dot>,
+    /// The peer's collection horizon, if it may be ahead. The peer's later writes do not name the collected
+    /// tombstones.
+    pub horizon: VersionVector,
+}
+
+/// The changes that a joined state may have seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinScope {
+    /// Only changes that are applied here.
+    Applied,
+    /// Later changes too, because the region serves nothing until it has applied them.
+    Ahead,
+}
+
+/// The reason why a state was not joined.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum StateJoinError {
+    /// The table does not exist.
+    #[error("there is no such table")]
+    NoSuchTable,
+    /// The state's data type differs from the table's.
+    #[error("the state is of another data type than its table's")]
+    WrongType,
+    /// It has seen changes that are not applied here yet.
+    #[error("the state has seen what is not here yet")]
+    Ahead,
+    /// The state has a stamp later than that of any applied change.
+    #[error("the state tells of a write that nobody has stamped so")]
+    UnknownStamp,
+    /// The state may include a change that is quarantined here but not at the peer.
+    #[error("the state may show what is set aside here")]
+    Quarantined,
+    /// The states disagree about a write, and neither side has authority over it.
+    #[error("two regions tell differently of a write of a third")]
+    Disputed,
+}
+
+impl StateJoinError {
+    /// Returns true if no correct region could have sent the state.
+    pub fn is_refused(self) -> bool {
+        matches!(self, Self::WrongType | Self::UnknownStamp)
+    }
+}
+
+impl MergeAuthority {
+    /// Returns the authority at the responder `own` of a comparison whose initiator is backed by
+    /// `speaks_for`.
+    pub fn for_responder(own: RegionId, authority: &[RegionId], quarantined: Vec<Dot>) -> Self {
+        Self { ours: vec![own], theirs: authority.to_vec(), quarantined, ..Self::default() }
+    }
+
+    /// The side that more regions are known to agree with.
+    fn majority(&self) -> Option<Side> {
+        match (self.ours.len(), self.theirs.len()) {
+            (0, _) | (_, 0) => None,
+            (ours, theirs) if ours > theirs => Some(Side::Ours),
+            (ours, theirs) if theirs > ours => Some(Side::Theirs),
+            _ => None,
+        }
+    }
+
+    /// Picks the correct side for a write that only `holds` has: one side lost the write, or the other lost
+    /// its replacement. Between two single regions the holder wins, because an extra value can be deleted
+    /// again. A region without authority accepts its peer's writes and spreads none.
+    fn side_of_loss(&self, holds: Side) -> Option<Side> {
+        let is_right = match (&*self.ours, &*self.theirs) {
+            ([], [_, ..]) => holds == Side::Theirs,
+            ([_, ..], []) => holds == Side::Ours,
+            ([ours], [theirs]) => ours != theirs,
+            _ => false,
+        };
+        self.majority().or(is_right.then_some(holds))
+    }
+
+    fn side(&self, replica: &ReplicaId) -> Option<Side> {
+        let has_author = |authority: &[RegionId]| authority.contains(&replica.region);
+        if let Some(side) = self.majority() {
+            return Some(side);
+        }
+        match (has_author(&self.ours), has_author(&self.theirs)) {
+            (true, false) => Some(Side::Ours),
+            (false, true) => Some(Side::Theirs),
+            _ => None,
+        }
+    }
+}
+
+impl Leader {
+    /// Joins `theirs` into the item's current state `ours`. Returns the new state, or `None` if it is
+    /// unchanged.
+    pub fn join(
+        &self,
+        item: &ItemKey,
+        ours: Option<&ItemState>,
+        theirs: &ItemState,
+        authority: &MergeAuthority,
+        scope: JoinScope,
+    ) -> Result<Option<ItemState>, StateJoinError> {
+        self.applier.join_states(item, ours, theirs, authority, scope)
+    }
+}
+
+impl Applier {
+    pub(super) fn join_states(
+        &self,
+        item: &ItemKey,
+        ours: Option<&ItemState>,
+        theirs: &ItemState,
+        authority: &MergeAuthority,
+        scope: JoinScope,
+    ) -> Result<Option<ItemState>, StateJoinError> {
+        let definition = self.catalog().by_id(&item.table).ok_or(StateJoinError::NoSuchTable)?;
+        let shape = &definition.shape;
+        if shape.data_type != theirs.data_type() {
+            return Err(StateJoinError::WrongType);
+        }
+        let mut theirs = theirs.clone();
+        // Neither side may bring back tombstones that the other has collected.
+        let mut next = match ours {
+            Some(ours) => ours.clone(),
+            None => ItemState::new(shape.data_type),
+        };
+        let mut horizon = self.catalog().horizon_in(&item.table).clone();
+        if definition.collects_tombstones() {
+            horizon.join(&authority.horizon);
+        }
+        let ours = next.clone();
+        next.collect_before_join(&theirs, &horizon);
+        let before = next.clone();
+        // A state transfer cannot skip an item, so it leaves disputes to a later comparison.
+        let otherwise = (scope != JoinScope::Applied).then_some(Side::Ours);
+        let agreed = next.reconcile(&mut theirs, |replica| authority.side(replica).or(otherwise));
+        agreed.map_err(|Disputed| StateJoinError::Disputed)?;
+        if scope == JoinScope::Applied && !self.applied().descends(theirs.context()) {
+            return Err(StateJoinError::Ahead);
+        }
+        // A context does not list single changes, so skip any state that may include a quarantined one.
+        let shows_exception = |dot: &Dot| {
+            theirs.context().contains(dot) && authority.quarantined.binary_search(dot).is_err()
+        };
+        if self.exceptions().dots().any(|dot| shows_exception(&dot)) {
+            return Err(StateJoinError::Quarantined);
+        }
+        let is_unknown = |stamp: HybridTimestamp| stamp.time() > self.latest_stamp();
+        if scope == JoinScope::Applied && theirs.latest_stamp().is_some_and(is_unknown) {
+            return Err(StateJoinError::UnknownStamp);
+        }
+        // A change that the peer has quarantined explains why the two sides hold different writes.
+        let has_seen = |dot: &Dot| theirs.context().contains(dot) || next.context().contains(dot);
+        if scope == JoinScope::Applied && !authority.quarantined.iter().any(has_seen) {
+            let settled = next.repair_losses(&mut theirs, |holds| authority.side_of_loss(holds));
+            settled.map_err(|Disputed| StateJoinError::Disputed)?;
+        }
+        if theirs.collect_before_join(&ours, &horizon) {
+            shape.resolver.resolver().join_states(&mut next, &theirs);
+        }
+        Ok((before != next).then_some(next))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,58 @@
+//! A region with an empty or restored directory checks whether a peer is ahead of it.
+//!
+//! Such a region would answer 404 for data that the cluster has, so it transfers a peer's state before
+//! serving. A region that was only offline does not wait: it serves an older state while the log delivers the
+//! rest.
+
+use tombolo_causality::{RegionId, VersionVector};
+
+/// Picks the donor for a region that has applied `visible`. Returns `None` if no peer is ahead, so the
+/// regions of a new cluster start at once.
+pub fn furthest_ahead<'a>(
+    peers: impl IntoIterator<Item = (RegionId, &'a VersionVector)>,
+    visible: &VersionVector,
+) -> Option<RegionId> {
+    let mut furthest: Option<(RegionId, &VersionVector)> = None;
+    for (peer, shown) in peers {
+        let is_further = furthest.is_none_or(|(_, furthest)| !furthest.descends(shown));
+        if is_further && !visible.descends(shown) {
+            furthest = Some((peer, shown));
+        }
+    }
+    furthest.map(|(peer, _)| peer)
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{Incarnation, ReplicaId};
+
+    use super::*;
+
+    fn region(name: &str) -> RegionId {
+        RegionId::new(name).unwrap()
+    }
+
+    fn up_to<const N: usize>(streams: [(&str, u64); N]) -> VersionVector {
+        let replica = |name| ReplicaId::new(region(name), Incarnation(1));
+        streams.into_iter().map(|(name, seq)| (replica(name), seq)).collect()
+    }
+
+    #[test]
+    fn the_peer_furthest_ahead_is_the_donor() {
+        let [a, b, c] = ["a", "b", "c"].map(region);
+        let (nothing, some, most) = (up_to([]), up_to([("a", 3)]), up_to([("a", 3), ("b", 1)]));
+        let peers = [(a, &some), (b, &most), (c, &nothing)];
+        assert_eq!(furthest_ahead(peers, &nothing), Some(b));
+        assert_eq!(furthest_ahead(peers, &some), Some(b));
+        assert_eq!(furthest_ahead(peers, &most), None);
+        assert_eq!(furthest_ahead([(a, &nothing), (c, &nothing)], &nothing), None);
+    }
+
+    #[test]
+    fn a_peer_with_nothing_new_does_not_hide_a_donor() {
+        let (old, new, here) = (up_to([("a", 1)]), up_to([("b", 1)]), up_to([("a", 1)]));
+        let [a, b] = ["a", "b"].map(region);
+        assert_eq!(furthest_ahead([(b, &new), (a, &old)], &here), Some(b));
+        assert_eq!(furthest_ahead([(a, &old), (b, &new)], &here), Some(b));
+    }
+}

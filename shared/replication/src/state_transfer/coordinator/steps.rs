@@ -1,0 +1,86 @@
+//! The transfer coordinator consumes events and produces actions.
+
+use tombolo_causality::{RegionId, VersionVector};
+
+use super::super::{
+    AdoptionError, CausalBound, Donor, EndOfLog, PartContent, Pull, Pulled, StateHead, TransferGoal,
+};
+use crate::reconciler::UnexpectedResponse;
+
+/// An event for the coordinator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TransferEvent {
+    /// A peer's log no longer holds changes that are missing here.
+    OutOfLog(EndOfLog),
+    /// More changes are visible, or [`super::Course::due_ms`] has passed.
+    Poll,
+    /// A connection to the donor opened, and the donor has applied this vector.
+    Welcomed(VersionVector),
+    /// The donor has responded.
+    Pulled(Pulled),
+    /// The connection to the donor closed or could not be opened.
+    Disconnected,
+    /// The answer to [`TransferAction::Merge`], once it is durable.
+    Merged,
+    /// The answer to [`TransferAction::Adopt`], once it is durable.
+    Adopted,
+    /// The answer to [`TransferAction::GiveUp`], once it is durable.
+    GivenUp,
+    /// The leader could not perform the last action.
+    Refused,
+}
+
+/// An action that the coordinator requests. The caller performs actions in order, without awaiting responses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TransferAction {
+    /// Network: send a pull, connecting first if necessary.
+    Request {
+        /// The donor.
+        from: RegionId,
+        /// The request.
+        pull: Pull,
+    },
+    /// Network: close any open connection and ignore its further messages.
+    Disconnect(Option<AbortReason>),
+    /// Storage: persist the transfer before any later action.
+    Persist {
+        /// The donor.
+        from: RegionId,
+        /// The condition for serving again.
+        goal: TransferGoal,
+    },
+    /// All components, before any later action: stop serving, and apply nothing from the log until streams
+    /// are adopted. This repeats if another transfer follows an adoption.
+    Suspend,
+    /// Leader: merge this part of the donor's state.
+    Merge {
+        /// The part.
+        content: PartContent,
+        /// The source of the part.
+        donor: Donor,
+    },
+    /// Leader, then intake: adopt the streams of this head.
+    Adopt(StateHead),
+    /// Leader, then intake: advance these streams past lost changes, of which only the merged states remain.
+    GiveUp(CausalBound),
+    /// Storage, then all components: the transfer is complete, so resume serving.
+    End,
+}
+
+/// The reason for aborting the transfer from one donor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum AbortReason {
+    /// The response does not match the request.
+    #[error(transparent)]
+    UnexpectedResponse(#[from] UnexpectedResponse),
+    /// The donor is behind the parts already received, as after a restart on an old or empty directory.
+    #[error("it shows less than it did")]
+    DonorBehind,
+    /// Its streams cannot be adopted.
+    #[error(transparent)]
+    NotAdopted(#[from] AdoptionError),
+    /// The leader could not merge its state.
+    #[error("what it shows could not be taken")]
+    NotMerged,
+}

@@ -1,0 +1,387 @@
+//! These tests check when a transfer starts, which donor it uses and how it retries.
+
+use tombolo_causality::{Incarnation, ReplicaId};
+
+use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, StateHead};
+use super::*;
+use crate::reconciler::UnexpectedResponse;
+use crate::{RunningHash, StreamPosition, Streams};
+
+const SECOND: u64 = 1_000;
+
+fn region(name: &str) -> RegionId {
+    RegionId::new(name).unwrap()
+}
+
+fn replica(name: &str) -> ReplicaId {
+    ReplicaId::new(region(name), Incarnation(1))
+}
+
+fn vector(entries: &[(&str, u64)]) -> VersionVector {
+    entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
+}
+
+/// The coordinator of region `c` and its context.
+struct World {
+    coordinator: TransferCoordinator,
+    now_ms: u64,
+    starts: u64,
+    visible: VersionVector,
+    peers: Vec<DonorCandidate>,
+    adoptable: Result<(), AdoptionError>,
+}
+
+impl World {
+    fn new(begun: Option<(RegionId, TransferGoal)>) -> Self {
+        let peers = ["a", "b"].map(|name| {
+            let has = vector(&[(name, 9)]);
+            DonorCandidate { region: region(name), is_usable: true, has }
+        });
+        Self {
+            coordinator: TransferCoordinator::resume(9, begun),
+            now_ms: 0,
+            starts: 0,
+            visible: vector(&[("a", 1), ("c", 1)]),
+            peers: peers.into(),
+            adoptable: Ok(()),
+        }
+    }
+
+    fn handle(&mut self, event: TransferEvent) -> Vec<TransferAction> {
+        let (now_ms, starts) = (self.now_ms, self.starts);
+        let (visible, peers) = (&self.visible, &*self.peers);
+        let here =
+            TransferContext { now_ms, starts, visible, peers, adoptable: &|_| self.adoptable };
+        let mut actions = self.coordinator.handle(&here, event);
+        // These tests have no connection to close.
+        actions.retain(|action| *action != TransferAction::Disconnect(None));
+        actions
+    }
+
+    fn later(&mut self, by_ms: u64) -> Vec<TransferAction> {
+        self.now_ms += by_ms;
+        self.handle(TransferEvent::Poll)
+    }
+
+    fn report(&mut self, peer: &str, origin: &str, after: u64) -> Vec<TransferAction> {
+        let (peer, origin) = (region(peer), replica(origin));
+        self.handle(TransferEvent::OutOfLog(EndOfLog { peer, origin, after }))
+    }
+}
+
+fn ask(from: &str, request: u64, part: PartSelector) -> TransferAction {
+    TransferAction::Request { from: region(from), pull: Pull { request, part } }
+}
+
+fn head(entries: &[(&str, u64)]) -> StateHead {
+    let at = |seq| StreamPosition { seq, hash: RunningHash([1; 16]) };
+    let streams: Streams = entries.iter().map(|(name, seq)| (replica(name), at(*seq))).collect();
+    StateHead { streams, ..StateHead::default() }
+}
+
+fn seen(entries: &[(&str, u64)]) -> CausalBound {
+    CausalBound { streams: head(entries).streams, ..CausalBound::default() }
+}
+
+fn pulled(request: u64, entries: &[(&str, u64)], content: PartContent) -> TransferEvent {
+    TransferEvent::Pulled(Pulled { request, until: seen(entries), content, is_last: true })
+}
+
+fn requests() -> PartContent {
+    PartContent::Requests(Vec::new())
+}
+
+/// Starts a transfer from `from` and lets the wait for the log expire.
+fn begun(world: &mut World, from: &str) -> Vec<TransferAction> {
+    assert_eq!(world.report(from, from, 1), [ask(from, 1, PartSelector::StateHead)]);
+    let theirs = [(from, 9)];
+    assert_eq!(world.handle(pulled(1, &theirs, PartContent::StateHead(head(&theirs)))), []);
+    assert!(!world.coordinator.is_suspended() && world.coordinator.watches_visibility());
+    world.later(2 * SECOND)
+}
+
+#[test]
+fn the_region_is_suspended_from_the_first_part_until_the_goal() {
+    let mut world = World::new(None);
+    let theirs = [("a", 9)];
+    let (from, vector) = (region("a"), vector(&theirs));
+    let remember = |is_adopted| {
+        let goal = TransferGoal { seen: seen(&theirs), is_adopted };
+        TransferAction::Persist { from, goal }
+    };
+    let donor = Donor { visible: vector.clone(), ..Donor::new(from) };
+    let take = |content| TransferAction::Merge { content, donor: donor.clone() };
+    let wanted = PartSelector::Requests { after: None };
+    let first = take(PartContent::StateHead(head(&theirs)));
+    let expected = [remember(false), TransferAction::Suspend, first, ask("a", 2, wanted)];
+    assert_eq!(begun(&mut world, "a"), expected);
+    assert!(world.coordinator.is_suspended());
+    assert_eq!(world.handle(TransferEvent::Merged), []);
+    assert_eq!(world.handle(pulled(2, &theirs, requests())), [take(requests())]);
+    assert_eq!(world.handle(TransferEvent::Merged), [TransferAction::Adopt(head(&theirs))]);
+    world.visible = self::vector(&[("a", 8)]);
+    assert_eq!(world.handle(TransferEvent::Adopted), [remember(true)]);
+    assert!(world.coordinator.is_suspended() && world.coordinator.watches_visibility());
+    assert_eq!(world.handle(TransferEvent::Poll), []);
+    world.visible.join(&vector);
+    assert_eq!(world.handle(TransferEvent::Poll), [TransferAction::End]);
+    assert!(!world.coordinator.is_suspended());
+}
+
+/// Its state could include a change that no other region can get.
+#[test]
+fn the_state_of_a_removed_donor_is_not_merged() {
+    let mut world = World::new(None);
+    world.report("a", "a", 1);
+    let theirs = [("a", 9)];
+    world.handle(pulled(1, &theirs, PartContent::StateHead(head(&theirs))));
+    world.peers.remove(0);
+    assert_eq!(world.later(2 * SECOND), []);
+    assert!(!world.coordinator.is_suspended() && !world.coordinator.watches_visibility());
+}
+
+/// Otherwise a donor restored from an old copy could keep its incarnation and reuse the dots that it
+/// reported.
+#[test]
+fn reports_count_at_once_and_pulls_sent_before_a_start_are_repeated() {
+    let mut world = World::new(None);
+    assert_eq!(world.coordinator.reported(), CausalBound::default());
+    world.report("a", "a", 1);
+    let report = |request, entries| pulled(request, entries, PartContent::StateHead(head(entries)));
+    world.starts += 1;
+    assert_eq!(world.handle(report(1, &[("a", 9)])), []);
+    assert_eq!(world.coordinator.reported(), CausalBound::default());
+    assert_eq!(world.later(250), [ask("b", 1, PartSelector::StateHead)]);
+    world.handle(report(1, &[("a", 9)]));
+    assert_eq!(world.coordinator.reported(), seen(&[("a", 9)]));
+
+    // A part counts even before it is merged.
+    let mut world = World::new(None);
+    begun(&mut world, "a");
+    assert_eq!(world.handle(pulled(2, &[("a", 10)], requests())), []);
+    assert_eq!(world.coordinator.reported(), seen(&[("a", 10)]));
+}
+
+#[test]
+fn the_transfer_is_cancelled_if_the_log_delivers() {
+    let mut world = World::new(None);
+    world.report("a", "a", 1);
+    let theirs = [("a", 9)];
+    world.handle(pulled(1, &theirs, PartContent::StateHead(head(&theirs))));
+    world.visible.join(&vector(&theirs));
+    assert_eq!(world.handle(TransferEvent::Poll), []);
+    assert!(!world.coordinator.is_suspended() && world.coordinator.due_ms().is_none());
+    // The earlier report is discarded.
+    assert_eq!(world.later(60 * SECOND), []);
+}
+
+#[test]
+fn a_relayed_stream_needs_a_transfer_only_if_no_reachable_log_has_it() {
+    let mut world = World::new(None);
+    assert_eq!(world.report("b", "a", 1), []);
+    // A report about changes that are not missing is ignored.
+    assert_eq!(world.report("a", "c", 0), []);
+    assert_eq!(world.report("a", "a", 1), [ask("a", 1, PartSelector::StateHead)]);
+    let mut world = World::new(None);
+    world.peers.iter_mut().for_each(|peer| peer.has = vector(&[("d", 9)]));
+    assert_eq!(world.report("a", "d", 3), []);
+    assert_eq!(world.report("b", "d", 5), [], "a may have what follows 5");
+    world.peers[0].is_usable = false;
+    assert_eq!(world.handle(TransferEvent::Poll), [ask("b", 1, PartSelector::StateHead)]);
+    // A peer that is not ahead in the stream cannot help.
+    let mut world = World::new(None);
+    world.peers[0].has = vector(&[("d", 9)]);
+    assert_eq!(world.report("a", "d", 3), [ask("a", 1, PartSelector::StateHead)]);
+}
+
+/// The peer reports a truncated log and then loses its directory.
+#[test]
+fn a_peer_that_lost_the_changes_is_no_donor() {
+    let mut world = World::new(None);
+    world.peers[0].has = vector(&[]);
+    assert_eq!(world.report("a", "a", 1), []);
+    // The peer may have just received the changes. Its next heartbeat reports them.
+    assert_eq!(world.coordinator.due_ms(), Some(SECOND));
+    world.peers[0].has = vector(&[("a", 2)]);
+    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+}
+
+/// The donor's disk fails before any log has delivered its changes.
+#[test]
+fn lost_changes_are_given_up_after_merging_every_peer() {
+    let goal = TransferGoal { seen: seen(&[("a", 9), ("b", 5)]), is_adopted: true };
+    let mut world = World::new(Some((region("a"), goal)));
+    world.peers[0].has = vector(&[("b", 3)]);
+    world.peers[1].has = vector(&[("b", 9)]);
+    world.peers[1].is_usable = false;
+    assert_eq!(world.handle(TransferEvent::Poll), []);
+    assert_eq!(world.later(60 * SECOND), [], "nobody knows what b has");
+    world.peers[1].is_usable = true;
+    assert_eq!(world.handle(TransferEvent::Poll), []);
+    assert_eq!(world.later(9 * SECOND), []);
+    // Each peer may hold other parts of the lost changes, even if it was a donor before.
+    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    let mut next = Vec::new();
+    for _ in ["a", "b"] {
+        world.handle(pulled(1, &[("b", 2)], PartContent::StateHead(head(&[("b", 2)]))));
+        world.handle(TransferEvent::Merged);
+        world.handle(pulled(2, &[("b", 2)], requests()));
+        world.handle(TransferEvent::Merged);
+        next.extend(world.handle(TransferEvent::Adopted).pop());
+    }
+    assert_eq!(
+        next,
+        [ask("b", 1, PartSelector::StateHead), TransferAction::GiveUp(seen(&[("a", 9)]))]
+    );
+    assert_eq!(world.later(60 * SECOND), [], "the leader has not answered yet");
+    world.visible = vector(&[("a", 9)]);
+    assert_eq!(world.handle(TransferEvent::GivenUp), []);
+    assert!(world.coordinator.is_suspended());
+    world.visible = vector(&[("a", 9), ("b", 5)]);
+    assert_eq!(world.handle(TransferEvent::Poll), [TransferAction::End]);
+}
+
+/// `b` replaces the unreachable `a` as the donor, but has nothing new.
+#[test]
+fn a_cancelled_transfer_keeps_the_reports_of_other_peers() {
+    let mut world = World::new(None);
+    world.report("a", "a", 1);
+    world.handle(TransferEvent::Disconnected);
+    assert_eq!(world.later(250), [ask("b", 1, PartSelector::StateHead)]);
+    world.handle(pulled(1, &[("a", 1)], PartContent::StateHead(head(&[("a", 1)]))));
+    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+}
+
+#[test]
+fn reconnection_backs_off_and_keeps_merged_parts() {
+    let mut world = World::new(None);
+    begun(&mut world, "a");
+    world.handle(TransferEvent::Merged);
+    let again = |request| ask("a", request, PartSelector::Requests { after: None });
+    assert_eq!(world.handle(TransferEvent::Disconnected), []);
+    assert_eq!(world.coordinator.due_ms(), Some(world.now_ms + 250));
+    assert_eq!(world.later(249), []);
+    assert_eq!(world.later(1), [again(3)]);
+    world.handle(TransferEvent::Disconnected);
+    assert_eq!(world.later(250), []);
+    assert_eq!(world.later(250), [again(4)]);
+
+    // Another peer replaces a donor that stays unreachable.
+    world.peers[0].is_usable = false;
+    let mut asked = (0..9).map(|_| {
+        world.handle(TransferEvent::Disconnected);
+        world.later(15 * SECOND)
+    });
+    assert!(asked.any(|actions| actions == [ask("b", 1, PartSelector::StateHead)]));
+    drop(asked);
+    assert!(world.coordinator.is_suspended());
+}
+
+/// The donor may have lost its directory, or may be catching up itself after a restore from a backup.
+#[test]
+fn a_donor_behind_its_first_part_is_replaced() {
+    let mut world = World::new(None);
+    begun(&mut world, "a");
+    world.handle(TransferEvent::Merged);
+    world.handle(TransferEvent::Disconnected);
+    let again = ask("a", 3, PartSelector::Requests { after: None });
+    assert_eq!(world.later(250), [again]);
+    assert_eq!(world.handle(TransferEvent::Welcomed(vector(&[("a", 9), ("b", 1)]))), []);
+    let less = TransferEvent::Welcomed(vector(&[("a", 8), ("b", 1)]));
+    assert_eq!(world.handle(less), [TransferAction::Disconnect(Some(AbortReason::DonorBehind))]);
+    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+}
+
+/// It could send a tombstone that the first donor has collected, which would become a conflict.
+#[test]
+fn a_peer_behind_the_merged_parts_cannot_replace_the_donor() {
+    let unexpected = || pulled(2, &[("a", 9)], PartContent::NoSuchTable);
+    let shows_less = [TransferAction::Disconnect(Some(AbortReason::DonorBehind))];
+    let mut world = World::new(None);
+    begun(&mut world, "a");
+    world.handle(TransferEvent::Merged);
+    world.handle(unexpected());
+    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+    let behind = || TransferEvent::Welcomed(vector(&[("a", 8), ("b", 9)]));
+    assert_eq!(world.handle(behind()), shows_less);
+    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(TransferEvent::Welcomed(vector(&[("a", 9)]))), []);
+
+    // Once no peer has those changes, any peer qualifies.
+    world.handle(unexpected());
+    world.peers[0].has = vector(&[]);
+    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(behind()), shows_less);
+    assert_eq!(world.later(10 * SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(behind()), []);
+}
+
+/// After an earlier adoption, a lagging donor could still send a tombstone that the last donor has collected.
+#[test]
+fn a_second_transfer_completes_before_the_log_resumes() {
+    let goal = TransferGoal { seen: seen(&[("a", 9)]), is_adopted: true };
+    let mut world = World::new(Some((region("a"), goal)));
+    world.handle(TransferEvent::Poll);
+    assert_eq!(world.report("b", "b", 0), [ask("b", 1, PartSelector::StateHead)]);
+    let theirs = [("a", 9), ("b", 9)];
+    let actions = world.handle(pulled(1, &theirs, PartContent::StateHead(head(&theirs))));
+    let goal = TransferGoal { seen: seen(&theirs), is_adopted: false };
+    let begins = [TransferAction::Persist { from: region("b"), goal }, TransferAction::Suspend];
+    assert_eq!(actions[..2], begins);
+    world.handle(TransferEvent::Merged);
+    let because = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
+    let unexpected = pulled(2, &theirs, PartContent::NoSuchTable);
+    assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(because))]);
+    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    let behind = TransferEvent::Welcomed(vector(&[("a", 9), ("b", 8)]));
+    assert_eq!(world.handle(behind), [TransferAction::Disconnect(Some(AbortReason::DonorBehind))]);
+}
+
+#[test]
+fn any_peer_qualifies_before_the_first_merge() {
+    let mut world = World::new(Some((region("a"), TransferGoal::default())));
+    assert!(world.coordinator.is_suspended());
+    assert_eq!(world.handle(TransferEvent::Poll), [ask("a", 1, PartSelector::StateHead)]);
+    world.handle(TransferEvent::Disconnected);
+    assert_eq!(world.later(250), [ask("b", 1, PartSelector::StateHead)]);
+}
+
+#[test]
+fn an_aborted_transfer_switches_donors_after_the_leader_responds() {
+    let mut world = World::new(None);
+    begun(&mut world, "a");
+    let because = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
+    let unexpected = pulled(2, &[("a", 9)], PartContent::NoSuchTable);
+    assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(because))]);
+    assert_eq!(world.later(SECOND), [], "the leader still takes the first part");
+    assert_eq!(world.handle(TransferEvent::Merged), [ask("b", 1, PartSelector::StateHead)]);
+
+    let mut world = World::new(None);
+    world.adoptable = Err(AdoptionError::Forked { origin: replica("a") });
+    let because = AbortReason::NotAdopted(AdoptionError::Forked { origin: replica("a") });
+    assert_eq!(begun(&mut world, "a"), [TransferAction::Disconnect(Some(because))]);
+    assert!(!world.coordinator.is_suspended());
+    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+}
+
+#[test]
+fn a_resumed_transfer_restarts_if_the_log_is_truncated_again() {
+    let goal = TransferGoal { seen: seen(&[("a", 9)]), is_adopted: true };
+    let mut world = World::new(Some((region("a"), goal)));
+    assert_eq!(world.handle(TransferEvent::Poll), []);
+    assert!(world.coordinator.is_suspended() && world.coordinator.watches_visibility());
+    assert_eq!(world.report("b", "b", 0), [ask("b", 1, PartSelector::StateHead)]);
+    // The earlier goal still applies.
+    world.handle(pulled(1, &[("b", 2)], PartContent::StateHead(head(&[("b", 2)]))));
+    world.handle(TransferEvent::Merged);
+    world.handle(pulled(2, &[("b", 2)], requests()));
+    world.handle(TransferEvent::Merged);
+    world.visible = vector(&[("b", 2)]);
+    let goal = TransferGoal { seen: seen(&[("a", 9), ("b", 2)]), is_adopted: true };
+    assert_eq!(
+        world.handle(TransferEvent::Adopted),
+        [TransferAction::Persist { from: region("b"), goal }]
+    );
+    world.visible = vector(&[("a", 9), ("b", 2)]);
+    assert_eq!(world.handle(TransferEvent::Poll), [TransferAction::End]);
+}

@@ -1,0 +1,119 @@
+//! The recipient and the donor of a state transfer exchange these messages.
+
+use std::sync::Arc;
+
+use tombolo_causality::{HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_datatypes::ItemState;
+
+use crate::idempotency::{IdempotencyKeyHash, LedgerRecord};
+use crate::reconciler::Span;
+use crate::{Catalog, Exceptions, Key, StreamPosition, Streams, TableId};
+
+/// A request for one part of the donor's state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pull {
+    /// The request id, ascending on a connection.
+    pub request: u64,
+    /// The requested part.
+    pub part: PartSelector,
+}
+
+/// A selector for one part of a state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PartSelector {
+    /// The stream positions and the catalog.
+    StateHead,
+    /// The items of a span, with their tombstones and metadata.
+    Items(Span),
+    /// Idempotency records, in position order.
+    Requests {
+        /// The exclusive lower bound, or `None` to start at the first record.
+        after: Option<RecordPosition>,
+    },
+}
+
+/// The sort key of an idempotency record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RecordPosition {
+    /// The stamp of the record's change.
+    pub stamp: HybridTimestamp,
+    /// The request.
+    pub name: IdempotencyKeyHash,
+}
+
+/// One part of the donor's state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pulled {
+    /// The request.
+    pub request: u64,
+    /// All changes that the part may have seen.
+    pub until: CausalBound,
+    /// The part.
+    pub content: PartContent,
+    /// True if this part completes the request.
+    pub is_last: bool,
+}
+
+/// An upper bound on the changes that items may have seen.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct CausalBound {
+    /// The position of each stream.
+    pub streams: Streams,
+    /// The largest stamp.
+    pub stamp_floor: HybridTimestamp,
+}
+
+impl CausalBound {
+    /// Extends this bound to cover `other`.
+    pub fn join(&mut self, other: &Self) {
+        self.streams.join(&other.streams);
+        self.stamp_floor = self.stamp_floor.max(other.stamp_floor);
+    }
+
+    /// Returns the furthest known position of `replica`: `shown`, or a later one that only items have seen.
+    /// Reporting less could let its region reuse dots that those items contain.
+    pub fn known(&self, replica: &ReplicaId, visible: StreamPosition) -> StreamPosition {
+        visible.or_further(self.streams.get(replica))
+    }
+}
+
+/// The payload of a part.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PartContent {
+    /// The stream positions and the catalog.
+    StateHead(StateHead),
+    /// Items, in the order of their keys.
+    Items {
+        /// Their table.
+        table: TableId,
+        /// Their collection horizon. The donor has applied all of it, so any write within it that is absent
+        /// was removed.
+        horizon: VersionVector,
+        /// The items.
+        items: Vec<(Key, Arc<ItemState>)>,
+    },
+    /// There is no such table.
+    NoSuchTable,
+    /// Idempotency records, in position order.
+    Requests(Vec<LedgerRecord>),
+}
+
+/// The first part of a state: the donor's progress and catalog.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct StateHead {
+    /// Its position in every stream.
+    pub streams: Streams,
+    /// The largest stamp that it has applied.
+    pub stamp_floor: HybridTimestamp,
+    /// Its tables.
+    pub catalog: Arc<Catalog>,
+    /// Its quarantined changes.
+    pub exceptions: Arc<Exceptions>,
+}
+
+impl RecordPosition {
+    /// Returns the position of a record.
+    pub fn of(kept: &LedgerRecord) -> Self {
+        Self { stamp: kept.stamp, name: kept.record.request.key }
+    }
+}

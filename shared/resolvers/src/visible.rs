@@ -1,0 +1,194 @@
+//! These types describe an item's visible value and its conflicts.
+
+use tombolo_datatypes::{
+    Element, Entry, JsonText, Live, Outcome, Presence, RegisterState, SetState, Write, WriteId,
+};
+
+/// A value as a reader sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VisibleValue<'a> {
+    /// JSON as it was sent.
+    Json(&'a JsonText),
+    /// A counter's value.
+    Integer(i64),
+    /// A counter's value, clamped because merging has pushed it out of range.
+    Clamped(i64),
+    /// A flag's value.
+    Boolean(bool),
+    /// A set's elements.
+    Set(VisibleSet<'a>),
+}
+
+impl VisibleValue<'_> {
+    /// Converts the value to JSON text.
+    pub fn to_json(self) -> JsonText {
+        match self {
+            Self::Json(text) => text.clone(),
+            Self::Boolean(value) => JsonText::from(value),
+            Self::Integer(number) | Self::Clamped(number) => JsonText::from(number),
+            Self::Set(set) => {
+                let texts: Vec<_> = set.elements().map(|element| element.text().as_str()).collect();
+                JsonText::from_checked(&format!("[{}]", texts.join(",")))
+            }
+        }
+    }
+}
+
+/// The elements of a set that are present.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VisibleSet<'a> {
+    pub(crate) state: &'a SetState,
+    pub(crate) wins: Presence,
+}
+
+/// A register's concurrent values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Siblings<'a>(pub(crate) &'a RegisterState);
+
+/// An item as a reader sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VisibleItem<'a> {
+    /// The item was never written, or is deleted.
+    Absent,
+    /// One value, and the latest of the changes behind it.
+    Value(VisibleValue<'a>, WriteId),
+    /// Several concurrent values.
+    Siblings(Siblings<'a>),
+}
+
+/// A write as reported to clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteView<'a> {
+    /// The change.
+    pub written: WriteId,
+    /// The written value, or `None` for a removal.
+    pub value: Option<VisibleValue<'a>>,
+}
+
+/// A live write that loses now, or had lost when it was settled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LostWrite<'a> {
+    /// The set element written, or `None` for the item itself.
+    pub element: Option<&'a Element>,
+    /// The losing write.
+    pub lost: WriteView<'a>,
+    /// The winning write.
+    pub kept: WriteView<'a>,
+    /// The reason for the loss.
+    pub reason: LossReason,
+    /// The conflict's outcome, which is never `Covered`.
+    pub outcome: Outcome,
+}
+
+impl<'a> LostWrite<'a> {
+    /// Returns a register's conflicts with `standing`. Two deletions do not conflict.
+    pub(crate) fn against(winner: &'a Entry<Write>, register: &'a RegisterState) -> Vec<Self> {
+        let kept = WriteView::new(winner);
+        let has_lost_to = |write: &Entry<Write>| {
+            let delete_both = write.value.value.is_none() && winner.value.value.is_none();
+            write.dot != winner.dot && !delete_both
+        };
+        let all = register.live.outcomes();
+        let losers = all.filter(|(write, outcome)| has_lost(*outcome, has_lost_to(write)));
+        let lost = losers.map(|(write, outcome)| Self {
+            element: None,
+            lost: WriteView::new(write),
+            kept,
+            reason: LossReason::Concurrent,
+            outcome,
+        });
+        lost.collect()
+    }
+}
+
+/// True if a write with `outcome` counts as lost. `loses` decides for an open one.
+pub(crate) fn has_lost(outcome: Outcome, loses: bool) -> bool {
+    match outcome {
+        Outcome::Open => loses,
+        Outcome::Restored | Outcome::Dismissed => true,
+        Outcome::Covered => false,
+    }
+}
+
+/// The reason why a write lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LossReason {
+    /// The write was concurrent with the winner.
+    Concurrent,
+    /// The value is below the winner, and the table keeps the maximum.
+    LowerThanWinner,
+    /// The value is above the winner, and the table keeps the minimum.
+    HigherThanWinner,
+    /// The author had not seen the deletion that opened the current generation.
+    EarlierGeneration,
+}
+
+impl<'a> VisibleItem<'a> {
+    /// Returns the value if there is exactly one.
+    pub fn value(&self) -> Option<VisibleValue<'a>> {
+        match self {
+            Self::Value(value, _) => Some(*value),
+            Self::Absent | Self::Siblings(_) => None,
+        }
+    }
+
+    /// True if at least one value is visible.
+    pub fn exists(&self) -> bool {
+        !matches!(self, Self::Absent)
+    }
+}
+
+impl<'a> VisibleSet<'a> {
+    /// Returns the elements in JSON order. A number appears once, however many spellings it has.
+    pub fn elements(self) -> impl Iterator<Item = &'a Element> + Clone {
+        self.state.visible(self.wins)
+    }
+}
+
+impl<'a> Siblings<'a> {
+    /// Wraps a register's live values.
+    pub fn new(register: &'a RegisterState) -> Self {
+        Self(register)
+    }
+
+    /// Builds a register that holds only these values.
+    pub fn to_register(self) -> RegisterState {
+        let values = self.values();
+        let writes = values.map(|(value, written)| Entry::new(written, Some(value.clone()).into()));
+        RegisterState { live: Live::from_entries(writes.collect()), kept: None }
+    }
+
+    /// Returns the values with their changes, earliest first.
+    pub fn values(self) -> impl Iterator<Item = (&'a JsonText, WriteId)> + Clone {
+        self.0.live.iter().filter_map(|write| Some((write.value.value.as_ref()?, write.written())))
+    }
+}
+
+impl LossReason {
+    /// All reasons.
+    pub const ALL: [Self; 4] =
+        [Self::Concurrent, Self::LowerThanWinner, Self::HigherThanWinner, Self::EarlierGeneration];
+
+    /// Returns the name used in conflict records.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Concurrent => "concurrent",
+            Self::LowerThanWinner => "lower_than_standing",
+            Self::HigherThanWinner => "higher_than_standing",
+            Self::EarlierGeneration => "earlier_generation",
+        }
+    }
+}
+
+impl<'a> WriteView<'a> {
+    /// Wraps a register's write.
+    pub(crate) fn new(write: &'a Entry<Write>) -> Self {
+        let value = write.value.value.as_ref().map(VisibleValue::Json);
+        Self { written: write.written(), value }
+    }
+
+    /// Returns the reader's view if this write is the sole winner.
+    pub(crate) fn visible(self) -> VisibleItem<'a> {
+        self.value.map_or(VisibleItem::Absent, |value| VisibleItem::Value(value, self.written))
+    }
+}
