@@ -254,7 +254,7 @@ fn state_transfer_restores_a_lost_directory() {
     let c = cluster.at("c");
     assert_eq!(c.value("notes", "of_c"), "written while away");
     c.put("notes", "anew", 1);
-    assert_eq!(self::converge(&cluster).replicas("c").len(), 2);
+    assert_eq!(converge(&cluster).replicas("c").len(), 2);
 }
 
 #[test]

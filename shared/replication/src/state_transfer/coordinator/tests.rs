@@ -5,6 +5,7 @@ use tombolo_causality::{Incarnation, ReplicaId};
 use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, StateHead};
 use super::*;
 use crate::reconciler::UnexpectedResponse;
+use crate::state_transfer::Donor;
 use crate::{RunningHash, StreamPosition, Streams};
 
 const SECOND: u64 = 1_000;
