@@ -32,12 +32,10 @@ pub(crate) struct Arrivals {
     _keep_alive: Sender<Infallible>,
 }
 
-/// A request that is due.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DueRequest {
     /// Its number, from 0.
     pub(crate) nth: u64,
-    /// The intended send time.
     pub(crate) intended: Instant,
 }
 

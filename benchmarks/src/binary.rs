@@ -10,7 +10,6 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, bail};
 
-/// The program under test.
 #[derive(Debug)]
 pub(crate) struct Binary {
     pub(crate) path: PathBuf,
@@ -19,7 +18,7 @@ pub(crate) struct Binary {
 }
 
 impl Binary {
-    /// Returns the binary at `given`, or else that of the `dist` profile.
+    /// Returns the binary at `explicit`, or else that of the `dist` profile.
     pub(crate) fn find(given: Option<&Path>) -> anyhow::Result<Self> {
         let path = match given {
             Some(path) => path.canonicalize().with_context(|| format!("no {}", path.display()))?,

@@ -28,7 +28,6 @@ pub(crate) use process::ServerProcess;
 pub(crate) use region::BenchRegion;
 pub(crate) use tree::own_cpu;
 
-/// The timeout for all links to come up.
 const LINK_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -118,7 +117,7 @@ impl BenchCluster {
         Ok(vectors.windows(2).all(|pair| pair[0] == pair[1]))
     }
 
-    /// Waits until the regions converge. Fails after `time_max`.
+    /// Waits until the regions converge. Fails after `timeout`.
     pub(crate) async fn wait_converged(&self, time_max: Duration) -> anyhow::Result<()> {
         let started = Instant::now();
         while !self.is_converged().await? {
@@ -155,7 +154,6 @@ impl BenchCluster {
         Ok(())
     }
 
-    /// Waits until every link is up.
     pub(crate) async fn wait_linked(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         for region in &self.regions {
@@ -196,7 +194,6 @@ fn settings_of(
     Ok(settings.collect())
 }
 
-/// Returns an unused loopback address.
 pub(crate) fn free_address() -> anyhow::Result<SocketAddr> {
     let held = hold_addresses(1)?;
     Ok(held.first().context("no free address")?.local_addr()?)

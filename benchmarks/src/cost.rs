@@ -18,7 +18,6 @@ use crate::report::{self, LatencyCurve};
 use crate::run::{BenchRun, Benchmark};
 use steps::{StepMetrics, Steps};
 
-/// The number of connections that fill the table.
 const FILL_CONNECTIONS: u32 = 64;
 
 /// The benchmark's options.

@@ -18,7 +18,6 @@ const PAGE_BYTES: usize = 4 << 10;
 const PROBE_BYTES: u64 = 16 << 20;
 /// The length of a probe round: some thousand pages on a fast disk.
 const PROBE_TIME: Duration = Duration::from_millis(250);
-/// The interval between background writes.
 const BACKGROUND_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Writes single pages durably, one after the other, as a lone client's writes would.
@@ -29,7 +28,6 @@ pub(crate) struct SyncProbe {
 }
 
 impl SyncProbe {
-    /// Creates a probe with its own file at `path`.
     pub(crate) fn create(path: &Path) -> anyhow::Result<Self> {
         let file = zero_filled(path, PROBE_BYTES);
         let file = file.with_context(|| format!("cannot fill {}", path.display()))?;

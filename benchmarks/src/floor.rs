@@ -49,7 +49,6 @@ pub(crate) struct ResponseSizes {
     pub(crate) get_bytes: usize,
 }
 
-/// A running floor server.
 #[derive(Debug)]
 pub(crate) struct Floor {
     pub(crate) address: SocketAddr,

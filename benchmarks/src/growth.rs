@@ -25,7 +25,6 @@ use crate::run::{BenchRun, Benchmark};
 use crate::trial::{self, LoadTrial};
 use size::{FOOTPRINT_GOAL_ITEMS, SPEED_GOAL_ITEMS, Size};
 
-/// The number of connections of every load.
 const CONNECTIONS: u32 = 64;
 /// The writes between checks of the overlay. Clients pause before a full overlay would refuse them.
 const WRITES_AT_ONCE: u32 = 2_000 * CONNECTIONS;
@@ -87,7 +86,6 @@ impl Benchmark for Options {
     }
 }
 
-/// Both regions.
 struct Bench<'a> {
     options: &'a Options,
     growing: BenchRegion,
@@ -100,7 +98,6 @@ struct Bench<'a> {
     trials: Cell<u32>,
 }
 
-/// Selects one of the two regions.
 #[derive(Debug, Clone, Copy)]
 enum RegionRole {
     Growing,
@@ -176,7 +173,6 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
-    /// Runs a write trial in one region.
     async fn put(&self, region: RegionRole, time_min: Duration) -> anyhow::Result<LoadTrial> {
         let items = match region {
             RegionRole::Growing => self.items,
@@ -219,7 +215,6 @@ impl<'a> Bench<'a> {
         self.region(region).wait_materialized(0).await
     }
 
-    /// Builds the next load for one region.
     fn load(&self, region: RegionRole, keys: u32, work: Work, extent: LoadLength) -> Load {
         self.trials.set(self.trials.get() + 1);
         let (server, trial) = (self.region(region).api, self.trials.get());

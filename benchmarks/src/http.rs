@@ -21,7 +21,6 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
 
-/// A connection that is kept alive.
 #[derive(Debug)]
 pub(crate) struct KeepAliveConnection {
     stream: TcpStream,

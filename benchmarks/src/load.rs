@@ -61,7 +61,6 @@ pub(crate) enum Work {
     Get,
 }
 
-/// The length of a load.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum LoadLength {
     /// A warm-up, then a measured time.
@@ -75,14 +74,12 @@ pub(crate) enum LoadLength {
     },
 }
 
-/// The results of a load.
 #[derive(Debug)]
 pub(crate) struct LoadResults {
     /// The latency of every measured request.
     pub(crate) latency_ns: Histogram<u64>,
     /// Requests answered, measured or not.
     pub(crate) answered: u64,
-    /// The measured time.
     pub(crate) measured: Duration,
     /// Each connection's last acknowledged writes. None has been overwritten.
     pub(crate) written: Vec<(KeyNumber, WriteNumber)>,
@@ -96,7 +93,6 @@ impl Load {
         self.run_in(&StoreProtocol::Tombolo).await
     }
 
-    /// Runs the load in the given protocol.
     pub(crate) async fn run_in(&self, protocol: &StoreProtocol) -> anyhow::Result<LoadResults> {
         let mut clients = Vec::new();
         for _ in 0..self.connections {

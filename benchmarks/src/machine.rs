@@ -12,14 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::binary::{Binary, workspace};
 
-/// The metadata of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct RunMetadata {
     /// Cores that this process may use.
     cores: usize,
-    /// The processor's name.
     processor: String,
-    /// Memory of the machine.
     memory_bytes: u64,
     /// The kernel's release.
     kernel: String,
@@ -31,11 +28,9 @@ pub(crate) struct RunMetadata {
     has_uncommitted_changes: bool,
     /// The binary under test.
     binary: String,
-    /// The binary's build time.
     built_at: String,
     /// True if the binary is older than the commit.
     is_older_than_commit: bool,
-    /// The start of the run.
     pub(crate) started_at: String,
 }
 

@@ -140,7 +140,6 @@ impl Ticks {
         quotient(self.busy - before.busy, self.all - before.all)
     }
 
-    /// Returns the share of steal time since `before`.
     fn stolen_share_since(self, before: Self) -> f64 {
         quotient(self.stolen.saturating_sub(before.stolen), self.all - before.all)
     }

@@ -33,7 +33,6 @@ use replication::ReplicationCost;
 use running::RunningStore;
 use store::{ComparedStore, Copies};
 
-/// The number of connections that preload the items.
 const FILL_CONNECTIONS: u32 = 64;
 
 /// The benchmark's options.
@@ -77,7 +76,6 @@ impl Benchmark for Options {
     }
 }
 
-/// The state of a comparison.
 struct Bench<'a> {
     options: &'a Options,
     run: &'a mut BenchRun,

@@ -34,7 +34,6 @@ pub(crate) use times::{LatencyCurve, Percentiles};
 /// The default folder for reports, in cargo's target directory.
 const FOLDER: &str = "benchmarks";
 
-/// Everything about one run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct BenchReport {
     /// The benchmark's name on the command line.
@@ -59,7 +58,6 @@ pub(crate) struct ReportSection {
     pub(crate) title: String,
     /// The caption, which may be empty.
     pub(crate) text: String,
-    /// The figures.
     pub(crate) content: SectionContent,
 }
 
@@ -82,7 +80,6 @@ pub(crate) enum SectionContent {
 }
 
 impl BenchReport {
-    /// Creates an empty report.
     pub(crate) fn new(
         benchmark: &str,
         title: &str,
@@ -100,7 +97,6 @@ impl BenchReport {
         })
     }
 
-    /// Adds a section.
     pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<SectionContent>) {
         let (title, text) = (title.to_owned(), text.to_owned());
         self.sections.push(ReportSection { title, text, content: content.into() });

@@ -41,17 +41,13 @@ pub(crate) struct BenchCommand<B: Args> {
     binary: Option<PathBuf>,
 }
 
-/// One run of a benchmark.
 #[derive(Debug)]
 pub(crate) struct BenchRun {
-    /// The program under test.
     pub(crate) binary: Binary,
-    /// The results so far.
     pub(crate) report: BenchReport,
     folder: TempDir,
 }
 
-/// A finished run.
 #[derive(Debug)]
 pub(crate) struct FinishedRun {
     /// The results, including any failure.

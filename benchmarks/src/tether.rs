@@ -46,7 +46,6 @@ pub(crate) enum ProcessSession {
     Shared,
 }
 
-/// The options for starting a child.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChildOptions {
     /// The signal that the child gets when the calling thread ends.

@@ -6,7 +6,6 @@ use crate::cluster::ServerProcess;
 use crate::load::{self, KeyNumber, Load, WriteNumber};
 use crate::report::{LatencyCurve, Percentiles, per_second, quotient};
 
-/// The results of one trial.
 #[derive(Debug, Clone)]
 pub(crate) struct LoadTrial {
     /// Requests answered a second.

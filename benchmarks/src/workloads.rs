@@ -161,7 +161,6 @@ impl<'a> Bench<'a> {
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await
     }
 
-    /// Returns the table's caption.
     fn text(&self) -> String {
         let Options { items, regions, connections, seconds, warm_up_seconds, rounds, .. } =
             self.options;

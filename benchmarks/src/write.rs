@@ -32,9 +32,7 @@ use crate::trial;
 use comparison::FloorComparison;
 use durability::Checks;
 
-/// The number of connections with which items are read.
 const GET_CONNECTIONS: u32 = 64;
-/// The number of connections that fill the table.
 const FILL_CONNECTIONS: u32 = 64;
 
 /// The benchmark's options.

@@ -25,7 +25,6 @@ pub(crate) struct NetworkOptions {
     pub(crate) probe: Option<SocketAddr>,
 }
 
-/// The running relay.
 #[derive(Debug)]
 pub(crate) struct EmulatedWan {
     wan: Wan,
@@ -98,7 +97,6 @@ pub(crate) fn one_way(from: &str, to: &str) -> anyhow::Result<Duration> {
     Ok(shape(from, to)?.delay)
 }
 
-/// Returns the minimum one-way delay.
 pub(crate) fn one_way_min(from: &str, to: &str) -> anyhow::Result<Duration> {
     Ok(shape(from, to)?.delay_min())
 }

@@ -27,7 +27,6 @@ const IDLE_WINDOWS: u32 = 2;
 const IDLE_TICKS_MAX: u64 = 1;
 /// The timeout for a clean shutdown.
 const END_TIME_MAX: Timespec = Timespec { tv_sec: 20, tv_nsec: 0 };
-/// The length of the log tail in an error.
 const LOG_SHOWN_BYTES: u64 = 4 << 10;
 
 /// A running process with its descendants. Dropping it kills it, since its data is discarded anyway.
@@ -71,7 +70,7 @@ impl ServerProcess {
         self.wait_answer(async || http::call(server, "GET", path, None).await.map(drop)).await
     }
 
-    /// Waits until `ask` succeeds. Fails with the log if the process exits or times out.
+    /// Waits until `probe` succeeds. Fails with the log if the process exits or times out.
     pub(crate) async fn wait_answer(
         &mut self,
         probe: impl AsyncFn() -> anyhow::Result<()>,
@@ -105,7 +104,6 @@ impl ServerProcess {
         self.memory_bytes("VmHWM")
     }
 
-    /// Resets the peak resident memory.
     pub(crate) fn reset_peak(&self) -> anyhow::Result<()> {
         /// The reset command of `proc_pid_clear_refs(5)`.
         const PEAK: &str = "5";
@@ -150,7 +148,6 @@ impl ServerProcess {
         self.child.wait().map(drop)
     }
 
-    /// Returns the tail of the log.
     fn log_tail(&self) -> String {
         let read = || -> io::Result<String> {
             let mut file = File::open(&self.log)?;

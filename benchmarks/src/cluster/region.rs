@@ -18,17 +18,14 @@ use crate::binary::Binary;
 use crate::http::{self, KeepAliveConnection};
 use crate::tether::{ChildOptions, ProcessSession};
 
-/// The timeout for materializing layers.
 const MATERIALIZE_TIME_MAX: Duration = Duration::from_mins(10);
 
-/// A running region.
 #[derive(Debug)]
 pub(crate) struct BenchRegion {
     /// Its listener for applications.
     pub(crate) api: SocketAddr,
     /// Its listener for operators.
     pub(crate) admin: SocketAddr,
-    /// Its process.
     pub(crate) process: ServerProcess,
     pub(crate) data_dir: PathBuf,
     name: String,
@@ -41,7 +38,6 @@ pub(crate) struct BenchRegion {
 /// The status of a link to another region.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct ReportedLink {
-    /// The region at its other end.
     pub(crate) peer: String,
     /// `up`, `lagging`, `paused`, `down` or `needs_snapshot`.
     pub(crate) state: String,
@@ -88,7 +84,6 @@ impl BenchRegion {
         })
     }
 
-    /// Waits until the region accepts requests.
     pub(crate) async fn wait_ready(&mut self) -> anyhow::Result<()> {
         self.process.wait_ready(self.api, "/readyz").await
     }
@@ -112,7 +107,6 @@ impl BenchRegion {
         &self.name
     }
 
-    /// Fetches the version vector.
     pub(crate) async fn vector(&self) -> anyhow::Result<ReportedVector> {
         let body = http::call(self.api, "GET", "/v1/region", None).await?;
         let body: VectorBody = serde_json::from_value(body).context("no version vector")?;

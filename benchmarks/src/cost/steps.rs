@@ -60,7 +60,6 @@ impl Steps {
         Self { recorded, answer: Percentiles::of_ns(latency_ns), answer_mean_us }
     }
 
-    /// Returns the table's caption.
     pub(super) fn text(&self) -> String {
         let writes = whole(quotient(self.answer.count, 1));
         let group = self.recorded.group.mean();

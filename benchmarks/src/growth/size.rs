@@ -36,7 +36,6 @@ impl Size {
         Self { items, disk_bytes, resident_bytes: 0, puts, puts_of_small, gets, restarts }
     }
 
-    /// Records a sample of resident memory.
     pub(super) fn record_memory(&mut self, resident_bytes: u64) {
         self.resident_bytes = self.resident_bytes.max(resident_bytes);
     }
@@ -137,7 +136,6 @@ fn footprint(sizes: &[Size]) -> ReportTable {
     table
 }
 
-/// Adds the goals of the sizes that have any.
 fn add_goals(sizes: &[Size], updates: u32, report: &mut BenchReport) {
     let smallest = sizes.first().filter(|size| size.items == BASELINE_ITEMS);
     let large = sizes.iter().find(|size| size.items == SPEED_GOAL_ITEMS);

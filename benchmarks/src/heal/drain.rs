@@ -10,9 +10,7 @@ use super::{AWAY, others};
 use crate::cluster::{BenchCluster, BenchRegion, EmulatedWan, ReportedVector};
 use crate::report::{ReportTable, per_second, quotient};
 
-/// The timeout of the recovery.
 const TIME_MAX: Duration = Duration::from_mins(10);
-/// The interval between polls of the region's vector.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval between samples of memory and disk.
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
@@ -44,7 +42,6 @@ pub(super) struct Drain {
     reconnect_time: Duration,
     /// The number of changes missing when the drain began.
     rest: u64,
-    /// The duration of the drain.
     time: Duration,
     /// All traffic with the other regions since the links healed.
     carried_bytes: u64,

@@ -34,7 +34,6 @@ enum Kind {
 
 const KINDS: [Kind; 2] = [Kind::Write, Kind::Read];
 
-/// The foreground clients of all regions.
 #[derive(Debug)]
 pub(super) struct Foreground {
     regions: Vec<SocketAddr>,

@@ -8,7 +8,6 @@ use crate::cluster::BenchCluster;
 use crate::disk;
 use crate::report::{BenchReport, ReportTable, mebibytes, quotient};
 
-/// A phase of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// Before the first write.
@@ -36,7 +35,6 @@ struct Sample {
     regions: Vec<ResourceUse>,
 }
 
-/// All samples of a run, and their table.
 #[derive(Debug)]
 pub(super) struct ResourceSamples {
     regions: Vec<&'static str>,

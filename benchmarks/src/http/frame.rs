@@ -9,10 +9,8 @@ const HEADERS_MAX: usize = 32;
 const HEAD_BYTES_MAX: usize = 16 << 10;
 const BODY_BYTES_MAX: usize = 16 << 20;
 
-/// The outline of a complete response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ResponseOutline {
-    /// The status code.
     pub(super) status: u16,
     /// The length of the status line, the headers and the empty line after them.
     pub(super) head_bytes: usize,

@@ -110,7 +110,6 @@ impl LatencyResults {
         self.at_once_shown += round.at_once_shown;
     }
 
-    /// Records an acknowledged write.
     pub(super) fn record_write(&mut self, written: &TimedWrite) {
         let took = written.at - written.intended;
         if written.regions_min > 1 {
@@ -150,7 +149,6 @@ impl LatencyResults {
         }
     }
 
-    /// Records a network probe.
     pub(super) fn record_probe(&mut self, from: usize, to: usize, took: Duration) {
         if let Some(link) = self.link(from, to) {
             record(&mut link.bytes, took);

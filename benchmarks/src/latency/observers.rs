@@ -23,7 +23,6 @@ const EARLY: Duration = Duration::from_millis(4);
 /// The pause before a retry.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// An observation of a write.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum WriteObservation {
     /// Its author has read it in the region of the write.
@@ -47,7 +46,6 @@ pub(super) enum WriteObservation {
     },
 }
 
-/// A callback that receives each observation.
 type OnObservation = dyn Fn(&TimedWrite, Level, WriteObservation);
 
 /// The readers in all regions.
@@ -58,7 +56,6 @@ pub(super) struct Observers {
 }
 
 impl Observers {
-    /// Creates observers that pass each observation to `tell`.
     pub(super) fn new(
         sites: &[Rc<Site>],
         on_observation: impl Fn(&TimedWrite, Level, WriteObservation) + 'static,
@@ -67,7 +64,7 @@ impl Observers {
         Rc::new(Self { sites, reads, on_observation: Box::new(on_observation) })
     }
 
-    /// Reads a write at `level`, first in its own region and then in the regions `there`.
+    /// Reads a write at `level`, first in its own region and then in `remotes`.
     pub(super) fn follow(self: &Rc<Self>, written: TimedWrite, level: Level, there: Vec<usize>) {
         let observers = Rc::clone(self);
         let follow = async move { observers.read(written, level, there).await };

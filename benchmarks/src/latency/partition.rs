@@ -31,7 +31,6 @@ const STAGES: [(Stage, u64); 5] = [
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// All links are up.
     Connected,
     /// The link between the author and the reader is cut.
     LinkCut,

@@ -17,13 +17,11 @@ pub(super) struct Site {
     idle: RefCell<Vec<KeepAliveConnection>>,
 }
 
-/// A region's response.
 #[derive(Debug)]
 pub(super) struct SiteResponse {
     /// The arrival time.
     pub(super) at: Instant,
     pub(super) status: u16,
-    /// The region that served the request.
     pub(super) served_by: Option<String>,
     /// The session token.
     pub(super) session: String,

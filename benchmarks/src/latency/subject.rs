@@ -59,7 +59,6 @@ impl Subject {
         format!("/v1/tables/{}_{}", self.type_name(), self.resolver)
     }
 
-    /// Returns the table's definition.
     pub(super) fn definition(self) -> String {
         json!({"type": self.type_name(), "resolver": self.resolver}).to_string()
     }

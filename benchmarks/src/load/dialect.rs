@@ -48,7 +48,6 @@ pub(super) struct StoreReply {
     pub(super) is_done: bool,
 }
 
-/// A store's protocol.
 #[derive(Debug, Clone)]
 pub(crate) enum StoreProtocol {
     /// Tombolo's REST API.
@@ -64,7 +63,6 @@ pub(crate) enum StoreProtocol {
 }
 
 impl StoreProtocol {
-    /// Creates the dialect for a connection to `server`.
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
         Ok(match self {
             Self::Tombolo => Box::new(tombolo::Tombolo::new(server)),

@@ -9,10 +9,8 @@ use serde_json::Value;
 pub(crate) const TABLE_PATH: &str = "/v1/tables/bench";
 /// The path prefix of its items.
 pub(crate) const ITEMS_PATH: &str = "/v1/tables/bench/items/";
-/// The length of every value.
 pub(crate) const VALUE_BYTES: usize = 100;
 
-/// The length of every key.
 pub(crate) const KEY_BYTES: usize = 1 + KEY_DIGITS;
 /// The most items that a key's digits can number.
 pub(crate) const KEYS_MAX: u32 = 10_000_000;
@@ -20,7 +18,6 @@ pub(crate) const KEYS_MAX: u32 = 10_000_000;
 const KEY_DIGITS: usize = 7;
 const STAMP_DIGITS: usize = 16;
 
-/// The number of an item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KeyNumber(pub(crate) u32);
 
@@ -56,7 +53,6 @@ pub(crate) fn value(stamp: WriteNumber) -> String {
     format!("{{\"text\":\"{TEXT}\",\"stamp\":\"{:0STAMP_DIGITS$}\",\"n\":1}}", stamp.0)
 }
 
-/// Returns the value of write `stamp`, parsed.
 pub(crate) fn parsed_value(stamp: WriteNumber) -> anyhow::Result<Value> {
     serde_json::from_str(&value(stamp)).context("a value of the load is not JSON")
 }
@@ -80,7 +76,6 @@ impl Template {
         Self { bytes, key_at, stamp_at }
     }
 
-    /// Patches the request and returns it.
     pub(super) fn patch(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         write_digits(&mut self.bytes[self.key_at..][..KEY_DIGITS], key.0.into());
         if let Some(at) = self.stamp_at {

@@ -43,7 +43,6 @@ impl MeasuredWindow {
     }
 }
 
-/// One client.
 #[derive(Debug)]
 pub(super) struct Worker {
     client: StoreClient,
@@ -57,19 +56,16 @@ pub(super) struct Worker {
     written: VecDeque<(KeyNumber, WriteNumber)>,
 }
 
-/// The results of one worker.
 #[derive(Debug)]
 pub(super) struct WorkerResults {
     /// The client, still connected.
     pub(super) client: StoreClient,
-    /// Requests answered.
     pub(super) answered: u64,
     /// The latest write of each recently written item.
     pub(super) written: Vec<(KeyNumber, WriteNumber)>,
 }
 
 impl Worker {
-    /// Creates worker `index` of `load`.
     pub(super) fn new(
         load: &Load,
         index: u32,

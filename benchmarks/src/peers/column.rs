@@ -28,7 +28,6 @@ pub(super) const KINDS: [TrialKind; 4] = [
 ];
 
 impl TrialKind {
-    /// Returns the label in tables.
     pub(super) fn title(self) -> String {
         let work = if self.work == Work::Get { "reads" } else { "writes" };
         match self.connections {
@@ -38,7 +37,6 @@ impl TrialKind {
     }
 }
 
-/// One store's results.
 #[derive(Debug)]
 pub(super) struct StoreResults {
     pub(super) store: ComparedStore,
@@ -95,8 +93,8 @@ pub(super) fn times(columns: &[StoreResults], kind: usize) -> anyhow::Result<Vec
     columns.iter().map(all).collect()
 }
 
-/// Adds the goals of Tombolo, the first column, against the `asked` stores. Goals against a store that failed
-/// to start stay unmeasured.
+/// Adds the goals of Tombolo, the first column, against the `requested` stores. Goals against a store that
+/// failed to start stay unmeasured.
 pub(super) fn add_goals(
     asked: &[ComparedStore],
     columns: &[StoreResults],

@@ -70,7 +70,6 @@ struct Member {
     name: &'static str,
     /// The listen address for peers.
     listens: SocketAddr,
-    /// The address advertised to peers.
     advertised: SocketAddr,
     client: SocketAddr,
 }

@@ -27,7 +27,6 @@ impl StorePrograms {
         Ok(Self { folder })
     }
 
-    /// Returns the path of `program`.
     pub(super) fn program(&self, program: &str) -> anyhow::Result<PathBuf> {
         let path = self.folder.join("bin").join(program);
         if !path.is_file() {
@@ -36,7 +35,6 @@ impl StorePrograms {
         Ok(path)
     }
 
-    /// Returns the version that `program` reports.
     pub(super) fn version(&self, program: &str) -> anyhow::Result<String> {
         let output = Command::new(self.program(program)?).arg("--version").output()?;
         let text = String::from_utf8_lossy(&output.stdout);

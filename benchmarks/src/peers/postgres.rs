@@ -19,7 +19,6 @@ const TABLE: &str = "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT N
 /// Postgres refuses to run as root, so root runs it as this user.
 const NOBODY: u32 = 65_534;
 
-/// Starts one server.
 pub(super) async fn alone(
     installed: &StorePrograms,
     folder: &Path,
@@ -63,7 +62,6 @@ pub(super) async fn replicated(
     })
 }
 
-/// The setting `wal_level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WalLevel {
     /// Enough for recovery and physical replication.

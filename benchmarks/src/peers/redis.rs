@@ -31,7 +31,6 @@ impl FsyncPolicy {
     }
 }
 
-/// Starts one server.
 pub(super) async fn alone(
     installed: &StorePrograms,
     folder: &Path,
@@ -47,7 +46,6 @@ pub(super) async fn alone(
     })
 }
 
-/// Starts a server and its replica.
 pub(super) async fn replicated(
     installed: &StorePrograms,
     folder: &Path,

@@ -19,7 +19,6 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(1);
 /// The number of connections that write while bytes are counted.
 const CONNECTIONS: u32 = 64;
 
-/// The replication results of one store.
 #[derive(Debug, Clone)]
 pub(super) struct ReplicationCost {
     /// The time from an acknowledgement until the replica returns the write.
@@ -28,7 +27,7 @@ pub(super) struct ReplicationCost {
     pub(super) bytes_per_write: f64,
 }
 
-/// Measures lag and bytes for about `time` each. Trial numbers from `turn` on must be unused.
+/// Measures lag and bytes for about `time` each. Uses the trial numbers `trial` and `trial + 1`.
 pub(super) async fn measure(
     running: &RunningStore,
     keys: u32,

@@ -30,17 +30,14 @@ pub(super) struct StoreReplica {
 }
 
 impl RunningStore {
-    /// Returns the CPU time of all processes.
     pub(super) fn cpu(&self) -> anyhow::Result<Duration> {
         self.processes.iter().map(ServerProcess::cpu).sum()
     }
 
-    /// Returns the resident memory of all processes.
     pub(super) fn resident_bytes(&self) -> anyhow::Result<u64> {
         self.processes.iter().map(ServerProcess::tree_bytes).sum()
     }
 
-    /// Waits until all processes are idle.
     pub(super) async fn wait_idle(&self) -> anyhow::Result<()> {
         for process in &self.processes {
             process.wait_idle().await?;

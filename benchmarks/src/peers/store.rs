@@ -38,7 +38,6 @@ pub(super) enum Copies {
 }
 
 impl ComparedStore {
-    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Tombolo => "Tombolo",

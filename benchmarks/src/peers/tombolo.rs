@@ -11,7 +11,6 @@ use crate::load::StoreProtocol;
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
 
-/// Starts one region.
 pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
     let region = BenchCluster::start_alone(binary, folder, REGIONS[0]).await?;
     let (server, processes) = (region.api, vec![region.process]);

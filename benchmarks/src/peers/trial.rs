@@ -9,7 +9,6 @@ use crate::cluster::own_cpu;
 use crate::load::{Load, StoreClient};
 use crate::report::{per_second, quotient};
 
-/// The results of one trial.
 #[derive(Debug, Clone)]
 pub(super) struct StoreTrial {
     /// Requests answered a second.

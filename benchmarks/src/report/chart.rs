@@ -9,9 +9,7 @@ pub(crate) struct HeatMap {
     pub(crate) down: String,
     /// The label of the columns.
     pub(crate) across: String,
-    /// The rows' names.
     pub(crate) rows: Vec<String>,
-    /// The columns' names.
     pub(crate) columns: Vec<String>,
     /// The value at which the colour saturates.
     pub(crate) hot: f64,

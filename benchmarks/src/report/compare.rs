@@ -32,7 +32,6 @@ pub(crate) struct Options {
 /// A figure's row and column names, value and decimals.
 type NamedFigure = (Vec<String>, f64, usize);
 
-/// Prints both side by side.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let (a, b) = (BenchReport::read(&options.a)?, BenchReport::read(&options.b)?);
     if a.benchmark != b.benchmark {

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use super::figures::{format_figure, median};
 use super::{ReportCell, ReportTable};
 
-/// A figure and its threshold.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PerformanceGoal {
     /// The figure's name, with its unit.
@@ -98,7 +97,6 @@ impl fmt::Display for GoalThreshold {
     }
 }
 
-/// Builds a table with a row per goal.
 pub(crate) fn table<'a>(goals: impl IntoIterator<Item = &'a PerformanceGoal>) -> ReportTable {
     let columns = [("wanted", 0), ("found", 2), ("rounds that met it", 0), ("", 0)];
     let mut table = ReportTable::new("", columns);

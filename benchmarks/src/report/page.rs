@@ -87,7 +87,6 @@ fn settings(settings: &Value) -> String {
     shown.collect::<Vec<_>>().join(" · ")
 }
 
-/// Writes a chart's legend.
 fn legend<'a>(page: &mut String, names: impl Iterator<Item = (usize, &'a str)>) -> fmt::Result {
     write!(page, "<ul class=\"legend\">")?;
     for (nth, name) in names {

@@ -75,7 +75,6 @@ impl ReportTable {
         self.rows.push(ReportRow { name: name.into(), decimals: Some(decimals), cells });
     }
 
-    /// Renders the table as Markdown.
     pub(crate) fn markdown(&self) -> String {
         let line = |name: &str, cells: Vec<String>| format!("| {name} | {} |\n", cells.join(" | "));
         let head =
@@ -95,7 +94,6 @@ impl ReportTable {
 }
 
 impl ReportRow {
-    /// Returns the decimals to print in `column`.
     pub(super) fn decimals_of(&self, column: &ReportColumn) -> usize {
         self.decimals.unwrap_or(column.decimals)
     }

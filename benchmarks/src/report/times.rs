@@ -20,7 +20,6 @@ pub(crate) struct Percentiles {
     pub(crate) p99_us: f64,
     pub(crate) p999_us: f64,
     pub(crate) max_us: f64,
-    /// The number of samples.
     pub(crate) count: u64,
 }
 

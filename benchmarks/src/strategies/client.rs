@@ -17,7 +17,6 @@ pub(super) const WRITE_TIMEOUT_MS: u32 = 2_000;
 /// Longer than a region takes to refuse anything.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A client of one table in one region.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TableClient {
     pub(super) api: SocketAddr,

@@ -9,7 +9,6 @@ use super::healthy::Measured;
 use crate::cluster::one_way;
 use crate::report::{BenchReport, ReportCell, ReportTable};
 
-/// A table under its heading.
 #[derive(Debug)]
 pub(super) struct CaptionedTable {
     pub(super) title: &'static str,

@@ -22,7 +22,6 @@ const CONNECTIONS: u32 = 64;
 const WARM_UP: Duration = Duration::from_secs(1);
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// A cluster and its trials.
 struct Side {
     name: &'static str,
     cluster: BenchCluster,

@@ -23,14 +23,12 @@ pub(super) enum WireWorkload {
     SameRecord,
 }
 
-/// Makes the writes of all workloads.
 #[derive(Debug)]
 pub(super) struct RequestGenerator {
     short: Texts,
     long: Texts,
 }
 
-/// A request.
 #[derive(Debug)]
 pub(super) struct GeneratedRequest {
     pub(super) method: &'static str,
@@ -42,7 +40,6 @@ impl WireWorkload {
     pub(super) const ALL: [Self; 5] =
         [Self::Counters, Self::Registers, Self::Records, Self::Sets, Self::SameRecord];
 
-    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Counters => "counters, incremented",
@@ -64,7 +61,6 @@ impl WireWorkload {
         }
     }
 
-    /// The data type of its table.
     pub(super) fn data_type(self) -> &'static str {
         match self {
             Self::Counters => "counter",

@@ -21,7 +21,6 @@ const SCAN_RECORDS_MAX: u64 = 100;
 /// The latencies of each operation, indexed like [`YcsbOperation::ALL`].
 pub(super) type OperationLatencies = [Histogram<u64>; YcsbOperation::ALL.len()];
 
-/// One client of a workload.
 pub(super) struct YcsbClient {
     pub(super) server: SocketAddr,
     pub(super) connection: KeepAliveConnection,

@@ -44,7 +44,6 @@ impl YcsbOperation {
     pub(super) const ALL: [Self; 5] =
         [Self::Read, Self::Update, Self::Insert, Self::Scan, Self::ReadModifyWrite];
 
-    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -57,7 +56,6 @@ impl YcsbOperation {
 }
 
 impl YcsbWorkload {
-    /// Returns the label in tables.
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::A => "A: update heavy",
@@ -81,7 +79,6 @@ impl YcsbWorkload {
         }
     }
 
-    /// Returns the key distribution.
     pub(super) fn popularity(self) -> Popularity {
         if self == Self::D { Popularity::Latest } else { Popularity::Zipfian }
     }

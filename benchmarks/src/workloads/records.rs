@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::choice::{KeyChooser, scatter};
 
-/// Fields of a record.
 const FIELDS: u64 = 10;
 /// The length of a field's value.
 const FIELD_BYTES: usize = 100;
@@ -32,7 +31,6 @@ impl ReadableRecords {
         Self { loaded, region, regions, begun: 0, acknowledged: 0, ahead: BTreeSet::new() }
     }
 
-    /// Returns the number of readable records.
     pub(super) fn count(&self) -> u64 {
         self.loaded + self.acknowledged
     }

@@ -9,18 +9,15 @@ use super::mix::{YcsbOperation, YcsbWorkload};
 use crate::load;
 use crate::report::{self, ReportTable, median, per_second, quotient};
 
-/// One run of a workload.
 #[derive(Debug)]
 pub(super) struct WorkloadTrial {
     /// The latencies of each operation, indexed like [`YcsbOperation::ALL`].
     pub(super) times_ns: OperationLatencies,
-    /// The measured time.
     pub(super) measured: Duration,
     /// The time from the last response to convergence.
     pub(super) convergence: Duration,
 }
 
-/// All runs of a workload.
 #[derive(Debug)]
 pub(super) struct WorkloadResults {
     pub(super) workload: YcsbWorkload,

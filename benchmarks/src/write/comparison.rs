@@ -39,7 +39,6 @@ impl FloorComparison {
         self.loopback.push(loopback);
     }
 
-    /// Returns the label in tables.
     pub(super) fn title(&self) -> String {
         let plural = if self.connections == 1 { "" } else { "s" };
         format!("{}, {} connection{plural}", name(self.work), self.connections)

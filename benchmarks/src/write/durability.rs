@@ -13,7 +13,6 @@ use crate::cluster::BenchRegion;
 use crate::load::{KeyNumber, StoreClient, StoreProtocol, Work, WriteNumber};
 use crate::report::{median, milliseconds};
 
-/// The results of the checks.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Checks {
     /// Writes read back after their trials. A missing one ends the run.
@@ -74,7 +73,6 @@ impl Checks {
         });
     }
 
-    /// Returns true if all checks passed.
     pub(super) fn passed(&self) -> bool {
         self.lone_put.is_none_or(|lone| lone.put_over_sync >= 1.0)
     }

@@ -1,9 +1,9 @@
 //! These tasks run the agreement's state machine, on members and witnesses alike.
 //!
 //! ```text
-//!  Ordering ─ proposals, reads ─▶ Driver ─ packets ─▶ Transport ═▶ peers
-//!      ▲                           │  └─ record ─▶ disk
-//!      └────────── status ◀────────┴─ agreed changes ─▶ Intake ─▶ Leader
+//! CatalogOrder ─ proposals, reads ─▶ Driver ─ packets ─▶ Transport ═▶ peers
+//!      ▲                              │  └─ record ─▶ disk
+//!      └─────────── status ◀──────────┴─ agreed changes ─▶ IntakeActor ─▶ LeaderActor
 //! ```
 
 mod driver;
@@ -30,7 +30,6 @@ use crate::watch;
 /// The capacity of the driver's queue. Senders wait while it is full.
 const INPUTS_MAX: usize = 256;
 
-/// An input of the driver.
 #[derive(Debug)]
 pub(crate) enum Input {
     /// A packet arrived on the connection with that region.

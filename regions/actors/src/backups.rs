@@ -16,7 +16,6 @@ use tombolo_storage::{Exhausted, View, lower_thread_priority, with_causes};
 
 use crate::clock::{instant, wall_ms};
 
-/// The limit of concurrent backups.
 const RUNS_MAX: u32 = 1;
 
 /// A complete, durable backup.
@@ -85,7 +84,6 @@ struct Shared {
 }
 
 impl Backups {
-    /// Creates the handle for backups of `author` below `root`.
     pub(crate) fn new(cluster: &str, author: ReplicaId, root: Option<PathBuf>) -> Self {
         Self(Arc::new(Shared {
             cluster: cluster.to_owned(),

@@ -29,7 +29,6 @@ use crate::membership_status::MembershipStatus;
 use crate::membership_view::MembershipView;
 use crate::watch;
 
-/// The origin of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallOrigin {
     /// This region, or one of its clients.
@@ -49,12 +48,9 @@ pub enum ConfirmationScope {
     Here,
 }
 
-/// The location of the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SequencerLocation {
-    /// This region.
     Here,
-    /// A peer.
     There(RegionId),
 }
 
@@ -90,7 +86,6 @@ impl SubmitError {
     }
 }
 
-/// The reason why a wait failed.
 enum WaitError<T> {
     /// The wait timed out with this still missing.
     TimedOut(T),
@@ -141,7 +136,6 @@ impl CatalogOrder {
         })
     }
 
-    /// Checks that this region is the sequencer.
     fn check_is_sequencer(&self) -> Result<(), OrderError> {
         match self.sequencer() {
             Ok(SequencerLocation::Here) => Ok(()),

@@ -8,7 +8,7 @@ use tombolo_replication::circuit_breaker::{self, CircuitBreaker};
 use tombolo_replication::shipper;
 use tombolo_storage::View;
 use tombolo_storage::journal::JournalReader;
-use tombolo_topology::settings::Replication as Settings;
+use tombolo_topology::settings::Replication;
 
 use crate::clock::ms;
 use crate::forwarding::ForwardClient;
@@ -26,7 +26,7 @@ use crate::watch;
 pub(crate) struct LinkConnector {
     pub(crate) cluster: String,
     pub(crate) own: ReplicaId,
-    pub(crate) settings: Settings,
+    pub(crate) settings: Replication,
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) reader: JournalReader,
     pub(crate) links: Arc<Links>,
@@ -34,7 +34,6 @@ pub(crate) struct LinkConnector {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) observer_slot: ObserverSlot,
     pub(crate) published: watch::Receiver<u64>,
-    /// The thread that runs the links.
     pub(crate) thread: Thread,
 }
 

@@ -21,7 +21,6 @@ pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<()
     Ok(())
 }
 
-/// Derives the store's options from `settings`.
 pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
     let mut journal = JournalOptions::new(clock::random().map_err(StartError::Random)?);
     journal.segment_bytes = settings.journal.segment_bytes;
@@ -43,7 +42,6 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
     })
 }
 
-/// Returns a new random incarnation.
 pub(crate) fn new_incarnation() -> Result<Incarnation, StartError> {
     clock::random().map(Incarnation).map_err(StartError::Random)
 }

@@ -263,12 +263,10 @@ impl From<Exhausted> for SubmitError {
     }
 }
 
-/// The reason why a catalog change is unconfirmed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Unconfirmed {
     /// These regions have not confirmed it.
     Pending(Vec<RegionId>),
-    /// The region is stopping.
     Stopping,
 }
 

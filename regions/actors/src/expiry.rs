@@ -29,15 +29,12 @@ const INTERVAL_MAX: Duration = Duration::from_mins(10);
 /// The shortest time between two marks.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 
-/// The task that expires conflicts and idempotency records.
 pub(crate) struct ExpiryTask {
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) leader: Addr<LeaderActor>,
-    /// The retention period of idempotency records.
     pub(crate) idempotency_ttl: Duration,
-    /// The retention period of conflicts.
     pub(crate) conflict_retention: Duration,
 }
 

@@ -10,12 +10,10 @@ use crate::watch;
 pub(crate) struct FailureGuard(watch::Sender<bool>);
 
 impl FailureGuard {
-    /// Creates a guard that reports to `failed`.
     pub(crate) fn new(failed: &watch::Sender<bool>) -> Self {
         Self(failed.clone())
     }
 
-    /// Marks the region as failed.
     pub(crate) fn fail(&self) {
         self.0.send_replace(true);
     }

@@ -2,9 +2,8 @@
 //! those writes under a new incarnation, and the peers supply the rest.
 //!
 //! ```text
-//!  stopped:  ask the members where the histories part ─▶ new names ─▶ an empty directory beside
-//!            the old one, with the changes that no peer has ─▶ exchanged, in one step
-//!  started:  the region begins anew, is given what it had ─▶ takes those changes in ─▶ ships them
+//! stopped:  find the fork point ─▶ rewrite later changes into a new directory ─▶ swap the directories
+//! started:  state transfer from a peer ─▶ replay the rewritten changes ─▶ ship them
 //! ```
 //!
 //! The old directory is kept whole. Recovery needs an answer from every peer that the operator has not

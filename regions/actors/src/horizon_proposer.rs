@@ -13,7 +13,6 @@ use crate::catalog_order::{CallOrigin, CatalogOrder, SequencerLocation};
 use crate::leader::ProposeHorizon;
 use crate::transfer_status::TransferStatus;
 
-/// The task that proposes collection horizons.
 #[derive(Debug)]
 pub(crate) struct HorizonProposer {
     pub(crate) catalog_order: CatalogOrder,
@@ -22,7 +21,6 @@ pub(crate) struct HorizonProposer {
 }
 
 impl HorizonProposer {
-    /// Proposes for as long as the region runs.
     pub(crate) async fn run(self) {
         let mut due = interval_at(Instant::now() + self.interval, self.interval);
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);

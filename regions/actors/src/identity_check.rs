@@ -8,6 +8,7 @@ use core::cell::Cell;
 use core::time::Duration;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{
@@ -76,16 +77,13 @@ pub(crate) async fn check(
     IdentityOutcome { verdict, because, donor }
 }
 
-/// One peer's answer.
 struct PeerAnswer {
     testimony: PeerEvidence,
     /// The answer in words, for the log.
     text: String,
-    /// The peer's collection horizon.
     horizon: VersionVector,
     /// The changes that the peer has applied.
     vector: VersionVector,
-    /// The peer's reason for refusing the connection.
     refusal: Option<RefusalCode>,
 }
 
@@ -153,7 +151,6 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
     }
 }
 
-/// Queries a peer once and evaluates its answer.
 async fn query_once(
     query: &IdentityQuery,
     link: &Link,
@@ -187,23 +184,4 @@ async fn compare_history(
     let mut client = HistoryClient::connect(hello, link.peer, (host, *port)).await?;
     let (_, diverges) = client.find_divergence(incarnations, journal.log()).await?;
     Ok((client.welcome, diverges.is_some()))
-}
-
-/// Runs the futures concurrently and returns their results in order.
-pub(crate) async fn join_all<F: Future>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
-    let mut running: Vec<_> = futures.map(|f| (Box::pin(f), None)).collect();
-    core::future::poll_fn(|task| {
-        let mut pending = false;
-        for (future, output) in &mut running {
-            if output.is_none() {
-                match future.as_mut().poll(task) {
-                    core::task::Poll::Ready(done) => *output = Some(done),
-                    core::task::Poll::Pending => pending = true,
-                }
-            }
-        }
-        if pending { core::task::Poll::Pending } else { core::task::Poll::Ready(()) }
-    })
-    .await;
-    running.into_iter().filter_map(|(_, output)| output).collect()
 }

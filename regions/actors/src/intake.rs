@@ -13,20 +13,17 @@ use tokio::sync::oneshot;
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::StreamPosition;
-use tombolo_replication::intake::{
-    BatchRefusal, DeliveredChange, Input, Intake as Machine, Output,
-};
+use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
 
 use crate::clock::monotonic_ms;
 use crate::failure_guard::FailureGuard;
-use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange};
+use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange, send_reply};
 use crate::links::Links;
 use crate::metrics::RegionMetrics;
 
-/// The actor around the intake's state machine.
 #[derive(Debug)]
 pub(crate) struct IntakeActor {
-    machine: Machine,
+    machine: Intake,
     leader: Addr<LeaderActor>,
     links: Arc<Links>,
     metrics: Arc<RegionMetrics>,
@@ -38,7 +35,6 @@ pub(crate) struct IntakeActor {
     _failure_guard: FailureGuard,
 }
 
-/// A queued message.
 #[derive(Debug)]
 enum Queued {
     Input(Input, oneshot::Sender<Result<(), BatchRefusal>>),
@@ -82,7 +78,7 @@ pub(crate) struct GetStreamPosition {
 
 impl IntakeActor {
     pub(crate) fn new(
-        machine: Machine,
+        machine: Intake,
         leader: Addr<LeaderActor>,
         links: Arc<Links>,
         metrics: Arc<RegionMetrics>,
@@ -129,11 +125,6 @@ impl Handler<GetStreamPosition> for IntakeActor {
         self.queue.push_back(Queued::Position(replica, reply));
         self.process_queue(ctx);
     }
-}
-
-/// Sends a reply, unless the caller has left.
-fn send_reply<T>(reply: oneshot::Sender<T>, result: T) {
-    reply.send(result).ok();
 }
 
 impl IntakeActor {

@@ -9,16 +9,17 @@
 use core::time::Duration;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{Hello, Purpose, RefusalCode, Welcome, initial_donor as met_of};
+use tombolo_protocol::{Hello, Purpose, RefusalCode, Welcome, initial_donor};
 use tombolo_replication::state_transfer::furthest_ahead;
 use tombolo_storage::PendingTransfer;
 
 use crate::connection::ConnectionError;
 use crate::error::StartError;
 use crate::handshake::{dial, hello};
-use crate::identity_check::{REDIAL_INTERVAL, join_all};
+use crate::identity_check::REDIAL_INTERVAL;
 use crate::links::Link;
 
 /// Returns the state transfer that `own` needs before it serves, judging by the answers within `wait`.
@@ -49,7 +50,7 @@ pub(crate) async fn initial_transfer(
     let any_peer = || peers.first().filter(|_| joins).map(|link| link.peer);
     let vectors = vectors.iter().map(|(peer, vector)| (*peer, vector));
     let ahead = || furthest_ahead(vectors, &VersionVector::new());
-    let donor = met_of(&refusals).or_else(ahead).or_else(any_peer);
+    let donor = initial_donor(&refusals).or_else(ahead).or_else(any_peer);
     Ok(donor.map(PendingTransfer::new))
 }
 

@@ -10,16 +10,15 @@
 use std::sync::Arc;
 
 use tombolo_protocol::encode_position;
-use tombolo_storage::journal::{Journal as Log, JournalPosition, Preparer};
+use tombolo_storage::journal::{Journal, JournalPosition, Preparer};
 use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, Shortage, StorageError};
 
 use crate::clock::instant;
 use crate::metrics::RegionMetrics;
 
-/// The journal's writer, with its metrics and shortage state.
 #[derive(Debug)]
 pub(crate) struct LeaderJournal {
-    log: Log,
+    log: Journal,
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
     is_preparing: bool,
@@ -28,7 +27,11 @@ pub(crate) struct LeaderJournal {
 }
 
 impl LeaderJournal {
-    pub(crate) fn new(log: Log, disk_space: Arc<DiskSpace>, metrics: Arc<RegionMetrics>) -> Self {
+    pub(crate) fn new(
+        log: Journal,
+        disk_space: Arc<DiskSpace>,
+        metrics: Arc<RegionMetrics>,
+    ) -> Self {
         Self { log, metrics, disk_space, is_preparing: false, shortage: None }
     }
 
@@ -56,7 +59,6 @@ impl LeaderJournal {
         Ok(self.log.end())
     }
 
-    /// Releases the segments before `segment`.
     pub(crate) fn release_before(&mut self, segment: u64) {
         self.log.release_before(segment);
     }

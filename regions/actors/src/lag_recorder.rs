@@ -15,7 +15,6 @@ use crate::links::Links;
 /// clock was set back.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// The task that stores the links' lags.
 #[derive(Debug)]
 pub(crate) struct LagRecorder {
     pub(crate) links: Arc<Links>,

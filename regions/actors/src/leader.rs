@@ -22,7 +22,7 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::seal;
-use tombolo_replication::leader::{Decided, Leader as Machine, WriteRefusal};
+use tombolo_replication::leader::{Decided, Leader, WriteRefusal};
 use tombolo_replication::{Change, ItemKey};
 use tombolo_storage::journal::JournalPosition;
 use tombolo_storage::{
@@ -51,7 +51,6 @@ use crate::metrics::{RegionMetrics, WriteTimes};
 use crate::observer::{Authored, ObserverSlot};
 use crate::watch;
 
-/// The size limits of the mailbox and of a group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) mailbox_commands: usize,
@@ -84,9 +83,8 @@ impl Waiter {
     }
 }
 
-/// The actor around the leader's state machine, overlay and journal.
 pub(crate) struct LeaderActor {
-    machine: Machine,
+    machine: Leader,
     overlay: Overlay,
     limits: Limits,
     journal: LeaderJournal,
@@ -119,10 +117,9 @@ impl core::fmt::Debug for LeaderActor {
     }
 }
 
-/// The arguments for creating the leader actor.
 #[derive(Debug)]
 pub(crate) struct LeaderParts {
-    pub(crate) machine: Machine,
+    pub(crate) machine: Leader,
     pub(crate) overlay: Overlay,
     pub(crate) limits: Limits,
     pub(crate) journal: LeaderJournal,
@@ -390,7 +387,7 @@ impl LeaderActor {
 }
 
 /// Sends a reply, unless the caller has left.
-fn send_reply<T>(reply: oneshot::Sender<T>, result: T) {
+pub(crate) fn send_reply<T>(reply: oneshot::Sender<T>, result: T) {
     reply.send(result).ok();
 }
 

@@ -44,7 +44,6 @@ pub(crate) const OUTBOX_FRAMES_MAX: usize = 256;
 /// The limit of one peer's concurrent table and membership calls.
 pub(crate) const CALLS_MAX: usize = 64;
 
-/// All peers of a region.
 #[derive(Debug)]
 pub(crate) struct Links {
     own: RegionId,
@@ -53,12 +52,10 @@ pub(crate) struct Links {
     acknowledged: watch::Sender<u64>,
 }
 
-/// One peer.
 #[derive(Debug)]
 pub(crate) struct Link {
     own: RegionId,
     pub(crate) peer: RegionId,
-    /// The peer's host and port.
     pub(crate) address: (String, u16),
     /// The change that added the peer, or `None` for a founding member.
     pub(crate) since: Option<Dot>,
@@ -73,11 +70,8 @@ pub(crate) struct Link {
     /// The permits for the peer's table and membership calls.
     pub(crate) calls: Arc<Semaphore>,
     acknowledged: watch::Sender<u64>,
-    /// Counts the peer's forwarding connections.
     forward_connections: watch::Sender<u64>,
-    /// Counts the peer's verification connections.
     verify_connections: watch::Sender<u64>,
-    /// Counts the peer's state transfer connections.
     transfer_connections: watch::Sender<u64>,
 }
 
@@ -125,7 +119,6 @@ pub(crate) struct PeerFacts {
 }
 
 impl Links {
-    /// Creates an empty set of links for `own`.
     pub(crate) fn new(own: RegionId) -> Self {
         Self { own, peers: ArcSwap::default(), acknowledged: watch::Sender::new(0) }
     }
@@ -160,7 +153,6 @@ impl Links {
         link
     }
 
-    /// Removes and ends the link to `peer`.
     pub(crate) fn remove(&self, peer: RegionId) -> Option<Arc<Link>> {
         let link = self.get(&peer)?;
         self.change(|peers| {
@@ -178,7 +170,6 @@ impl Links {
         self.acknowledged.send_modify(|count| *count += 1);
     }
 
-    /// The region at this end.
     pub(crate) fn own(&self) -> RegionId {
         self.own
     }
@@ -253,13 +244,11 @@ impl PeerFacts {
         }
     }
 
-    /// Records that data has arrived from the peer.
     pub(crate) fn record_activity(&mut self) {
         self.last_received_ms = Some(monotonic_ms());
         self.last_heard_ms = self.last_received_ms;
     }
 
-    /// Returns whether the peer is in direct contact.
     pub(crate) fn contact(&self) -> PeerContact {
         self.breaker.into()
     }
@@ -314,7 +303,6 @@ impl Link {
         closed.map_or(ConnectionError::Stopped, |mode| mode.refusal(self.peer))
     }
 
-    /// Waits until the peer is no longer a member.
     pub(crate) async fn ended(&self) {
         let mut mode = self.mode.subscribe();
         // The sender lives as long as the link.
@@ -370,7 +358,6 @@ impl Link {
         theirs.is_some_and(|theirs| (theirs == self.peer) != (ours == self.peer))
     }
 
-    /// Records the changes that the peer has quarantined as `replica`.
     pub(crate) fn record_quarantined(&self, replica: ReplicaId, dots: &[Dot]) {
         self.facts().known.record_quarantined(replica, dots);
     }
@@ -383,8 +370,7 @@ impl Link {
         }
     }
 
-    /// Records the peer's `vector` from its answer to a heartbeat sent `rtt_us` ago. The last argument is the
-    /// local vector.
+    /// Records the peer's `vector` from its reply to a heartbeat sent `rtt_us` ago. `applied` is local.
     pub(crate) fn record_heartbeat_reply(
         &self,
         rtt_us: u64,
@@ -429,7 +415,6 @@ impl Link {
         self.close_outbox(connection);
     }
 
-    /// Unregisters the inbound connection with that number.
     pub(crate) fn close_outbox(&self, connection: u64) {
         let mut facts = self.facts();
         if facts.outbox.as_ref().is_some_and(|(open, _)| *open == connection) {

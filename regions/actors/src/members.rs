@@ -26,7 +26,6 @@ pub enum MemberAnswer {
     Unchanged,
 }
 
-/// The handle that executes membership calls. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberCalls {
     pub(crate) catalog_order: CatalogOrder,
@@ -152,7 +151,6 @@ impl From<OrderError> for MemberError {
     }
 }
 
-/// Returns the region that `command` removes, if any.
 fn removed_region(command: &MemberCommand) -> Option<RegionId> {
     match command {
         MemberCommand::Remove { region, .. } => Some(*region),

@@ -6,12 +6,11 @@
 use std::sync::{Arc, OnceLock};
 
 use tombolo_causality::RegionId;
+use tombolo_storage::Removal;
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{Removal, StorageError};
 
 use crate::membership_view::MembershipView;
 
-/// This region's own membership.
 #[derive(Debug)]
 pub(crate) struct MembershipStatus {
     own: RegionId,
@@ -32,7 +31,6 @@ impl MembershipStatus {
         Self { own, disk, membership, reported_by }
     }
 
-    /// Returns true if a member has reported this region's removal.
     pub(crate) fn is_reported_removed(&self) -> bool {
         self.reported_by.get().is_some()
     }
@@ -51,14 +49,11 @@ impl MembershipStatus {
             "this region was removed from the cluster, or was and was added again: it takes no \
              writes; to take part again it begins in a new data directory, and this one is kept"
         );
-        if let Err(error) = self.persist(told_by) {
+        let removal = Removal { told_by };
+        if let Err(error) = removal.write(&*self.disk) {
             // The next connection reports it again.
             tracing::warn!(%error, "that it was removed could not be remembered");
         }
         self.reported_by.get_or_init(|| told_by);
-    }
-
-    fn persist(&self, told_by: RegionId) -> Result<(), StorageError> {
-        Removal { told_by }.write(&*self.disk)
     }
 }

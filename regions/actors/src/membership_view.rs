@@ -15,7 +15,6 @@ use tombolo_topology::settings::PeerAddress;
 
 use crate::watch;
 
-/// The membership as this region knows it.
 #[derive(Debug)]
 pub(crate) struct MembershipView {
     own: RegionId,
@@ -62,7 +61,6 @@ impl MembershipView {
         self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
     }
 
-    /// Watches the visible catalog.
     pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {
         self.catalog.subscribe()
     }
@@ -72,7 +70,6 @@ impl MembershipView {
         self.epoch.subscribe()
     }
 
-    /// Returns the founding members from the settings.
     pub(crate) fn founding(&self) -> &Arc<Membership> {
         &self.founding
     }
@@ -84,12 +81,10 @@ impl MembershipView {
         self.founding.sequencer().filter(|_| !has_changed)
     }
 
-    /// Returns the current members.
     pub(crate) fn members(&self) -> Arc<Membership> {
         self.members_in(self.views.load().catalog())
     }
 
-    /// The members of `catalog`.
     pub(crate) fn members_in(&self, catalog: &Catalog) -> Arc<Membership> {
         let agreed = catalog.members();
         #[cfg(feature = "planted-bugs")]

@@ -14,7 +14,6 @@ use crate::connector::LinkConnector;
 use crate::links::Links;
 use crate::membership_view::MembershipView;
 
-/// The task that keeps the links in step with the membership.
 #[derive(Debug)]
 pub(crate) struct MembershipWatcher {
     pub(crate) membership: Arc<MembershipView>,

@@ -45,7 +45,6 @@ pub trait Observer: Send + Sync {
     fn committed(&self, _payload: &[u8]) {}
 }
 
-/// A shared slot for the region's observer.
 #[derive(Clone, Default)]
 pub(crate) struct ObserverSlot(Arc<OnceLock<Weak<dyn Observer>>>);
 
@@ -61,7 +60,6 @@ impl ObserverSlot {
         self.0.get_or_init(|| Arc::downgrade(observer));
     }
 
-    /// Returns the observer, if it is set and alive.
     pub(crate) fn get(&self) -> Option<Arc<dyn Observer>> {
         self.0.get()?.upgrade()
     }

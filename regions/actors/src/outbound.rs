@@ -216,10 +216,8 @@ impl SendHalf {
         outbound: &mut OutboundConnection,
         first: Option<Output>,
     ) -> ConnectionError {
-        match self.send(outbound, first).await {
-            Ok(never) => match never {},
-            Err(error) => error,
-        }
+        let Err(error) = self.send(outbound, first).await;
+        error
     }
 
     async fn send(

@@ -8,10 +8,8 @@ use core::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// The minimum time between two frames.
 const INTERVAL_MIN: Duration = Duration::from_millis(1);
 
-/// The rate limiter of one connection's frames.
 #[derive(Debug, Default)]
 pub(crate) struct FramePacer {
     last: Option<Instant>,
@@ -25,7 +23,6 @@ impl FramePacer {
         }
     }
 
-    /// Records a send at `now`.
     pub(crate) fn record_send(&mut self, now: Instant) {
         self.last = Some(now);
     }

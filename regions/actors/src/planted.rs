@@ -99,7 +99,6 @@ pub(crate) fn acknowledge_early<T>(waiting: &mut Vec<T>, notify: impl FnMut(T)) 
     }
 }
 
-/// Overrides the verdict on an incarnation.
 pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
     if is_planted(Bug::IncarnationReused) { IncarnationVerdict::LivesOn } else { verdict }
 }

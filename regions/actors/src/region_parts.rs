@@ -28,7 +28,6 @@ use crate::transfer_status::TransferStatus;
 use crate::verification::Verifier;
 use crate::watch;
 
-/// The parts behind every handle of one region.
 #[derive(Debug)]
 pub(crate) struct RegionParts {
     pub(crate) settings: Settings,

@@ -22,7 +22,6 @@ use crate::membership_view::MembershipView;
 use crate::transfer_status::TransferStatus;
 use crate::watch;
 
-/// This region's access to the other replicas.
 #[derive(Debug)]
 pub(crate) struct Replicas {
     pub(crate) own: ReplicaId,
@@ -31,7 +30,6 @@ pub(crate) struct Replicas {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) published: watch::Receiver<u64>,
-    /// See [`Self::has_amnesia`].
     pub(crate) amnesia: AtomicBool,
     /// The start of the region, in monotonic ms.
     pub(crate) started_ms: u64,
@@ -113,7 +111,6 @@ impl Replicas {
         })
     }
 
-    /// Returns true if `region` has exceeded the silence timeout.
     pub(crate) fn is_silent(&self, region: RegionId) -> bool {
         self.silence_ms(region) > self.silence_ms_max
     }

@@ -19,7 +19,6 @@ use crate::links::{CatalogCall, PauseChanged, PeerConnected, Reconnect, SendCall
 use crate::membership_status::MembershipStatus;
 use crate::outbound::OutboundConnection;
 
-/// The actor that connects and reconnects to one peer.
 #[derive(Debug)]
 pub(crate) struct ReplicationActor {
     membership_status: Arc<MembershipStatus>,
@@ -37,7 +36,6 @@ pub(crate) struct ReplicationActor {
     queued_calls: Vec<CatalogCall>,
 }
 
-/// The limit of queued catalog calls.
 const QUEUED_CALLS_MAX: usize = 64;
 
 impl ReplicationActor {

@@ -16,7 +16,6 @@ use crate::watch;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// The actor that chooses the segments to release.
 #[derive(Debug)]
 pub(crate) struct RetentionActor {
     pub(crate) reader: JournalReader,
@@ -61,9 +60,7 @@ impl RetentionActor {
             tracing::debug!("the leader is busy: segments are released later");
         }
     }
-}
 
-impl RetentionActor {
     /// Marks the peers that lack local changes from released segments: they need a state transfer.
     fn mark_peers_needing_snapshot(&self, closed: &[Segment], before: u64) {
         let Some(last) = closed.iter().rfind(|segment| segment.number < before) else { return };

@@ -33,7 +33,6 @@ pub struct TableAnswer {
     pub table: Option<Arc<TableDefinition>>,
 }
 
-/// The handle that executes table calls.
 #[derive(Clone, Debug)]
 pub(crate) struct TableCalls {
     pub(crate) catalog_order: CatalogOrder,
@@ -172,7 +171,6 @@ impl From<OrderError> for TableError {
 }
 
 impl TableAnswer {
-    /// Builds the answer from an idempotency record.
     fn from_record(kept: &LedgerRecord) -> Self {
         let answer = &kept.record.response;
         let table = match &answer.body {

@@ -15,7 +15,6 @@ use crate::verification::{PeerVerification, Verifier};
 /// The first and the longest retry delay. The delay doubles each time.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(10), Duration::from_mins(10));
 
-/// The task that triggers those verifications.
 #[derive(Debug)]
 pub(crate) struct TransferCheck {
     pub(crate) transfer: Arc<TransferStatus>,
@@ -23,7 +22,6 @@ pub(crate) struct TransferCheck {
 }
 
 impl TransferCheck {
-    /// Verifies after each transfer, until the region stops.
     pub(crate) async fn run(self) {
         loop {
             self.transfer.ended().await;

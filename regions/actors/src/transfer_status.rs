@@ -10,13 +10,11 @@ use tombolo_storage::PendingTransfer;
 /// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
 const ENDS_MAX: usize = 64;
 
-/// The status of this region's state transfer, shared between tasks.
 #[derive(Debug)]
 pub(crate) struct TransferStatus {
     is_running: AtomicBool,
     knowledge: Mutex<TransferKnowledge>,
     ends: mpsc::Sender<EndOfLog>,
-    /// Notified when a transfer ends.
     ended: Notify,
 }
 
@@ -68,7 +66,7 @@ impl TransferStatus {
         self.locked().starts += 1;
     }
 
-    /// Marks the transfer as running. The region stops answering clients.
+    /// Stops the region from answering clients.
     pub(crate) fn begin(&self) {
         self.is_running.store(true, Ordering::Release);
     }

@@ -27,7 +27,6 @@ use crate::clock::wall_ms;
 /// The limits of an offer: items, and bytes of their states. A larger item travels alone.
 const OFFER_LIMITS: (usize, usize) = (256, 256 << 10);
 
-/// The limit of concurrent verifications.
 const RUNS_MAX: usize = 1;
 
 /// The result of the comparison with one peer.
@@ -67,7 +66,6 @@ impl PeerVerification {
         is_complete && self.findings.is_identical()
     }
 
-    /// Summarizes the result for the survey.
     fn ended(&self) -> ComparisonOutcome {
         let Self { vector, findings, differing_exceptions, reason, .. } = self.clone();
         let is_behind = reason.is_some();
@@ -84,7 +82,6 @@ pub(crate) struct VerifyJob {
     history: VerificationHistory,
 }
 
-/// The handle that starts verifications.
 #[derive(Clone, Debug)]
 pub(crate) struct Verifier {
     jobs: mpsc::Sender<VerifyJob>,
@@ -93,11 +90,10 @@ pub(crate) struct Verifier {
 }
 
 impl Verifier {
-    /// Creates the handle and its queue's receiver.
     pub(crate) fn new() -> (Self, mpsc::Receiver<VerifyJob>) {
         let (jobs, receiver) = mpsc::channel(RUNS_MAX);
-        let permit = Arc::new(Semaphore::new(RUNS_MAX));
-        (Self { jobs, permits: permit, history: VerificationHistory::default() }, receiver)
+        let permits = Arc::new(Semaphore::new(RUNS_MAX));
+        (Self { jobs, permits, history: VerificationHistory::default() }, receiver)
     }
 
     /// Compares with every peer. The run continues if the caller leaves.
@@ -134,7 +130,6 @@ impl Verifier {
     }
 }
 
-/// Runs verification jobs until the queue closes.
 pub(crate) async fn serve(initiator: VerifyInitiator, mut jobs: mpsc::Receiver<VerifyJob>) {
     let own = initiator.own.region;
     while let Some(VerifyJob { only, reply, permit, history }) = jobs.recv().await {

@@ -32,7 +32,6 @@ pub(crate) struct Receiver<T> {
     seen: u64,
 }
 
-/// Creates a channel with an initial value.
 pub(crate) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
     let sender = Sender::new(value);
     let receiver = sender.subscribe();
@@ -121,14 +120,13 @@ impl<T> Receiver<T> {
         self.shared.read()
     }
 
-    /// Reads the value and counts it as seen.
+    /// Reads the value and marks it as seen.
     pub(crate) fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
         let value = self.shared.read();
         self.seen = self.shared.version.load(Ordering::Acquire);
         value
     }
 
-    /// Counts the present value as seen.
     pub(crate) fn mark_seen(&mut self) {
         self.seen = self.shared.version.load(Ordering::Acquire);
     }

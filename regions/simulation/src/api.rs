@@ -44,7 +44,6 @@ fn span(client: usize, number: u64) -> SpanContext {
     SpanContext { trace, span: [1; 8] }
 }
 
-/// The client API of one simulated region.
 #[derive(Debug)]
 pub(crate) struct SimulatedApi {
     region: Region,
@@ -86,7 +85,6 @@ impl SimulatedApi {
         api
     }
 
-    /// Answers a client.
     pub(crate) async fn handle(self: Arc<Self>, request: Request) {
         let (client, number) = (request.client, request.number);
         let mut asked = ReplyGuard { events: self.events.clone(), client, number, reply: None };

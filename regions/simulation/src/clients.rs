@@ -159,8 +159,7 @@ impl SessionClient {
     }
 
     fn random_kind(&mut self, plan: &WorldPlan, random: &mut Random) -> ClientOperation {
-        let nth = usize::try_from(random.below(TABLES.len() as u64)).unwrap_or(0);
-        let (table, data_type, resolver) = TABLES[nth];
+        let (table, data_type, resolver) = random.pick(TABLES);
         // An immutable item takes only one write, so use more keys.
         let spread = if resolver == ResolverKind::FirstWriteWins { 20 } else { 1 };
         let key = format!("k{}", random.below(plan.keys * spread));

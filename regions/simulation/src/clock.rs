@@ -3,12 +3,10 @@
 /// The wall clock when every world begins: 2026-01-01, in ms since 1970.
 pub(crate) const EPOCH_MS: u64 = 1_767_225_600_000;
 
-/// A region's wall clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SimulatedClock {
     /// The offset from true time, in ms.
     pub(crate) offset_ms: i64,
-    /// The drift, in parts per million.
     pub(crate) drift_ppm: i64,
 }
 

@@ -148,7 +148,7 @@ counted! {
 }
 
 impl PathKind {
-    /// Returns true if only the worlds of [`Plan::strategies`](crate::Plan::strategies) take this path.
+    /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] take this path.
     pub fn is_strategies_only(self) -> bool {
         (Self::HomeMoved..=Self::ClaimGranted).contains(&self)
     }
@@ -184,7 +184,6 @@ impl Coverage {
         }
     }
 
-    /// Returns a copy with the path counts cleared.
     pub(crate) fn faults_only(&self) -> Self {
         Self { faults: self.faults.clone(), ..Self::default() }
     }

@@ -16,13 +16,11 @@ use crate::queue::EventQueue;
 use crate::trace::Trace;
 use crate::world::ScheduledEvent;
 
-/// The shared environment of a world.
 #[derive(Debug)]
 pub(crate) struct WorldEnv {
     pub(crate) now_us: u64,
     pub(crate) plan: WorldPlan,
     pub(crate) names: Vec<RegionId>,
-    /// The founding members.
     pub(crate) founding: Arc<Membership>,
     /// The members in each region's settings, if they differ from the founding ones.
     pub(crate) settings: BTreeMap<RegionId, Arc<Membership>>,
@@ -49,7 +47,7 @@ impl WorldEnv {
 
     /// Picks a random region, member or not.
     pub(crate) fn any_region(&mut self) -> RegionIndex {
-        usize::try_from(self.random.below(self.names.len() as u64)).unwrap_or(0)
+        self.random.index(self.names.len())
     }
 
     /// Returns the members listed in the settings of `region`.

@@ -16,7 +16,6 @@ use crate::oracle::SubmittedWrite;
 use crate::region::OpenedRegion;
 use crate::request::{Request, SimulatedReply};
 
-/// A process of a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessId {
     pub(crate) region: RegionIndex,
@@ -24,7 +23,6 @@ pub(crate) struct ProcessId {
     pub(crate) generation: u64,
 }
 
-/// An event that the world observes.
 #[derive(Debug)]
 pub(crate) enum ObservedEvent {
     /// A region opened or failed to start.

@@ -1,10 +1,10 @@
 //! A history records the requests and answers of clients. Its checks use no other knowledge.
 //!
 //! ```text
-//!    simulated world ─┐                              ┌─ sessions    I7, I12
-//!                     ├─▶ History ─▶ items, writes ─▶├─ values      I3, I4, I10
-//!    real processes ──┘      │                       ├─ requests    I3
-//!                       JSON lines                   └─ rest        I1, I2
+//! simulated world ─┐                                  ┌─ sessions              I7, I12
+//!                  ├─▶ ClientHistory ─▶ ItemHistory ─▶├─ values                I1, I3, I4, I10
+//! real processes ──┘         │                        ├─ conditions, requests  I3
+//!                       JSON lines                    └─ convergence           I1, I2
 //! ```
 //!
 //! Each answer carries the item's version, which identifies the writes that touched it. So the checker knows

@@ -2,13 +2,13 @@
 //! storage, over a faulty network, clocks and disks.
 //!
 //! ```text
-//!            seed ─▶ Plan ─▶ World ─▶ Outcome { violation, trace, coverage }
+//!       seed ─▶ WorldPlan ─▶ World ─▶ WorldOutcome { violation, trace, coverage }
 //!                              │
 //!    clients ─ requests ─▶ regions ─ frames ─▶ network ─▶ regions
 //!                              │                 (delay, cuts, damage)
 //!                              └─ journal, state ─▶ SimulatedDisk
 //!                                                     (power cuts, lies, errors)
-//!    Truth: every change that became durable anywhere, and what the promises make of it
+//!    Oracle: every change that became durable anywhere, and the expected state
 //! ```
 //!
 //! The same seed gives the same world, call by call. This crate is unfit for production, and no running

@@ -61,14 +61,12 @@ pub(crate) fn in_region<T>(region: RegionIndex, work: impl FnOnce() -> T) -> T {
     work()
 }
 
-/// The subscriber that captures the regions' logs.
 #[derive(Debug)]
 pub(crate) struct LogLines {
     pub(crate) events: Events,
     pub(crate) logs_events: bool,
 }
 
-/// The text of a log line.
 #[derive(Debug, Default)]
 struct Line {
     message: String,

@@ -113,7 +113,6 @@ impl Machine {
         }
     }
 
-    /// Marks the start of a clean shutdown.
     pub(crate) fn begin_shutdown(&self) {
         self.is_stopping.set(true);
     }

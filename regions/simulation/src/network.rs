@@ -11,7 +11,6 @@ use crate::coverage::{Coverage, FaultKind};
 
 pub(crate) type ConnectionId = u64;
 
-/// A region's index in the cluster.
 pub(crate) type RegionIndex = usize;
 
 /// More regions than any world has.
@@ -80,7 +79,6 @@ impl NetworkConditions {
     }
 }
 
-/// The links and connections of a world.
 #[derive(Debug)]
 pub(crate) struct Network {
     /// One-way delays by sender and receiver, in µs.
@@ -179,7 +177,6 @@ impl Network {
         self.connections.get(&id).map_or(1, |connection| connection.protocol)
     }
 
-    /// Records the negotiated protocol version.
     pub(crate) fn set_protocol(&mut self, id: ConnectionId, protocol: u8) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.protocol = protocol;
@@ -198,7 +195,7 @@ impl Network {
 
     /// Picks a random connection, if any exists.
     pub(crate) fn any(&self, random: &mut Random) -> Option<(ConnectionId, [RegionIndex; 2])> {
-        let nth = usize::try_from(random.below(self.connections.len() as u64)).unwrap_or(0);
+        let nth = random.index(self.connections.len());
         self.connections.iter().nth(nth).map(|(id, connection)| (*id, connection.ends))
     }
 
@@ -224,7 +221,7 @@ impl Network {
         }
         if strikes(conditions.replay_one_in, random) {
             let of_this = |(f, t, _): &&(_, _, _)| (*f, *t) == (from, to);
-            let nth = usize::try_from(random.below(CAPTURED_MAX as u64)).unwrap_or(0);
+            let nth = random.index(CAPTURED_MAX);
             if let Some((_, _, old)) = self.captured.iter().filter(of_this).nth(nth) {
                 coverage.fault(FaultKind::FrameReplayed);
                 frames.push(old.clone());
@@ -232,18 +229,18 @@ impl Network {
         }
         if conditions.replay_one_in > 0 && random.one_in(4) {
             if self.captured.len() >= CAPTURED_MAX {
-                let nth = usize::try_from(random.below(CAPTURED_MAX as u64)).unwrap_or(0);
+                let nth = random.index(CAPTURED_MAX);
                 self.captured.swap_remove(nth);
             }
             self.captured.push((from, to, frame.clone()));
         }
         if strikes(conditions.flip_one_in, random) {
             coverage.fault(FaultKind::FrameFlipped);
-            let at = usize::try_from(random.below(frame.len() as u64)).unwrap_or(0);
+            let at = random.index(frame.len());
             frame[at] ^= 1 << random.below(8);
         } else if strikes(conditions.truncate_one_in, random) {
             coverage.fault(FaultKind::FrameTruncated);
-            frame.truncate(usize::try_from(random.below(frame.len() as u64)).unwrap_or(0));
+            frame.truncate(random.index(frame.len()));
         }
         if strikes(conditions.duplicate_one_in, random) {
             coverage.fault(FaultKind::FrameDuplicated);

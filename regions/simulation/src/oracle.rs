@@ -59,11 +59,9 @@ struct RegionRecord {
     acknowledged: VersionVector,
     /// Its idempotency keys, each with the first change that used it.
     requests: BTreeMap<IdempotencyKeyHash, Dot>,
-    /// Its membership epoch.
     epoch: u64,
 }
 
-/// The global record of durable changes and expected item states.
 #[derive(Debug)]
 pub(crate) struct Oracle {
     streams: BTreeMap<ReplicaId, Vec<DurableChange>>,
@@ -398,7 +396,6 @@ impl Oracle {
         done.any(|(dot, _)| self.survives(dot))
     }
 
-    /// Counts the changes.
     pub(crate) fn changes(&self) -> u64 {
         self.streams.values().map(|stream| stream.len() as u64).sum()
     }

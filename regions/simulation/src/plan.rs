@@ -117,7 +117,6 @@ const HEARTBEATS_MAX: u64 = 400;
 /// The approximate number of requests in a world of size 1.
 const REQUESTS_MAX: u64 = 100;
 
-/// The shortest fault phase, in ms.
 const RUN_MS_MIN: u64 = 10_000;
 
 /// The approximate number of faults in a world of size 1.
@@ -178,30 +177,26 @@ impl WorldPlan {
     pub fn swarm(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_0f7a);
         let mut plan = Self::single(seed, 1);
-        let pick = |random: &mut Random, of: &[u64]| {
-            of[usize::try_from(random.below(of.len() as u64)).unwrap_or(0)]
-        };
-        plan.regions =
-            usize::try_from(pick(&mut random, &[1, 2, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 9]))
-                .unwrap_or(3);
+        plan.regions = random.pick([1, 2, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 9]);
         let regions = plan.regions as u64;
-        let size = pick(&mut random, SIZES);
-        let heartbeat_ms = pick(&mut random, &[250, 500, 1_000]);
+        let size: u64 = random.pick(SIZES);
+        let heartbeat_ms: u64 = random.pick([250, 500, 1_000]);
         let links = (regions * regions.saturating_sub(1)).max(1);
         let run_ms_max = (size * HEARTBEATS_MAX * heartbeat_ms / links).max(RUN_MS_MIN);
-        plan.run_ms = pick(&mut random, &[20_000, 60_000, 120_000, 600_000]).min(run_ms_max);
-        plan.fault_every_ms = pick(&mut random, &[1_000, 3_000, 10_000, 30_000])
+        plan.run_ms = random.pick::<u64>([20_000, 60_000, 120_000, 600_000]).min(run_ms_max);
+        plan.fault_every_ms = random
+            .pick::<u64>([1_000, 3_000, 10_000, 30_000])
             .max(plan.run_ms / (size * FAULTS_MAX));
-        plan.keys = pick(&mut random, &[1, 2, 4, 16]);
-        let clients_per_region = pick(&mut random, &[1, 2, 3]);
+        plan.keys = random.pick([1, 2, 4, 16]);
+        let clients_per_region: u64 = random.pick([1, 2, 3]);
         plan.clients_per_region = usize::try_from(clients_per_region).unwrap_or(1);
         let think_ms_min = plan.run_ms * regions * clients_per_region / (size * REQUESTS_MAX);
-        plan.think_ms = pick(&mut random, &[20, 100, 500, 2_000]).max(think_ms_min);
-        plan.moves_one_in = pick(&mut random, &[3, 10, 100]);
+        plan.think_ms = random.pick::<u64>([20, 100, 500, 2_000]).max(think_ms_min);
+        plan.moves_one_in = random.pick([3, 10, 100]);
         let mut random_later = Random::new(seed ^ 0x1a7e_0f7a);
         plan.faults = BASE_FAULTS.iter().copied().filter(|_| random.one_in(3)).collect();
         plan.faults.extend(EXTRA_FAULTS.iter().filter(|_| random_later.one_in(3)));
-        plan.clock_tick_ms = pick(&mut random, &[1, 1, 15, 1_000]);
+        plan.clock_tick_ms = random.pick([1, 1, 15, 1_000]);
         let mut rate = |often: u64| {
             if random.one_in(2) { 0 } else { often * (1 + random.below(20)) }
         };
@@ -216,20 +211,17 @@ impl WorldPlan {
         };
         let tuning = &mut plan.tuning;
         tuning.heartbeat_ms = heartbeat_ms;
-        tuning.silence_ms_max = tuning.heartbeat_ms * pick(&mut random, &[5, 10]);
-        tuning.batch_bytes =
-            usize::try_from(pick(&mut random, &[256, 1_024, 16_384])).unwrap_or(1_024);
+        tuning.silence_ms_max = tuning.heartbeat_ms * random.pick([5, 10]);
+        tuning.batch_bytes = random.pick([256, 1_024, 16_384]);
         tuning.window_bytes_max = tuning.batch_bytes * 4;
-        tuning.held_back_bytes_max =
-            usize::try_from(pick(&mut random, &[32_768, 131_072, 524_288])).unwrap_or(131_072);
-        tuning.segment_bytes = pick(&mut random, &[4_096, 16_384, 65_536]);
+        tuning.held_back_bytes_max = random.pick([32_768, 131_072, 524_288]);
+        tuning.segment_bytes = random.pick([4_096, 16_384, 65_536]);
         // With a short log, a peer that is away for long needs a state transfer.
-        tuning.journal_bytes_max = tuning.segment_bytes * pick(&mut random, &[2, 8, 10_000]);
-        tuning.seal_bytes =
-            usize::try_from(pick(&mut random, &[2_048, 8_192, 65_536])).unwrap_or(8_192);
+        tuning.journal_bytes_max = tuning.segment_bytes * random.pick([2, 8, 10_000]);
+        tuning.seal_bytes = random.pick([2_048, 8_192, 65_536]);
         tuning.replay_bytes = tuning.seal_bytes * 4;
-        tuning.sync_us = pick(&mut random, &[100, 200, 2_000, 20_000]);
-        tuning.materialize_us = pick(&mut random, &[1_000, 20_000, 200_000]);
+        tuning.sync_us = random.pick([100, 200, 2_000, 20_000]);
+        tuning.materialize_us = random.pick([1_000, 20_000, 200_000]);
         plan
     }
 

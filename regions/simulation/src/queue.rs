@@ -46,7 +46,6 @@ impl<E> EventQueue<E> {
         self.scheduled.push(Reverse(Scheduled { at: (at_us, self.count), event }));
     }
 
-    /// Returns the time of the next event.
     pub(crate) fn next_at(&self) -> Option<u64> {
         self.scheduled.peek().map(|Reverse(scheduled)| scheduled.at.0)
     }

@@ -1,5 +1,5 @@
 //! A simulated region has a disk, a clock and a current process, which runs the production
-//! `tombolo_actors::SimulatedRegion`.
+//! `tombolo_actors::Region`.
 
 mod settings;
 
@@ -65,7 +65,6 @@ pub(crate) struct OpenedRegion {
     _observer: Arc<CommitObserver>,
 }
 
-/// The state of a region's process.
 pub(crate) enum ProcessState {
     Down,
     /// The process is verifying its identity.
@@ -84,7 +83,6 @@ pub(crate) struct WorldHandles {
     pub(crate) forwards: ForwardTable,
 }
 
-/// One region of a world.
 #[expect(clippy::struct_excessive_bools, reason = "what befell a disk is several things at once")]
 pub(crate) struct SimulatedRegion {
     pub(crate) index: RegionIndex,
@@ -104,7 +102,6 @@ pub(crate) struct SimulatedRegion {
     pub(crate) disk_may_be_damaged: bool,
     /// The protocol versions that its processes support.
     pub(crate) protocols: Protocols,
-    /// Its latest error message.
     pub(crate) last_error: String,
     /// True if a member has reported the region's removal. The directory persists this.
     pub(crate) knows_removal: bool,
@@ -214,7 +211,6 @@ impl SimulatedRegion {
         }
     }
 
-    /// Returns the region if it is open.
     pub(crate) fn open(&self) -> Option<&tombolo_actors::Region> {
         match &self.running {
             ProcessState::Open(_, opened) => Some(&opened.region),
@@ -222,7 +218,6 @@ impl SimulatedRegion {
         }
     }
 
-    /// Returns the view of an open region.
     pub(crate) fn view(&self) -> Option<Arc<View>> {
         self.open().map(tombolo_actors::Region::view)
     }

@@ -18,7 +18,6 @@ pub(crate) enum ClusterCommand {
     Member(MemberCommand),
 }
 
-/// One request of one client.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     pub(crate) client: usize,
@@ -31,7 +30,6 @@ pub(crate) struct Request {
     pub(crate) kind: ClientOperation,
 }
 
-/// The operation that a request carries.
 #[derive(Clone, Debug)]
 pub(crate) enum ClientOperation {
     /// Reads an item.
@@ -52,7 +50,6 @@ pub(crate) enum ClientOperation {
     ClusterCommand(ClusterCommand),
 }
 
-/// A region's reply.
 #[derive(Clone, Debug)]
 pub(crate) enum SimulatedReply {
     /// The item's value, or none.

@@ -1,7 +1,7 @@
 //! The wire gives regions byte streams and carries their frames over the simulated network.
 //!
 //! ```text
-//!  region ─ poll_write, a frame ─▶ Wire ─▶ Network (delay, cuts, damage) ─▶ inbox ─ poll_read ─▶ region
+//! region ─ poll_write ─▶ Wire ─▶ Network (delay, cuts, damage) ─▶ ReceiveBuffer ─ poll_read ─▶ region
 //! ```
 //!
 //! When a process ends, the wire closes its connections, as a kernel does. After a power cut they just fall
@@ -242,7 +242,6 @@ impl Wire {
         })
     }
 
-    /// Opens a region's listener.
     pub(crate) fn listen(
         &self,
         region: RegionIndex,
@@ -260,7 +259,7 @@ impl Wire {
         });
     }
 
-    /// Unregisters a process that is about to end. `power` is true for a power cut.
+    /// Unregisters a process that is about to end.
     pub(crate) fn on_process_end(&self, region: RegionIndex, power: bool) {
         // Drop the listener last, because it may hold unaccepted connections.
         let listening = self.with(|state| state.listening.remove(&region));

@@ -53,7 +53,6 @@ use self::processes::AfterStop;
 use self::recorder::HistoryRecorder;
 use self::verification::{SavedRow, VerificationPhase};
 
-/// An event that the world has scheduled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ScheduledEvent {
     /// A client's think time ends.
@@ -337,7 +336,6 @@ impl World {
         }
     }
 
-    /// Returns true if `process` is its region's current one.
     fn is_current(&self, process: ProcessId) -> bool {
         self.regions[process.region].generation == process.generation
     }

@@ -1,7 +1,7 @@
 //! A backup copies one view into a directory of its own.
 //!
 //! ```text
-//!   View ─ items, answers, tables, position ─▶ state.redb ─▶ synced ─▶ manifest
+//!   View ─ items, idempotency records, checkpoint ─▶ state.redb ─▶ synced ─▶ manifest
 //! ```
 //!
 //! A view is immutable, so the copy is consistent while writes continue. The copy is a fresh state file

@@ -1,9 +1,9 @@
 //! This module makes writes wait for disk space instead of failing.
 //!
 //! ```text
-//!  state file ── write ──▶ no room ──▶ waits and writes again ──▶ goes on
-//!  journal ─── prepare ──▶ no room ──▶ holds a Shortage, tries again
-//!                                          └──▶ is_short: nothing new is taken in
+//!  state file ── write ──▶ no space ──▶ waits and writes again ──▶ continues
+//!  journal ─── prepare ──▶ no space ──▶ holds a Shortage, tries again
+//!                                           └──▶ is_short: new writes are refused
 //! ```
 //!
 //! One failed write disables redb until it is reopened, so its writes retry here. Repeating a write is safe;

@@ -37,7 +37,6 @@ impl core::fmt::Display for Exhausted {
     }
 }
 
-/// Returns true if `error` reports a full disk.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     Exhausted::from_error(error) == Some(Exhausted::Space)
 }

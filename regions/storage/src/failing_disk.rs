@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, DiskFile};
 
-/// A disk with a budget of mutating calls.
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     disk: Arc<dyn Disk>,
@@ -22,7 +21,6 @@ struct FailingFile {
 
 #[derive(Debug)]
 struct CallBudget {
-    /// The remaining calls.
     calls: AtomicUsize,
     /// The new budget after a refused call.
     calls_later: usize,
@@ -52,7 +50,6 @@ impl FailingDisk {
         Self { disk, budget: Arc::new(CallBudget { calls: AtomicUsize::new(calls), calls_later }) }
     }
 
-    /// Resets the budget to `calls`.
     pub(crate) fn allow(&self, calls: usize) {
         self.budget.calls.store(calls, Ordering::Relaxed);
     }

@@ -4,13 +4,11 @@ use smallvec::SmallVec;
 use tombolo_causality::Dot;
 use tombolo_replication::{ItemKey, TableId};
 
-/// The length of the table prefix.
 pub(crate) const TABLE_BYTES: usize = 8;
 
 /// A stored key. Most keys fit inline, so comparisons follow no pointer.
 pub(crate) type ItemBytes = SmallVec<[u8; 40]>;
 
-/// Returns the stored key of an item.
 pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
     let key = item.key.as_str().as_bytes();
     let mut bytes = ItemBytes::with_capacity(TABLE_BYTES + key.len());

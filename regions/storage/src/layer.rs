@@ -98,7 +98,6 @@ impl Layer {
         }
     }
 
-    /// Adds an idempotency record at `commit`.
     pub(crate) fn add_request(&self, commit: u64, kept: LedgerRecord) {
         self.add_weight(VERSION_BYTES);
         self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, kept));
@@ -154,7 +153,6 @@ impl Layer {
         })
     }
 
-    /// Adds `bytes` to the size estimate.
     pub(crate) fn add_weight(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
     }
@@ -185,7 +183,6 @@ impl Layer {
     }
 }
 
-/// Estimates the memory use of one version.
 pub(crate) fn weight(state: &ItemState) -> usize {
     VERSION_BYTES + value_weight(state)
 }

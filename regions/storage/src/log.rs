@@ -40,7 +40,6 @@ pub enum LogRead {
     Nothing,
 }
 
-/// The point at which reading a stream resumes.
 #[derive(Clone, Copy, Debug)]
 struct Cursor {
     /// The next change lies in this frame or a later one.
@@ -164,7 +163,6 @@ impl LogReader {
     }
 }
 
-/// One search through the frames.
 struct Search {
     origin: ReplicaId,
     after: u64,
@@ -173,10 +171,8 @@ struct Search {
     run: Option<ChangeRun>,
 }
 
-/// The action after scanning a frame.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ScanStep {
-    /// Scan the next frame.
     Continue,
     /// Stop, and resume in this frame next time.
     Stop,
@@ -253,7 +249,7 @@ fn decode(frame: &StoredFrame) -> Result<JournalFrame<'_>, StorageError> {
     JournalFrame::decode(&frame.payload).map_err(malformed)
 }
 
-fn malformed(source: tombolo_protocol::DecodeError) -> StorageError {
+pub(crate) fn malformed(source: tombolo_protocol::DecodeError) -> StorageError {
     StorageError::Decode { what: "journal frame", source }
 }
 

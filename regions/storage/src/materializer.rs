@@ -48,7 +48,6 @@ impl Materializer {
         Ok(MaterializedLayer { snapshot, replay_from: after.replay_from, collected })
     }
 
-    /// Returns the idempotency records in the state.
     #[cfg(test)]
     pub(crate) fn requests(
         &self,

@@ -3,7 +3,7 @@
 //! ```text
 //!  stage … stage ─ close_group ─▶ (journal: append, sync) ─▶ publish ─▶ new view
 //!                                                              └─▶ sealed layer ─▶ materialize
-//!                                                                  installed ◀─────────┘
+//!                                                                    install ◀─────────┘
 //! ```
 
 mod transfer;

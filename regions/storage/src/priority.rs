@@ -1,6 +1,5 @@
 //! Background threads run at a lower priority than requests.
 
-/// The nice value of background threads.
 const NICENESS: i32 = 10;
 
 /// Lowers this thread's priority. On failure, logs a warning that names the thread as `who`.

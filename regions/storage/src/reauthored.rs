@@ -17,7 +17,6 @@ use std::sync::Arc;
 
 const FILE: &str = "reauthored";
 
-/// The target size of a batch.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// The largest batch accepted, enough for any single change.

@@ -1,7 +1,7 @@
 //! This backend runs redb on a [`DiskFile`], real or simulated.
 //!
 //! redb writes pages in hash order, which takes four times as long as sequential writes. The backend
-//! [buffers](Gathering) as many pages as redb itself does, and writes them in file order. An optional thread
+//! buffers as many pages as redb itself does, and writes them in file order. An optional thread
 //! does the writing, so that redb need not wait.
 //!
 //! redb flushes some pages early and ignores errors when it does. A failed write or sync may have lost data
@@ -76,7 +76,6 @@ impl RedbBackend {
         Ok(Self { pages, writer })
     }
 
-    /// Returns a handle for the database's owner.
     pub(crate) fn pages(&self) -> PagesHandle {
         PagesHandle(Arc::clone(&self.pages))
     }
@@ -129,7 +128,6 @@ mod tests {
 
     const TABLE: TableDefinition<u64, u64> = TableDefinition::new("t");
 
-    /// A file whose first sync fails.
     #[derive(Debug, Default)]
     struct FailsFirstSync(AtomicBool);
 

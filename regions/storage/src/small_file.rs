@@ -16,7 +16,6 @@ pub(crate) fn read(disk: &dyn Disk, name: &str) -> io::Result<Option<Vec<u8>>> {
     read_up_to(disk, name, BYTES_MAX)
 }
 
-/// Reads a file of at most `bytes_max`, or returns `None` if it is missing.
 pub(crate) fn read_up_to(
     disk: &dyn Disk,
     name: &str,

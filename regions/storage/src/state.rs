@@ -38,7 +38,6 @@ use crate::redb_backend::PagesHandle;
 use crate::{RedbBackend, StorageError, WriteBufferOptions};
 
 const ITEMS: redb::TableDefinition<'static, &[u8], &[u8]> = redb::TableDefinition::new("items");
-/// The keys of items whose rows are contested.
 const CONTESTED: redb::TableDefinition<'static, &[u8], ()> =
     redb::TableDefinition::new("contested");
 const META: redb::TableDefinition<'static, &str, &[u8]> = redb::TableDefinition::new("meta");
@@ -58,12 +57,10 @@ pub enum OpenMode {
     Create,
 }
 
-/// The redb database of materialized items.
 #[derive(Debug)]
 pub(crate) struct StateDatabase {
     database: OpenDatabase,
     pages: PagesHandle,
-    /// The size of redb's page cache.
     cache_bytes: usize,
 }
 
@@ -72,7 +69,6 @@ pub(crate) struct StateDatabase {
 pub(crate) struct Checkpoint {
     pub(crate) position: RegionPosition,
     pub(crate) catalog: Catalog,
-    /// The quarantined changes.
     pub(crate) exceptions: Arc<Exceptions>,
     /// The combined context of joined states, if a state transfer has put it ahead of `position`.
     pub(crate) joined: VersionVector,
@@ -132,7 +128,6 @@ impl StateDatabase {
         self.database.close()
     }
 
-    /// Abandons the file unchanged if `error` reports damage in it.
     pub(crate) fn abandon_if_damaged(&self, error: &StorageError) {
         if error.is_damaged_state() {
             self.database.abandon();
@@ -167,7 +162,6 @@ impl StateDatabase {
         Ok(file)
     }
 
-    /// Reads the stored checkpoint.
     pub(crate) fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
         let transaction = self.database.begin_read()?;
         let meta = match transaction.open_table(META) {
@@ -206,7 +200,6 @@ impl StateDatabase {
         requests::read(&self.database.begin_read()?)
     }
 
-    /// Takes a snapshot of the database.
     pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
         let transaction = self.database.begin_read()?;
         match transaction.open_table(ITEMS) {
@@ -254,10 +247,8 @@ fn write_meta(
     Ok(())
 }
 
-/// A stored key and its item state.
 pub(crate) type ScanEntry = Result<(Box<[u8]>, Arc<ItemState>), StorageError>;
 
-/// An immutable snapshot of the database.
 pub(crate) struct StateSnapshot(Option<Tables>);
 
 struct Tables {
@@ -274,7 +265,6 @@ impl core::fmt::Debug for StateSnapshot {
 }
 
 impl StateSnapshot {
-    /// Returns the state of an item.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.0 else { return Ok(None) };
         catch_damage(|| {

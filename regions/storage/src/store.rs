@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    DecodeError, JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog,
-    decode_change, decode_exceptions, decode_joined_item, decode_ledger_record, decode_position,
-    encode_position,
+    JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog, decode_change,
+    decode_exceptions, decode_joined_item, decode_ledger_record, decode_position, encode_position,
 };
 use tombolo_replication::idempotency::{Ledger, LedgerLimits};
 use tombolo_replication::leader::{Applier, ApplyError};
@@ -17,7 +16,7 @@ use crate::disk_space::{DiskSpace, WaitingDisk};
 use crate::journal::segment::FOLDER;
 use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader};
 use crate::layer::Layer;
-use crate::log::LogReader;
+use crate::log::{LogReader, malformed};
 use crate::materializer::{Materializer, SealedLayer};
 use crate::outage::{self, RunMarker};
 use crate::overlay::Overlay;
@@ -87,7 +86,6 @@ pub struct Store {
 /// The action that replay takes when the overlay is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OverflowPolicy {
-    /// Materialize layers at once.
     Materialize,
     /// Keep layers in memory because the disk is full. The region held as much before it stopped.
     Keep,
@@ -237,10 +235,6 @@ fn replay_from(
     }
 }
 
-fn malformed(source: DecodeError) -> StorageError {
-    StorageError::Decode { what: "journal frame", source }
-}
-
 /// Replay applies the journal to the overlay as the leader did. To start sooner, it leaves sealed layers to
 /// the materializer unless the overlay is full.
 struct Replay {
@@ -249,12 +243,10 @@ struct Replay {
     materializer: Materializer,
     sealed: Option<SealedLayer>,
     materialized: Option<JournalPosition>,
-    from: JournalPosition,
     overflow: OverflowPolicy,
 }
 
 impl Replay {
-    /// Replays the journal from the state's checkpoint.
     fn from_checkpoint(
         state: &Arc<StateDatabase>,
         reader: &JournalReader,
@@ -264,7 +256,10 @@ impl Replay {
         let materialized = state.checkpoint()?;
         let from = replay_from(&materialized, reader)?;
         let mut replay = Self::new(Arc::clone(state), materialized, (from, overflow), options)?;
-        replay.run(reader)?;
+        for frame in reader.frames(from) {
+            let frame = frame?;
+            replay.apply_frame(&frame.payload, frame.next)?;
+        }
         Ok(replay)
     }
 
@@ -294,17 +289,8 @@ impl Replay {
             materializer: Materializer::new(state, catalog),
             sealed: None,
             materialized: at,
-            from,
             overflow,
         })
-    }
-
-    fn run(&mut self, reader: &JournalReader) -> Result<(), StorageError> {
-        for frame in reader.frames(self.from) {
-            let frame = frame?;
-            self.apply_frame(&frame.payload, frame.next)?;
-        }
-        Ok(())
     }
 
     fn apply_frame(&mut self, payload: &[u8], end: JournalPosition) -> Result<(), StorageError> {

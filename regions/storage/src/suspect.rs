@@ -13,7 +13,6 @@ use crate::disk::{Disk, DiskFile};
 
 const MARKER: &str = "suspect";
 
-/// The size of one read and rewrite.
 const CHUNK_BYTES: u64 = 1 << 20;
 
 /// Rewrites all files in `folders` if the directory is marked, and returns true if it was. The marker stays

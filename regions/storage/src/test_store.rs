@@ -22,7 +22,6 @@ use crate::{
     StoreOptions, View,
 };
 
-/// An overlay that seals nothing by itself.
 pub(crate) const NEVER_SEALS: OverlayOptions = OverlayOptions {
     seal_bytes: usize::MAX / 4,
     sealed_layers_max: 1,
@@ -30,11 +29,9 @@ pub(crate) const NEVER_SEALS: OverlayOptions = OverlayOptions {
     recent_bytes_max: 1 << 20,
 };
 
-/// An overlay that seals after every group.
 pub(crate) const SEALS_EACH_GROUP: OverlayOptions =
     OverlayOptions { seal_bytes: 1, sealed_layers_max: 2, ..NEVER_SEALS };
 
-/// A store and a leader that the test drives by hand.
 pub(crate) struct TestStore {
     pub(crate) overlay: Overlay,
     pub(crate) journal: Journal,
@@ -50,7 +47,11 @@ fn replica(region: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(1))
 }
 
-/// Opens the store of a region.
+pub(crate) fn store_options(journal: JournalOptions, overlay: OverlayOptions) -> StoreOptions {
+    let requests = LedgerLimits::default();
+    StoreOptions { journal, overlay, cache_bytes: 1 << 20, has_state_thread: false, requests }
+}
+
 pub(crate) fn open(
     disk: &Arc<dyn Disk>,
     begun: OpenMode,
@@ -62,17 +63,7 @@ pub(crate) fn open(
         newest_bytes_max: 0,
         nonce: 7,
     };
-    Store::open(
-        disk,
-        begun,
-        &StoreOptions {
-            journal,
-            overlay,
-            cache_bytes: 1 << 20,
-            has_state_thread: false,
-            requests: LedgerLimits::default(),
-        },
-    )
+    Store::open(disk, begun, &store_options(journal, overlay))
 }
 
 pub(crate) fn item(table: TableId, key: &str) -> ItemKey {
@@ -90,7 +81,6 @@ pub(crate) fn number(state: &ItemState) -> Option<i64> {
     }
 }
 
-/// Returns an item's value in `view`.
 pub(crate) fn visible(view: &View, item: &ItemKey) -> Option<i64> {
     view.get(item).unwrap().and_then(|state| number(&state))
 }
@@ -148,7 +138,6 @@ impl TestStore {
         self.overlay.views().load_full()
     }
 
-    /// Stages the definition of a table.
     pub(crate) fn define(&mut self, name: &str, data_type: DataType) -> TableId {
         let resolver = ResolverKind::for_type(data_type)[0];
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
@@ -160,7 +149,6 @@ impl TestStore {
         id
     }
 
-    /// Stages the drop of a table.
     pub(crate) fn drop_table(&mut self, name: &str) {
         let change = self.leader.drop_table(1, name).unwrap();
         self.stage(change, None);
@@ -184,13 +172,11 @@ impl TestStore {
         self.stage(change, None);
     }
 
-    /// Stages a write to a register.
     pub(crate) fn put(&mut self, item: &ItemKey, value: i64) -> SealedChange {
         let json = JsonText::parse(value.to_string().as_bytes()).unwrap();
         self.operate(item, Operation::Put(json))
     }
 
-    /// Stages an idempotent write to a register.
     pub(crate) fn put_idempotent(
         &mut self,
         item: &ItemKey,
@@ -202,7 +188,6 @@ impl TestStore {
         self.submit(ItemCommand { request: Some(request.into()), ..command });
     }
 
-    /// Stages an operation.
     pub(crate) fn operate(&mut self, item: &ItemKey, operation: Operation) -> SealedChange {
         self.submit(ItemCommand::new(item.clone(), operation))
     }
@@ -242,7 +227,6 @@ impl TestStore {
         self.apply_remote(change);
     }
 
-    /// Stages a change of another region.
     pub(crate) fn apply_remote(&mut self, change: Change) -> SealedChange {
         let sealed = seal(change).unwrap();
         let overlay = &self.overlay;
@@ -251,7 +235,6 @@ impl TestStore {
         sealed
     }
 
-    /// Closes the staged group.
     pub(crate) fn group(&mut self) -> CommitGroup {
         self.overlay.close_group(self.leader.catalog()).unwrap().unwrap()
     }
@@ -268,6 +251,17 @@ impl TestStore {
     pub(crate) fn commit(&mut self) -> Option<SealedLayer> {
         let group = self.group();
         self.publish(&group)
+    }
+
+    pub(crate) fn commit_and_install(&mut self) {
+        if let Some(sealed) = self.commit() {
+            self.install(&sealed);
+        }
+    }
+
+    pub(crate) fn install_active(&mut self) {
+        let sealed = self.overlay.seal_active().unwrap();
+        self.install(&sealed);
     }
 
     /// Materializes and installs a layer.

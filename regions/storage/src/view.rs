@@ -152,7 +152,6 @@ impl View {
     }
 }
 
-/// Extracts the item's key from a stored key.
 fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
     let text = bytes.get(TABLE_BYTES..).and_then(|bytes| core::str::from_utf8(bytes).ok());
     let key = text.and_then(|text| Key::new(text).ok());

@@ -16,7 +16,6 @@ use crate::versions::Versions;
 
 #[derive(Debug)]
 pub(crate) struct CachedItem {
-    /// The newest state.
     pub(crate) state: Arc<ItemState>,
     /// The item's versions in `layer`.
     pub(crate) versions: Arc<Versions>,
@@ -26,7 +25,6 @@ pub(crate) struct CachedItem {
     pub(crate) is_used: bool,
 }
 
-/// A bounded cache of recently written items.
 #[derive(Debug)]
 pub(crate) struct WriteCache {
     items: LruCache<ItemBytes, CachedItem, RandomState>,
@@ -43,7 +41,6 @@ impl WriteCache {
         Self { items: LruCache::unbounded_with_hasher(RandomState::new()), bytes: 0, bytes_max }
     }
 
-    /// Returns an item's newest state if it is cached.
     pub(crate) fn state(&self, key: &[u8]) -> Option<&Arc<ItemState>> {
         self.items.peek(key).map(|item| &item.state)
     }
@@ -55,13 +52,11 @@ impl WriteCache {
         Some(item)
     }
 
-    /// Accounts for a cached state whose size changed.
     pub(crate) fn adjust_size(&mut self, before: usize, after: usize) {
         self.bytes = self.bytes + after - before;
         self.evict();
     }
 
-    /// Adds an item, evicting others if needed.
     pub(crate) fn insert(&mut self, key: &[u8], item: CachedItem) {
         self.bytes += ITEM_BYTES + key.len() + weight(&item.state);
         if let Some(before) = self.items.put(key.into(), item) {

@@ -6,7 +6,6 @@
 
 use tombolo_causality::RegionId;
 
-/// The number of places.
 pub(crate) const COUNT: usize = 15;
 
 /// A place where a region may be.

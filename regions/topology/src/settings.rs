@@ -225,7 +225,6 @@ impl Settings {
     }
 }
 
-/// Returns the sections with their default values.
 fn default_sections() -> [SectionValues; 16] {
     [
         RegionSettings::without_values(),
@@ -247,7 +246,6 @@ fn default_sections() -> [SectionValues; 16] {
     ]
 }
 
-/// The name and settings of each section.
 const SECTIONS: [(&str, &[Fact]); 16] = [
     (RegionSettings::NAME, RegionSettings::FACTS),
     (ClusterSettings::NAME, ClusterSettings::FACTS),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   accepted ─ SYN crosses ─ upstream connected ─ SYN-ACK crosses ─ both pumps ─ both ended
-//!       └── client gone in a cut: forgotten          severed, reset at any time: both reset ──┘
+//!       └── client gone in a cut: discarded          severed, reset at any time: both reset ──┘
 //! ```
 //!
 //! The kernel accepts the client before the relay sees it, so the client's first bytes pay for the

@@ -11,7 +11,6 @@ use std::time::Instant;
 /// The buffer capacity that an empty lane retains.
 const IDLE_CAPACITY_BYTES: usize = 64 * 1024;
 
-/// The way in which a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StreamEnd {
     /// The sender has closed its direction; the other may continue.
@@ -81,7 +80,6 @@ impl Lane {
         }
     }
 
-    /// Returns the bytes that have arrived.
     pub(crate) fn ready(&self) -> [IoSlice<'_>; 2] {
         let (head, tail) = self.bytes.as_slices();
         let from_head = self.ready_bytes.min(head.len());

@@ -4,7 +4,7 @@
 //! ```text
 //!   us-east ──► 127.0.0.1:p  [ us-east → eu-west ] ──►  eu-west's real address
 //!           ◄──              [ eu-west → us-east ] ◄──
-//!                              Path: DelayLine, contact, counters
+//!                              WanPath: DelayLine, connectivity, counters
 //! ```
 //!
 //! A *link* `(from, to)` is a loopback listener that `from` dials to reach `to`. A *path* `from → to` carries

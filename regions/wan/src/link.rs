@@ -14,7 +14,6 @@ use crate::connection;
 use crate::path::WanPath;
 use crate::timer::TimerQueue;
 
-/// The most concurrent connections per link.
 const CONNECTIONS_MAX: usize = 1024;
 /// The pause after a failed accept, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -33,7 +32,6 @@ pub struct LinkCounters {
 
 #[derive(Debug)]
 pub(crate) struct WanLink {
-    /// The listener's address.
     pub(crate) address: SocketAddr,
     /// The destination's real address.
     pub(crate) upstream: SocketAddr,

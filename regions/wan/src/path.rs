@@ -20,7 +20,6 @@ pub(crate) enum Connectivity {
     Cut,
 }
 
-/// The current conditions of a path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PathCondition {
     pub(crate) shape: LinkShape,
@@ -77,7 +76,6 @@ impl WanPath {
         }
     }
 
-    /// Waits until the path is cut.
     pub(crate) async fn until_cut(&self) {
         // The sender lives as long as `self`, so this cannot end without a cut.
         let mut condition = self.condition();

@@ -54,7 +54,6 @@ impl WanPlan {
         self
     }
 
-    /// Validates the plan.
     pub(crate) fn check(&self) -> Result<(), WanError> {
         for ((from, to), shape) in &self.paths {
             for place in [from, to] {

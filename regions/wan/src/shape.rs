@@ -9,7 +9,6 @@ use std::time::Duration;
 /// The limit for delay and jitter, far beyond any real link.
 const TIME_MAX: Duration = Duration::from_mins(1);
 
-/// The largest read from a socket.
 const CHUNK_BYTES_MAX: u64 = 64 * 1024;
 /// The smallest read limit, however slow the path: about one Ethernet packet.
 const CHUNK_BYTES_MIN: u64 = 1_460;

@@ -170,7 +170,6 @@ mod tests {
         tokio::join!(after(60), after(5), after(30), after(0));
     }
 
-    /// A waker that sends its number.
     struct Numbered(u32, mpsc::Sender<u32>);
 
     impl Wake for Numbered {

@@ -16,22 +16,17 @@ use tombolo_datatypes::JsonText;
 pub(crate) use self::encoding::parse_json;
 use crate::problem::Problem;
 
-/// The limits of a request body.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BodyLimits {
-    /// The longest body, in bytes.
     pub(crate) bytes_max: usize,
     /// The longest time for it to arrive.
     pub(crate) timeout: Duration,
 }
 
-/// The declared media type of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Media {
     Undeclared,
-    /// `application/json`.
     Json,
-    /// `application/merge-patch+json`.
     MergePatch,
     Other,
 }
@@ -65,7 +60,6 @@ impl Media {
     }
 }
 
-/// Reads a body that is one JSON value.
 pub(crate) async fn read_json(
     headers: &HeaderMap,
     payload: &mut Payload,

@@ -12,7 +12,6 @@ use crate::problem::Problem;
 /// A function that decodes the version in an entity tag.
 type VersionOf<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
 
-/// Parses the condition of a write to an item.
 pub(crate) fn for_write(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     for_write_with(headers, &|tag| decode_version(tag).ok())
 }
@@ -33,7 +32,6 @@ pub(crate) fn for_write_with(
     }
 }
 
-/// Parses the `If-Match` of a read of an item.
 pub(crate) fn for_read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     for_read_with(headers, &|tag| decode_version(tag).ok())
 }

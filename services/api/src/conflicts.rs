@@ -30,7 +30,6 @@ const LIMIT: &str = "limit";
 const LIMIT_DEFAULT: u64 = 100;
 const LIMIT_MAX: u64 = 1_000;
 
-/// The states of a record.
 pub(crate) const STATES: [Outcome; 3] = [Outcome::Open, Outcome::Restored, Outcome::Dismissed];
 
 #[derive(Serialize)]

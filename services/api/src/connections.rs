@@ -3,7 +3,6 @@
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
-/// The connections of one listener.
 #[derive(Debug)]
 pub(crate) struct Connections {
     /// The most concurrent connections. Further ones wait to be accepted.

@@ -21,13 +21,11 @@ use crate::context::ApiContext;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 
-/// The media type of a form.
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 
 /// The space in a form beside one percent-encoded value.
 const FIELDS_BYTES_MAX: usize = 1 << 20;
 
-/// The console and its open event streams.
 #[derive(Debug)]
 pub(crate) struct ConsoleMount {
     console: Console,

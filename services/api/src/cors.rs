@@ -27,7 +27,6 @@ const VARY: HeaderValue = HeaderValue::from_static("origin, tombolo-session");
 /// The time for which a browser may cache a preflight.
 const MAX_AGE_S: HeaderValue = HeaderValue::from_static("600");
 
-/// The allowed origins.
 #[derive(Debug)]
 pub(crate) struct Cors {
     origins: Vec<WebOrigin>,

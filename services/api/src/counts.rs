@@ -22,12 +22,11 @@ use crate::rfc3339;
 /// The time that a request waits for a new count. Small tables are counted within it.
 const GRACE: Duration = Duration::from_millis(20);
 
-/// Counting items takes at most one part in so many of one core.
+/// Counting items takes at most 1/N of one core.
 const ITEMS_DUTY_DIVISOR: u32 = 10;
 /// The same for conflicts.
 const CONFLICTS_DUTY_DIVISOR: u32 = 4;
 
-/// The cached counts.
 #[derive(Debug)]
 pub(crate) struct Counts {
     items: TableCounter,

@@ -110,7 +110,6 @@ impl<'a> RequestedDefinition<'a> {
     }
 }
 
-/// Reads and checks a strategy's mode.
 fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
     let mode = text_of(strategy, "mode")?.ok_or_else(|| bad("`strategy` has no `mode`"))?;
     if vocabulary::STRATEGY_MODES.contains(&mode) {
@@ -119,7 +118,6 @@ fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
     Err(unknown_word("mode", mode, &vocabulary::STRATEGY_MODES))
 }
 
-/// Reads the default consistency, if it is given.
 fn consistency_of(members: &Map<String, Value>) -> Result<Option<Consistency>, Problem> {
     let Some(word) = text_of(members, "consistency")? else { return Ok(None) };
     word.parse()
@@ -144,7 +142,6 @@ fn check_words(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem>
     Ok(())
 }
 
-/// Refuses members that a strategy of `mode` does not have.
 fn check_members(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem> {
     let members = strategy_members(mode);
     let is_unknown = |name: &&String| *name != "mode" && members.iter().all(|(m, _)| m != name);

@@ -5,7 +5,6 @@
 
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, ToStrError};
 
-/// An element of such a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntityTag<'a> {
     /// `*`: any representation.

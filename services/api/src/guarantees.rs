@@ -12,7 +12,6 @@ use crate::query::Query;
 use crate::reply::widen_scope;
 use crate::vocabulary::CONSISTENCIES;
 
-/// The header that warns of a missing guarantee.
 static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
 /// The longest waits that a request can ask for.

@@ -11,7 +11,6 @@ use tombolo_topology::settings::HostName;
 
 use crate::problem::{Problem, excerpt};
 
-/// The host and the port of a URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Authority<'a> {
     host: &'a str,

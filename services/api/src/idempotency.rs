@@ -20,7 +20,6 @@ use crate::route::{KeyLocation, ListenerKind, Route};
 
 pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// The longest key, in characters.
 const KEY_LETTERS_MAX: usize = 255;
 
 /// Identifies a request, if it has an idempotency key.
@@ -172,7 +171,7 @@ mod tests {
         assert!(literal.legacy_key.is_some_and(|name| name != escaped.request.key));
     }
 
-    /// The names are in the logs of running clusters: these bytes never change.
+    /// These hashes are in the logs of running clusters, so they must never change.
     #[test]
     fn canonical_and_legacy_names_are_stable() {
         let plain = identity(&Method::PATCH, ITEM, "k", b"1").unwrap();

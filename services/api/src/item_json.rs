@@ -8,7 +8,6 @@ use tombolo_resolvers::{Resolver, Siblings, VisibleItem, VisibleValue, WriteId};
 
 use crate::rfc3339;
 
-/// An item's version in a response.
 #[derive(Debug)]
 pub(crate) struct Version {
     pub(crate) text: String,

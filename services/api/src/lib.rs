@@ -1,9 +1,9 @@
 //! This crate serves the REST API of one region. The region makes all decisions about data.
 //!
 //! ```text
-//!  socket ─▶ route ─▶ guarantees ─▶ body ─▶ items ─ Command ─▶ region (leader, journal) ─▶ answer
-//!            (raw     (what cannot  (bounded,  │
-//!             path)    be promised)  strict)   └─ read ─▶ view ─▶ answer
+//!  socket ─▶ route ─▶ guarantees ─▶ body ─▶ items ─ Command ─▶ region (leader, journal) ─▶ response
+//!            (raw     (from the     (bounded,  │
+//!             path)    query)        strict)   └─ read ─▶ view ─▶ response
 //!                                any step ─▶ Problem ─▶ application/problem+json
 //! ```
 //!

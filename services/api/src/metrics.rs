@@ -25,7 +25,6 @@ use crate::traces::TraceTally;
 const CONTENT_TYPE: HeaderValue =
     HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 
-/// An entry of the catalog.
 struct Metric {
     name: &'static str,
     kind: MetricType,

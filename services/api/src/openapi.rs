@@ -17,7 +17,7 @@ use std::sync::OnceLock;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use utoipa::openapi::path::{Operation as Described, OperationBuilder};
+use utoipa::openapi::path::{Operation, OperationBuilder};
 use utoipa::openapi::request_body::RequestBodyBuilder;
 use utoipa::openapi::tag::TagBuilder;
 use utoipa::openapi::{
@@ -31,27 +31,27 @@ use crate::context::ApiContext;
 use crate::request::ApiRequest;
 use crate::route::{ListenerKind, RouteClass, Verb};
 
-const ABOUT: &str = "A geo-replicated store with multi-leader, leader-follower and quorum tables. \
-`HEAD` is answered wherever `GET` is. \
-Every refusal is `application/problem+json` with a stable `code`, whether \
-repeating it is safe and may succeed (`retryable`), and what became of it (`outcome`); a path that \
-names nothing is 404 `no_such_route`, a method that a resource does not take 405 \
-`method_not_allowed` with `Allow`. A path of more than 8192 bytes is 414 `path_too_long`. \
-What is no HTTP at all has a status and no body. Every answer carries a session token; whoever sends the \
-latest one back, to any region, is shown nothing older than what was written and read with it. A \
-query parameter that no call has is 400 `unknown_parameter`; one that is another call's is passed \
-over, unless it names an item or a range and the call changes a table. A definition that needs a \
-feature of a later version is 422 `not_supported_yet`.";
+const ABOUT: &str = "\
+Tombolo is a geo-replicated store with multi-leader, leader-follower and quorum tables. Every route that \
+accepts `GET` also accepts `HEAD`. Every error is `application/problem+json` with a stable `code`. Its \
+`retryable` says whether a retry is safe and may succeed, and its `outcome` says whether the request \
+took effect. An unknown path gets 404 `no_such_route`. An unsupported method gets 405 \
+`method_not_allowed` with `Allow`. A path of more than 8192 bytes gets 414 `path_too_long`. A request \
+that is not valid HTTP gets a status and no body. Every response carries a session token. A client that \
+sends its latest token to any region sees nothing older than its earlier reads and writes. An unknown \
+query parameter gets 400 `unknown_parameter`. A parameter of another call is ignored, unless it selects \
+an item or a range and the call changes a table. A definition that needs a feature of a later version \
+gets 422 `not_supported_yet`.";
 
 /// The groups of operations, in the order in which a user needs them.
 const TAGS: [(&str, &str); 7] = [
-    ("tables", "What there is, and how concurrent writes to it are resolved"),
-    ("items", "What is in the tables"),
-    ("conflicts", "What has lost to a concurrent write, until somebody settles it"),
-    ("region", "The region itself"),
-    ("links", "Its links to the others"),
-    ("members", "Who takes part in the cluster"),
-    ("pages", "For people"),
+    ("tables", "Define tables and their rules for concurrent writes"),
+    ("items", "Read and write items"),
+    ("conflicts", "Review and settle writes that lost to concurrent ones"),
+    ("region", "Inspect and maintain this region"),
+    ("links", "Manage the links to other regions"),
+    ("members", "Manage the cluster's members"),
+    ("pages", "Browse the API reference and the console"),
 ];
 
 /// Answers `GET /openapi.json`. Each listener's document is rendered on first use.
@@ -104,19 +104,19 @@ fn document(listener: ListenerKind) -> OpenApi {
 pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str> {
     let operations = operations::for_class(class).filter(|operation| operation.verb == verb);
     let own = operations.flat_map(|operation| operation.parameters.iter().copied().flatten());
-    let of_all = own.chain(&parameters::ON_EVERY_CALL);
-    of_all.filter(|parameter| parameter.location == ParamLocation::Query).map(|p| p.name).collect()
+    let common = own.chain(&parameters::ON_EVERY_CALL);
+    common.filter(|parameter| parameter.location == ParamLocation::Query).map(|p| p.name).collect()
 }
 
-fn describe(operation: &OperationSpec, listener: ListenerKind) -> Described {
+fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     let mut described = OperationBuilder::new()
         .operation_id(Some(operation.id))
         .summary(Some(operation.summary))
         .tag(operation.tag);
     let traced: &[&Param] =
         if operation.verb.is_safe() { &[] } else { &[&parameters::TRACEPARENT] };
-    let of_all = parameters::ON_EVERY_CALL.iter().chain(traced);
-    for parameter in operation.parameters.iter().copied().flatten().chain(of_all) {
+    let common = parameters::ON_EVERY_CALL.iter().chain(traced);
+    for parameter in operation.parameters.iter().copied().flatten().chain(common) {
         described = described.parameter(parameter.describe());
     }
     if let Some(BodySpec { meaning, media, schema }) = operation.body {
@@ -131,12 +131,12 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Described {
         described = described.response(reply.status.to_string(), success_response(reply));
     }
     let is_checked = listener == ListenerKind::Admin && !operation.verb.is_safe();
-    let operators: &[&str] = if is_checked { problems::OF_OPERATORS } else { &[] };
+    let operators: &[&str] = if is_checked { problems::ADMIN_WRITE } else { &[] };
     let contract: &[&str] =
-        if operation.class.refuses_unknown_parameters() { problems::OF_THE_CONTRACT } else { &[] };
-    let of_state: &[&str] = if operation.class.needs_data() { problems::OF_STATE } else { &[] };
-    let of_all = problems::OF_EVERY_CALL.iter().chain(contract).chain(operators).chain(of_state);
-    let codes = operation.problems.iter().copied().flatten().chain(of_all).copied();
+        if operation.class.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
+    let data: &[&str] = if operation.class.needs_data() { problems::DATA_CALL } else { &[] };
+    let common = problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(data);
+    let codes = operation.problems.iter().copied().flatten().chain(common).copied();
     for (status, meaning) in problems::by_status(codes) {
         described = described
             .response(status.to_string(), error_response(operation.verb, status, &meaning));
@@ -164,7 +164,7 @@ fn error_response(verb: Verb, status: u16, meaning: &str) -> Response {
             &[&parameters::ACCEPT, &parameters::ACCEPT_ENCODING, &parameters::ACCEPT_PATCH]
         }
         415 => &[&parameters::ACCEPT, &parameters::ACCEPT_ENCODING],
-        429 | 503 => &[&parameters::RETRY_AFTER],
+        429 | 503 | 507 => &[&parameters::RETRY_AFTER],
         504 => &[&parameters::ACKS_IF_UNMET],
         _ => &[],
     };

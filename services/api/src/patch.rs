@@ -8,7 +8,6 @@ use tombolo_datatypes::{CounterState, DataType, Element, JsonText, Operation};
 use crate::problem::{Problem, excerpt};
 use crate::vocabulary::OPERATIONS;
 
-/// Parses `text` for an item of `data_type`.
 pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, Problem> {
     if !text.as_str().starts_with('{') {
         return Err(bad("it is not an object"));

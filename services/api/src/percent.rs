@@ -14,13 +14,11 @@ pub(crate) enum Plus {
     Space,
 }
 
-/// A decoding error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PercentError {
     /// A `%` without two hexadecimal digits.
     #[error("% at byte {offset} begins no escape")]
     Escape { offset: usize },
-    /// Bytes that are not UTF-8.
     #[error("the decoded bytes are not UTF-8")]
     NotUtf8,
 }

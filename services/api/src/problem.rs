@@ -25,16 +25,13 @@ use crate::percent::PercentError;
 /// An error of this crate, or one passed up from the region.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Problem {
-    /// No resource has that path.
     #[error("no resource has this path{}", slash_hint(escaped.as_deref()))]
     NoSuchRoute {
         /// The end of the path with its key's slashes escaped, if the key has any.
         escaped: Option<String>,
     },
-    /// The path is longer than that of any resource.
     #[error("the path is longer than {bytes_max} bytes")]
     PathTooLong { bytes_max: usize },
-    /// The resource does not take that method.
     #[error(
         "{} is not among what this resource takes: {allow}{}",
         excerpt(method.as_str()),
@@ -53,32 +50,25 @@ pub(crate) enum Problem {
     /// The key has invalid percent-encoding.
     #[error("the key cannot be read: {0}")]
     UnreadableKey(#[source] PercentError),
-    /// The text is not a key.
     #[error(transparent)]
     BadKey(#[from] KeyError),
-    /// `item` was called without the parameter `key`.
     #[error("the parameter `key` is missing")]
     NoKey,
-    /// The text is not a table's name.
     #[error(transparent)]
     BadTableName(#[from] TableNameError),
-    /// A parameter that cannot be read.
     #[error("the parameter `{name}` cannot be read: {detail}")]
     BadParameter { name: &'static str, detail: String },
-    /// A parameter that this call does not have.
     #[error("this call has no parameter {name:?}; it reads {}", read.join(", "))]
     UnknownParameter {
         name: String,
         /// The parameters of this call.
         read: Vec<&'static str>,
     },
-    /// A header that cannot be read.
     #[error("the header `{name}` cannot be read: {detail}")]
     BadHeader { name: String, detail: String },
     /// The cursor is malformed or damaged.
     #[error("the cursor cannot be read: {0}")]
     BadCursor(#[source] DecodeError),
-    /// The cursor belongs to another listing.
     #[error("the cursor is of another listing")]
     ForeignCursor,
     /// A part of the contract that this version does not have.
@@ -87,31 +77,24 @@ pub(crate) enum Problem {
     /// A linearizable read of a table without a home.
     #[error("`strong` is answered by a table's home, and only a leader_follower table has one")]
     StrongNeedsHome,
-    /// The body has the wrong media type.
     #[error("send the header Content-Type: {expected}")]
     MediaType { expected: &'static str },
     /// The body is compressed.
     #[error("send the body as it is, without the header Content-Encoding")]
     ContentEncoding,
-    /// The body is longer than a value may be.
     #[error("the body is longer than {bytes_max} bytes")]
     TooLarge { bytes_max: usize },
-    /// The body did not arrive in time.
     #[error("the body did not arrive within {timeout:?}")]
     BodyTimeout { timeout: Duration },
     /// The body ended before its declared length, or its chunks are malformed.
     #[error("the body ended early or is malformed")]
     BodyIncomplete,
-    /// The body is not a JSON value.
     #[error("the body is not JSON as it is taken here: {0}")]
     Json(#[from] JsonError),
-    /// The body is text in another encoding than UTF-8.
     #[error("the body is {encoding}; send it as UTF-8")]
     BodyEncoding { encoding: &'static str },
-    /// The body of a PATCH is malformed.
     #[error("the patch is not taken: {detail}")]
     BadPatch { detail: String },
-    /// The operation is one of another data type.
     #[error("a {data_type} takes no {operation}")]
     WrongOperation { data_type: DataType, operation: String },
     /// An operand larger than any counter.
@@ -120,7 +103,6 @@ pub(crate) enum Problem {
     /// A definition is malformed or has an unknown word.
     #[error("the definition is not taken: {detail}")]
     BadDefinition { detail: String },
-    /// A body has an unknown member.
     #[error("what is asked for has no member {name:?}")]
     UnknownMember { name: String },
     /// A PATCH names an immutable member of a definition.
@@ -134,22 +116,18 @@ pub(crate) enum Problem {
         /// The data type's resolvers.
         fitting: &'static [&'static str],
     },
-    /// Fields of a data type that has none.
     #[error("a {data_type} has no fields")]
     FieldsMismatch { data_type: &'static str },
     /// Regions that are not those of this cluster.
     #[error("the regions do not fit: {detail}")]
     RegionsMismatch { detail: String },
-    /// The body of a backup request is malformed.
     #[error("the body is to be {{\"path\":\"/…\"}}: {detail}")]
     BadBackup { detail: String },
-    /// The table does not exist.
     #[error("there is no table {name:?}")]
     NoSuchTable { name: String },
     /// The item has no visible value.
     #[error("there is no such item")]
     NoSuchItem,
-    /// No conflict has that id.
     #[error("there is no such conflict")]
     NoSuchConflict,
     /// No region can have that name.
@@ -158,58 +136,44 @@ pub(crate) enum Problem {
     /// No region can have that name.
     #[error("{name:?} is not a member and never was")]
     NoSuchMember { name: String },
-    /// The body of a new member is malformed.
     #[error("the member is not taken: {detail}")]
     BadMember { detail: String },
     /// The `Host` header does not name this listener.
     #[error("this listener is not {host:?}; an operator's calls name it by its own address")]
     ForeignHost { host: String },
-    /// A page of another site sent the request.
     #[error("the request comes from a page of {origin:?}")]
     ForeignOrigin { origin: String },
     /// The token of a session was not issued here, or is damaged.
     #[error(transparent)]
     BadSession(#[from] SessionTokenError),
-    /// The write concern exceeds the number of regions.
     #[error("w={w} regions, and there are {regions}")]
     WriteConcernTooLarge { w: u64, regions: usize },
-    /// The read quorum exceeds the number of regions.
     #[error("r={r} regions, and there are {regions}")]
     ReadQuorumTooLarge { r: u64, regions: usize },
-    /// A strategy does not fit the cluster.
     #[error("the strategy does not fit: {detail}")]
     StrategyMismatch { detail: String },
-    /// A move of a home cannot be read.
     #[error("send {{\"region\":\"…\",\"kind\":\"planned\"}} or \"unplanned\": {detail}")]
     BadHome { detail: String },
     /// A request did not get its guarantees.
     #[error(transparent)]
     Request(RequestError),
-    /// The region takes no commands.
     #[error("the region {region} takes no commands")]
     NotReady { region: RegionId },
-    /// The region is stopping.
     #[error("the region is stopping")]
     Stopping,
-    /// Stored data could not be read.
     #[error("what is stored cannot be read: {0}")]
     Unreadable(#[from] StorageError),
     /// The item's version could not be encoded. The request may have taken effect.
     #[error("the item's version cannot be written: {0}")]
     Version(#[from] EncodeError),
-    /// A link was not paused or resumed.
     #[error(transparent)]
     Pause(#[from] PauseError),
-    /// The regions were not compared.
     #[error(transparent)]
     Verify(#[from] VerifyError),
-    /// A resync did not start.
     #[error(transparent)]
     Resync(#[from] ResyncError),
-    /// No backup was written.
     #[error(transparent)]
     Backup(#[from] RegionBackupError),
-    /// The region did not do a write.
     #[error(transparent)]
     Submit(#[from] SubmitError),
     /// A membership change failed, or its outcome is unknown.

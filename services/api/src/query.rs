@@ -33,7 +33,6 @@ impl<'a> Query<'a> {
         raw.map(|raw| decode(raw, Plus::Space)).transpose().map_err(Problem::UnreadableKey)
     }
 
-    /// Parses the value of `name` as a number.
     pub(crate) fn number(self, name: &'static str) -> Result<Option<u64>, Problem> {
         let Some(text) = self.get(name)? else { return Ok(None) };
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

@@ -12,14 +12,12 @@ use tombolo_causality::RegionId;
 
 /// The region that received the request.
 static REGION: HeaderName = HeaderName::from_static("tombolo-region");
-/// The region that served it.
 static SERVED_BY: HeaderName = HeaderName::from_static("tombolo-served-by");
 /// The regions that held a write durably when it was answered.
 static ACKS: HeaderName = HeaderName::from_static("tombolo-acks");
 /// The scope in which a condition was checked.
 static SCOPE: HeaderName = HeaderName::from_static("tombolo-condition-scope");
 
-/// The media types of a PATCH.
 static ACCEPT_PATCH: HeaderName = HeaderName::from_static("accept-patch");
 
 /// Responses carry a session, so only private caches may store them, and must revalidate them.
@@ -39,7 +37,6 @@ impl ResponseHeaders {
         Self { region: HeaderValue::from_static(region.as_str().to_owned().leak()) }
     }
 
-    /// Builds a response with a body.
     pub(crate) fn reply(
         &self,
         status: StatusCode,
@@ -52,7 +49,6 @@ impl ResponseHeaders {
         reply
     }
 
-    /// Builds a response from JSON text.
     pub(crate) fn json(&self, status: StatusCode, body: Vec<u8>) -> HttpResponse {
         self.reply(status, HeaderValue::from_static("application/json"), body)
     }
@@ -104,7 +100,6 @@ fn add_cache_headers(headers: &mut HeaderMap) {
     headers.insert(header::VARY, VARY);
 }
 
-/// Adds the item's version as its `ETag`.
 pub(crate) fn with_etag(mut reply: HttpResponse, version: &str) -> HttpResponse {
     // A version is URL-safe, so it is a valid header value.
     if let Ok(tag) = HeaderValue::try_from(["\"", version, "\""].concat()) {
@@ -119,7 +114,6 @@ pub(crate) fn add_accept_patch(reply: &mut HttpResponse) {
     reply.headers_mut().insert(ACCEPT_PATCH.clone(), json);
 }
 
-/// Sets `Tombolo-Acks` to `holders`.
 pub(crate) fn set_acks(reply: &mut HttpResponse, holders: &[RegionId]) {
     let names: Vec<_> = holders.iter().map(RegionId::as_str).collect();
     // Region names are valid header values.

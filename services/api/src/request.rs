@@ -28,7 +28,7 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) route: Option<Route<'a>>,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
-    /// The session, and the coordinator's remarks for the response.
+    /// The session, and the guarantees that the response reports.
     pub(crate) client: ClientContext,
     /// The request's span, if it is traced.
     pub(crate) span: Option<SpanContext>,

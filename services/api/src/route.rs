@@ -13,72 +13,66 @@ pub(crate) use self::slashes::escaped;
 /// The longest path. An item's path with the longest, fully escaped key needs a quarter of it.
 pub(crate) const PATH_BYTES_MAX: usize = 8_192;
 
-/// A resource, its variable parts still encoded.
+/// A resource, its variable parts still encoded. `RouteClass::template` lists the paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Route<'a> {
-    /// `/v1/tables`
     Tables,
-    /// `/v1/tables/{table}`
-    Table { table: &'a str },
+    Table {
+        table: &'a str,
+    },
     /// `/v1/tables/{table}/items/{key}`, or `/v1/tables/{table}/item?key=`
-    Item { table: &'a str, key: KeyLocation<'a> },
-    /// `/v1/tables/{table}/items`
-    Items { table: &'a str },
+    Item {
+        table: &'a str,
+        key: KeyLocation<'a>,
+    },
+    Items {
+        table: &'a str,
+    },
     /// `/v1/tables/{table}/items/{key}/history`, or `/v1/tables/{table}/item/history?key=`
-    History { table: &'a str, key: KeyLocation<'a> },
-    /// `/v1/tables/{table}/home`
-    Home { table: &'a str },
-    /// `/v1/conflicts`
+    History {
+        table: &'a str,
+        key: KeyLocation<'a>,
+    },
+    Home {
+        table: &'a str,
+    },
     Conflicts,
     /// `/v1/conflicts/{id}/{restore|dismiss|undo}`
-    Conflict { id: &'a str, action: ConflictAction },
-    /// `/v1/region`
+    Conflict {
+        id: &'a str,
+        action: ConflictAction,
+    },
     Region,
-    /// `/livez`
     Live,
-    /// `/readyz`
     Ready,
-    /// `/metrics`
     Metrics,
-    /// `/openapi.json`
     OpenApi,
-    /// `/docs`
     Docs,
-    /// `/docs.js`
     DocsScript,
-    /// `/v1/digests`
     Digests,
-    /// `/v1/verify`
     Verify,
-    /// `/v1/backups`
     Backups,
-    /// `/v1/links`
     Links,
     /// `/v1/links/{peer}/{pause|resume|resync}`
-    Link { peer: &'a str, action: LinkAction },
-    /// `/v1/members`
+    Link {
+        peer: &'a str,
+        action: LinkAction,
+    },
     Members,
-    /// `/v1/members/{region}`
-    Member { region: &'a str },
-    /// `/v1/promotion`
+    Member {
+        region: &'a str,
+    },
     Promotion,
-    /// `/v1/settings`
     Settings,
-    /// `/v1/counts`
     Counts,
-    /// `/v1/series`
     Series,
-    /// `/v1/verifications`
     Verifications,
-    /// `/console`
     Console,
-    /// `/console.js`
     ConsoleScript,
     /// Every path below `/console/`
     ConsolePage,
 }
 
-/// The location of an item's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyLocation<'a> {
     /// The encoded path segment.
@@ -87,18 +81,15 @@ pub(crate) enum KeyLocation<'a> {
     Query,
 }
 
-/// An action on a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LinkAction {
     /// Stops all traffic between the two regions.
     Pause,
-    /// Ends a pause.
     Resume,
     /// Compares the two regions' data and repairs differences.
     Resync,
 }
 
-/// An action on a conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConflictAction {
     /// Writes the lost value again.

@@ -21,9 +21,7 @@ use crate::query::Query;
 use crate::request::ApiRequest;
 use crate::tables;
 
-/// The default number of items in a page.
 const LIMIT_DEFAULT: usize = 100;
-/// The most items in a page.
 const LIMIT_MAX: u64 = 1_000;
 /// The largest page, unless its first item alone is larger.
 const PAGE_BYTES_MAX: usize = 4 << 20;

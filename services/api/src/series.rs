@@ -24,7 +24,6 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The number of times that each link is sampled for one point. Lag rises between heartbeats, so
 /// the period must not be a multiple of theirs: every sample would hit the same phase.
 const SAMPLES: u32 = 11;
-/// The number of points that are kept.
 const POINTS_MAX: usize = 720;
 
 /// The recorded points, oldest first.

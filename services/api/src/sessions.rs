@@ -13,7 +13,6 @@ use tombolo_topology::settings::ClusterSettings;
 use crate::problem::Problem;
 use crate::query::Query;
 
-/// The token of the session.
 pub(crate) static SESSION: HeaderName = HeaderName::from_static("tombolo-session");
 /// The number of replicas for which the token omits changes, because they are lost or did not fit.
 static SESSION_LOST: HeaderName = HeaderName::from_static("tombolo-session-lost");

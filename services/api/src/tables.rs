@@ -88,7 +88,6 @@ impl<'a> Definition<'a> {
     }
 }
 
-/// Looks up a table by name.
 pub(crate) fn find<'v>(
     view: &'v View,
     name: Cow<'_, str>,

@@ -34,7 +34,6 @@ pub(crate) use self::request::RequestSpan;
 pub(crate) use self::tally::TraceTally;
 use crate::route::{RouteClass, Verb};
 
-/// The tracer of one region.
 #[derive(Debug, Default)]
 pub(crate) struct Tracer {
     pipeline: Option<Pipeline>,
@@ -81,7 +80,6 @@ impl Tracer {
         RequestSpan::begin(tracer, class?, verb.filter(|verb| !verb.is_safe())?, headers, began)
     }
 
-    /// The counts of sent and dropped spans.
     pub(crate) fn tally(&self) -> &TraceTally {
         &self.tally
     }

@@ -11,7 +11,6 @@ use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::Payload;
 use actix_web::web::Bytes;
 
-/// A response body that holds the unread payload.
 struct BodyWithPayload {
     body: BoxBody,
     _request: Payload,

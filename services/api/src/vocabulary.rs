@@ -23,7 +23,6 @@ pub(crate) const DATA_TYPES: [DataTypeWords; 7] = [
     DataTypeWords { name: "text", resolvers: &["merge"] },
 ];
 
-/// The replication strategies.
 pub(crate) const STRATEGY_MODES: [&str; 3] = ["multi_leader", "leader_follower", "quorum"];
 
 /// A member of a strategy and its allowed words. The list is empty if the member is not enumerated.
@@ -53,7 +52,6 @@ pub(crate) const STRATEGY_MEMBERS: [(&str, &[StrategyMember]); 3] = [
     ),
 ];
 
-/// The read levels.
 pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
@@ -82,7 +80,6 @@ pub(crate) const PARAMETERS: [&str; 18] = [
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 6] = ["key", "table", "state", "prefix", "from", "to"];
 
-/// The members of a table's definition.
 pub(crate) const DEFINITION_MEMBERS: [&str; 6] =
     ["type", "resolver", "strategy", "regions", "fields", "consistency"];
 

@@ -148,7 +148,6 @@ pub(crate) enum DemoLatency {
     None,
 }
 
-/// Prints the completion script for `shell`.
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     let mut out = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);

@@ -36,7 +36,6 @@ pub(crate) struct CliClient {
     session: CliSession,
 }
 
-/// One REST request.
 #[derive(Debug)]
 pub(crate) struct RestCall<'a> {
     method: &'static str,
@@ -53,20 +52,17 @@ impl<'a> RestCall<'a> {
         Self { method, address, resource, headers: Vec::new(), body: None, timeout }
     }
 
-    /// Adds headers.
     #[must_use]
     pub(crate) fn headers(mut self, headers: Vec<(&'static str, String)>) -> Self {
         self.headers.extend(headers);
         self
     }
 
-    /// Sets a JSON body.
     #[must_use]
     pub(crate) fn json(self, body: impl Into<Vec<u8>>) -> Self {
         self.body("application/json", body)
     }
 
-    /// Sets a body and its media type.
     #[must_use]
     pub(crate) fn body(mut self, media: &str, body: impl Into<Vec<u8>>) -> Self {
         self.headers.push(("content-type", media.to_owned()));
@@ -90,7 +86,6 @@ pub(crate) struct RestReply {
 }
 
 impl RestReply {
-    /// Parses the body.
     pub(crate) fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<T, CliError> {
         let read = serde_json::from_str(&self.body);
         read.map_err(|error| CliError::BadResponse {

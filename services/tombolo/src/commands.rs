@@ -29,7 +29,6 @@ use crate::client::{CliClient, CliSession};
 use crate::failure::CliError;
 use crate::output::Printer;
 
-/// The options, client and printer that every command uses.
 #[derive(Debug)]
 pub(crate) struct CommandContext<'a> {
     pub(crate) options: &'a ClientArgs,

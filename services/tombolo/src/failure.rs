@@ -11,22 +11,14 @@ use tombolo_topology::settings::SettingsError;
 use crate::client::ProblemReply;
 use crate::files::{FileError, TextPosition};
 
-/// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
     /// The arguments conflict, or one is invalid.
     #[error("{detail}")]
-    Usage {
-        /// The explanation.
-        detail: String,
-    },
+    Usage { detail: String },
     /// An argument is not a valid header value.
     #[error("the header {name} cannot hold that")]
-    Header {
-        /// The header's name.
-        name: &'static str,
-    },
-    /// The region refused the request.
+    Header { name: &'static str },
     #[error("{0}")]
     Refused(ProblemReply),
     /// A failure, and what to do about it.
@@ -39,36 +31,22 @@ pub(crate) enum CliError {
     },
     /// The connection failed, so the request had no effect.
     #[error("{url} cannot be reached: {source}")]
-    Unreachable {
-        /// The request's URL.
-        url: String,
-        /// The cause.
-        source: Box<ureq::Error>,
-    },
+    Unreachable { url: String, source: Box<ureq::Error> },
     /// The request was sent, but no response arrived.
     #[error("{url} did not answer{}: {source}", if *is_read { "" } else { "; what was asked may have been done" })]
     Unanswered {
-        /// The request's URL.
         url: String,
         /// True if the request changes nothing.
         is_read: bool,
-        /// The cause.
         source: Box<ureq::Error>,
     },
     /// The response violates the REST contract.
     #[error("the answer of {url} is not understood: {detail}")]
-    BadResponse {
-        /// The request's URL.
-        url: String,
-        /// The explanation.
-        detail: String,
-    },
-    /// The input cannot be read.
+    BadResponse { url: String, detail: String },
     #[error("{what} cannot be read: {source}")]
     Input {
         /// The file, or standard input.
         what: String,
-        /// The cause.
         source: io::Error,
     },
     /// A file of items is invalid; none of it was written.
@@ -76,13 +54,10 @@ pub(crate) enum CliError {
     File {
         /// The file, or standard input.
         name: String,
-        /// The fault and its position.
         error: FileError,
     },
-    /// Not all entries of a file were written.
     #[error("{failed} of {seen} entries were not written")]
     PartialLoad {
-        /// The number of entries not written.
         failed: u64,
         /// The number of entries read.
         seen: u64,
@@ -100,14 +75,8 @@ pub(crate) enum CliError {
         /// The largest exit code of the failures.
         code: u8,
     },
-    /// The session token cannot be read or saved.
     #[error("the session in {} cannot be read or kept: {source}", file.display())]
-    Session {
-        /// The token file.
-        file: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
+    Session { file: PathBuf, source: io::Error },
     /// At least one region failed, and the failure is already reported.
     #[error("not every region answered")]
     Reported {
@@ -117,22 +86,18 @@ pub(crate) enum CliError {
     /// The regions' data differed, and was repaired as far as possible.
     #[error("not all regions held the same")]
     Different,
-    /// Some regions could not be compared.
     #[error("not all regions could be compared with")]
     NotCompared,
     /// The region's settings cannot be loaded.
     #[error("{0}")]
     Settings(#[source] SettingsError),
-    /// A data directory was not restored.
     #[error("{0}")]
     Restore(#[from] RegionRestoreError),
     /// The runtime for contacting peers cannot start.
     #[error("peers cannot be asked: {0}")]
     Runtime(#[source] io::Error),
-    /// Fork recovery failed.
     #[error("{0}")]
     Recover(#[from] ForkRecoveryError),
-    /// The answer cannot be written to standard output.
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
 }

@@ -1,6 +1,6 @@
-//! Reads and writes files of items: JSON in any layout, tables, and saved answers of a region.
+//! Reads and writes files of items: JSON in any layout, tables, and saved responses of a region.
 //!
-//! A [`ItemFile`] can be read several times, so a load checks the whole file before it writes. Memory is
+//! An [`ItemFile`] can be read several times, so a load checks the whole file before it writes. Memory is
 //! bounded by the longest entry, not by the length of the file.
 
 mod cell;

@@ -6,7 +6,6 @@ use tombolo_storage::with_causes;
 use tombolo_topology::settings::{Log, LogFormat, LogLevel};
 use tracing_subscriber::EnvFilter;
 
-/// Starts logging as the settings say.
 pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
     // actix logs invalid HTTP as an error, which would let any client fill the log.
     let of_clients = if settings.level < LogLevel::Debug { "off" } else { settings.level.as_str() };

@@ -27,12 +27,10 @@ impl Printer {
         self.out.get_ref().is_terminal()
     }
 
-    /// Writes a line.
     pub(crate) fn line(&mut self, line: &str) -> io::Result<()> {
         writeln!(self.out, "{line}")
     }
 
-    /// Returns the underlying writer.
     pub(crate) fn out(&mut self) -> &mut impl io::Write {
         &mut self.out
     }

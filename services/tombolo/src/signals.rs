@@ -17,7 +17,6 @@ impl Signals {
         Ok(Self { interrupt, terminate })
     }
 
-    /// Waits for the next signal.
     pub(crate) async fn next(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}

@@ -135,7 +135,6 @@ impl RaftGroup {
         }
     }
 
-    /// Sends heartbeats now if this node leads.
     pub(crate) fn send_heartbeats(&mut self) {
         self.node.ping();
     }

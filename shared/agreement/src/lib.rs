@@ -1,8 +1,8 @@
 //! A majority of regions agrees on one order of catalog changes.
 //!
 //! ```text
-//!  tick, packet, proposal, read, facts ─▶ Node ─▶ Step::Persist ─ fdatasync ─▶ Node::synced
-//!                                           └───▶ Step::Proceed: packets, status
+//!  tick, packet, proposal, read, facts ─▶ Node ─▶ NodeStep::Persist ─ fdatasync ─▶ Node::synced
+//!                                           └───▶ NodeStep::Proceed: packets, status
 //! ```
 //!
 //! Raft (Ongaro and Ousterhout, 2014) elects the leader and orders the entries. This crate founds the group,

@@ -284,8 +284,7 @@ impl Node {
         !self.has_heard_all && self.snapshot().is_some_and(is_alone)
     }
 
-    /// Returns the next agreed change that the region can apply. A joining region needs a state transfer
-    /// first.
+    /// Returns the next applicable agreed change. A joining region needs a state transfer first.
     fn next_to_apply(&self) -> Option<&Proposal> {
         let (snapshot, shown) = (self.snapshot()?, &self.facts.applied);
         let seat = snapshot.seats.get(&self.own.id)?;

@@ -61,8 +61,7 @@ impl HybridTimestamp {
         Self { epoch: Epoch::NONE, time: bits }
     }
 
-    /// Packs epoch and time into one number that sorts like the stamp. Without an epoch it equals
-    /// [`Self::to_bits`].
+    /// Packs the stamp into a number that sorts like it. Equals [`Self::to_bits`] if there is no epoch.
     pub const fn to_wide_bits(self) -> u128 {
         (self.epoch.reign as u128) << 96 | (self.epoch.claim as u128) << 64 | self.time as u128
     }

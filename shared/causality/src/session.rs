@@ -72,8 +72,7 @@ impl Session {
         }
     }
 
-    /// Truncates the session to `ends`, the final sequences of ended streams. Returns how many streams it
-    /// shortened.
+    /// Caps each listed stream at its final sequence. Returns how many streams it shortened.
     pub fn truncate(&mut self, ends: &BTreeMap<ReplicaId, u64>) -> usize {
         let knows_more = |(replica, end): &(&ReplicaId, &u64)| {
             self.written.get(replica).max(self.read.get(replica)) > **end

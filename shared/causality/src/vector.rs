@@ -9,8 +9,7 @@ use crate::{Dot, ReplicaId};
 
 /// The highest known sequence per replica. An absent replica counts as 0.
 ///
-/// Entries are sorted and nonzero, so equal vectors have equal bytes. Vectors are short, so a sorted slice
-/// beats a tree.
+/// Entries are sorted and nonzero, so equal vectors have equal bytes. They are few, so a slice beats a tree.
 ///
 /// "Detection of Mutual Inconsistency in Distributed Systems", Parker et al., 1983.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]

@@ -40,8 +40,7 @@ impl Delta {
     /// The most writes that a delta may replace or settle, per item or set element.
     pub const REPLACED_MAX: usize = 4096;
 
-    /// Creates a delta that writes nothing, to be filled by [`Self::supersede`]. Returns `None` for a counter,
-    /// whose writes never lose.
+    /// Creates a delta for [`Self::supersede`] to fill, or `None` for a counter, whose writes never lose.
     pub fn empty(data_type: DataType) -> Option<Self> {
         let body = match data_type {
             DataType::Register => DeltaBody::Register(RegisterDelta(None)),
@@ -101,8 +100,7 @@ impl Delta {
         }
     }
 
-    /// Settles the write `dot` instead of replacing it. All decisions of one delta must concern the same
-    /// `element`.
+    /// Settles the write `dot` instead of replacing it. One delta's decisions must share their `element`.
     pub fn settle(&mut self, element: Option<&Element>, dot: Dot, outcome: Outcome) {
         match (element, &mut self.body) {
             (Some(element), DeltaBody::Set(delta)) => {
@@ -175,12 +173,10 @@ pub struct Basis {
     pub generation: Option<WriteId>,
     /// The side that wins in a set.
     pub wins: Presence,
-    /// The client's version, if given. In each touched set element the operation replaces all writes within
-    /// this version, winning or not.
+    /// The client's version, if given. All its writes to a touched set element are replaced, winning or not.
     pub version: Option<VersionVector>,
 }
 
-/// The dot, stamp and `ctx` of a delta being applied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DeltaHeader<'a> {
     pub(crate) dot: Dot,
@@ -189,7 +185,6 @@ pub(crate) struct DeltaHeader<'a> {
 }
 
 impl DeltaHeader<'_> {
-    /// Wraps `value` in a live entry of this change.
     pub(crate) fn entry<T>(&self, value: T) -> Entry<T> {
         Entry::new(WriteId { stamp: self.stamp, dot: self.dot }, value)
     }

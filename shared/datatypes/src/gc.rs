@@ -42,7 +42,7 @@ impl ItemState {
         }
     }
 
-    /// Collects the tombstones within `cut`. Returns true if the item survives.
+    /// Collects the tombstones within `horizon`. Returns true if the item survives.
     pub fn collect_tombstones(&mut self, horizon: &VersionVector) -> bool {
         if horizon.is_empty() || !self.may_have_tombstones() {
             return true;
@@ -92,7 +92,7 @@ impl ItemState {
         true
     }
 
-    /// Recovers the tombstones within `cut` that `other` holds beside adds, if `other` has seen strictly
+    /// Recovers the tombstones within `horizon` that `other` holds beside adds, if `other` has seen strictly
     /// more. Nothing can have replaced them here, so they were collected.
     fn recover_tombstones(&mut self, other: &Self, horizon: &VersionVector) {
         let seen = &self.context;
@@ -113,7 +113,7 @@ impl ItemState {
         }
     }
 
-    /// Returns the state without the tombstones within `cut`, or `None` if nothing survives.
+    /// Returns the state without the tombstones within `horizon`, or `None` if nothing survives.
     pub fn without_tombstones(self: Arc<Self>, horizon: &VersionVector) -> Option<Arc<Self>> {
         if !self.may_have_tombstones() {
             return Some(self);
@@ -122,7 +122,7 @@ impl ItemState {
         state.collect_tombstones(horizon).then(|| Arc::new(state))
     }
 
-    /// Drops the writes within `cut` that `theirs` lacks, and keeps those beyond it.
+    /// Drops the writes within `horizon` that `theirs` lacks, and keeps those beyond it.
     ///
     /// This serves a region that is behind the horizon. `theirs` comes from a region that has reached it, so
     /// the missing writes were removed there, and their tombstones may be collected.
@@ -152,10 +152,7 @@ impl ItemState {
                 counter.bases.retain(|replica, _| is_retained(replica));
             }
             TypeState::Set(set) => {
-                let theirs = theirs.and_then(|theirs| match &theirs.value {
-                    TypeState::Set(theirs) => Some(&theirs.elements),
-                    _ => None,
-                });
+                let theirs = theirs.and_then(Self::set).map(|theirs| &theirs.elements);
                 for (element, live) in &mut set.elements {
                     // One write may have added several elements, only some of which were removed since.
                     let there = theirs.and_then(|theirs| theirs.get(element));
@@ -177,7 +174,7 @@ fn is_removed(live: &Live<Presence>) -> bool {
     live.all().all(|entry| entry.value == Presence::Removed && is_collectable(entry.outcome()))
 }
 
-/// True if all of an element's writes and their latest decisions lie within `cut`.
+/// True if all of an element's writes and their latest decisions lie within `horizon`.
 fn is_within(live: &Live<Presence>, horizon: &VersionVector) -> bool {
     let is_decided = |entry: &Entry<Presence>| {
         entry.settled.as_ref().is_none_or(|settled| horizon.contains(&settled.by.dot))

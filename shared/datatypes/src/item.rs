@@ -121,6 +121,16 @@ impl ItemState {
         }
     }
 
+    /// Returns the register, or `None` for another data type.
+    pub fn register(&self) -> Option<&RegisterState> {
+        if let TypeState::Register(register) = &self.value { Some(register) } else { None }
+    }
+
+    /// Returns the set, or `None` for another data type.
+    pub fn set(&self) -> Option<&SetState> {
+        if let TypeState::Set(set) = &self.value { Some(set) } else { None }
+    }
+
     /// Returns the register, so that a resolver can keep its winning write there.
     pub fn register_mut(&mut self) -> Option<&mut RegisterState> {
         match &mut self.value {
@@ -200,8 +210,8 @@ impl ItemState {
         }
     }
 
-    /// Loads the output of [`Self::decisions`] into a state with the same writes and no decisions. Returns false
-    /// if a decision is out of order or its write is missing.
+    /// Loads the output of [`Self::decisions`] into a state with the same writes and no decisions. Returns
+    /// false if a decision is out of order or its write is missing.
     pub fn load_decisions(&mut self, decisions: impl IntoIterator<Item = StoredDecision>) -> bool {
         let mut decisions = decisions.into_iter().peekable();
         match &mut self.value {
@@ -217,8 +227,7 @@ impl ItemState {
         decisions.next().is_none()
     }
 
-    /// Records a decision about the write `dot`, unless a later one is known. Returns true if the write
-    /// exists.
+    /// Records a decision about `dot`, unless a later one is known. Returns true if that write exists.
     pub fn settle(
         &mut self,
         element: Option<&Element>,

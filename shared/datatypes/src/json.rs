@@ -89,8 +89,7 @@ impl JsonText {
         &self.0
     }
 
-    /// Compares in the total order of JSON values: null < boolean < number < string < array < object, then by
-    /// value.
+    /// Compares by kind (null < boolean < number < string < array < object), then by value: a total order.
     ///
     /// Equivalent texts such as 1 and 1.0 are ordered by their bytes, so only identical texts are equal.
     /// Takes n log n time in the text, however large its exponents.

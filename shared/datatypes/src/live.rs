@@ -117,7 +117,6 @@ impl<T> Live<T> {
         self.0.iter().find(|entry| entry.dot == *dot)
     }
 
-    /// Returns the outcome of the entry of `dot`, if it exists.
     pub(crate) fn outcome(&self, dot: &Dot) -> Option<Outcome> {
         self.find(dot).map(Entry::outcome)
     }
@@ -134,7 +133,7 @@ impl<T> Live<T> {
         })
     }
 
-    /// Consumes the leading `marks` that match these entries in order.
+    /// Consumes the leading `decisions` that match these entries in order.
     pub(crate) fn load_decisions(
         &mut self,
         element: Option<&Element>,
@@ -168,7 +167,6 @@ impl<T> Live<T> {
         self.0.retain(|entry| replaced.binary_search(&entry.dot).is_err());
     }
 
-    /// Removes the entries that `keep` rejects.
     pub(crate) fn retain(&mut self, keep: impl FnMut(&Entry<T>) -> bool) {
         self.0.retain(keep);
     }

@@ -55,8 +55,7 @@ pub struct ItemLimits {
     pub value_bytes_max: usize,
     /// The most siblings.
     pub siblings_max: usize,
-    /// The most lost writes that an item keeps, settled or not. The next write drops the oldest excess,
-    /// settled ones first.
+    /// The most lost writes per item. The next write drops the oldest excess, settled ones before open ones.
     pub conflicts_max: usize,
     /// The most bytes of lost values, though one of any size is kept. Also limits the total size of siblings.
     pub conflict_bytes_max: usize,

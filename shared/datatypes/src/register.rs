@@ -58,7 +58,7 @@ impl RegisterState {
         self.live.iter().chain(self.kept.as_deref())
     }
 
-    /// Keeps `standing`, unless it is live and in effect.
+    /// Keeps `winner`, unless it is live and in effect.
     pub fn keep(&mut self, winner: Option<Entry<Write>>) {
         let kept = winner.filter(|write| !self.live.holds(&write.dot));
         // Drop the decision: only some regions record one for a replaced write.

@@ -27,8 +27,8 @@ pub enum Side {
 pub struct Disputed;
 
 impl ItemState {
-    /// Makes both states agree on the writes that both hold. `speaks` returns the side that is right about a
-    /// replica's writes, or `None` if neither can know.
+    /// Makes both states agree on the writes that both hold. `authority` returns the side that is right about
+    /// a replica's writes, or `None` if neither can know.
     ///
     /// On error, the states may be partly repaired.
     pub fn reconcile(

@@ -59,8 +59,7 @@ pub struct SetDelta {
 }
 
 impl SetState {
-    /// Returns the elements present under `wins`, in order, with every spelling of a number. A deleted set
-    /// has none.
+    /// Returns the elements present under `wins`, in order and in every spelling. A deleted set has none.
     fn present(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
         self.added(wins).filter(|_| !self.live.is_empty())
     }

@@ -4,8 +4,7 @@
 //! (stamp, dot) wins, so the join is commutative, associative and idempotent. Causal delivery brings a
 //! decision after its write. A replacement removes the write whether it arrives before or after the decision.
 //!
-//! An undo needs no copy of a value. Restoring puts the previous winner out of effect, and undoing reinstates
-//! it.
+//! An undo copies no value: it reinstates the previous winner, which the restore put out of effect.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! This module converts table and member commands to the requests that regions forward to the sequencer, and
-//! refusals to codes.
+//! This module converts table and member commands to requests for the sequencer, and refusals to codes.
 //!
 //! A request with a name that this release does not know is refused as malformed.
 
@@ -15,13 +14,11 @@ use crate::{MemberAction, TableAction, TableRequest};
 pub const MALFORMED: &str = "malformed";
 /// The call was not decided, or its outcome is unknown.
 pub const UNAVAILABLE: &str = "unavailable";
-/// The call must wait for an earlier removal of the same region, or for earlier ordered changes that peers
-/// hold.
+/// The call must wait for an earlier removal of the region, or for earlier ordered changes held by peers.
 pub const MEMBERSHIP_PENDING: &str = "membership_pending";
 /// The regions' settings name more than one sequencer.
 pub const SETTINGS_DIFFER: &str = "settings_differ";
 
-/// The refusals of a call, by code.
 const REFUSALS: [(&str, WriteRefusal); 10] = [
     ("table_exists", WriteRefusal::TableExists),
     ("too_many_tables", WriteRefusal::TooManyTables),

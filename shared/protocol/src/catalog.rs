@@ -1,7 +1,6 @@
 //! The stored catalog holds a region's tables, members and collection horizon.
 //!
-//! The encoder uses the lowest version that fits: 1 while the members come from the settings, and 2 until the
-//! first horizon.
+//! The encoder uses the lowest version that fits: 1 for tables alone, 2 with members, 3 with a horizon.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog};

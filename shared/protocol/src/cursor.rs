@@ -19,8 +19,7 @@ const PLAIN: u8 = 1;
 const WITH_TAG: u8 = 2;
 /// The hex digits of a table tag. Two tables collide with probability 2^-48.
 const TAG_BYTES: usize = 12;
-/// The delimiters of an embedded tag. They sort before almost any key suffix, and real keys are unlikely to
-/// end in them.
+/// The delimiters of an embedded tag. They sort before almost any key suffix, and real keys rarely end so.
 const TAG_DELIMITERS: [&str; 2] = ["\0\0\u{2}", "\u{3}"];
 
 /// The position at which a table's scan resumes.
@@ -101,7 +100,6 @@ fn table_tag(table: &TableId) -> [u8; TAG_BYTES] {
     tag
 }
 
-/// Returns the tag at the end of a position, if any.
 fn embedded_tag(position: &Key) -> Option<&[u8]> {
     let [begin, end] = TAG_DELIMITERS.map(str::as_bytes);
     let tagged = position.as_str().as_bytes().strip_suffix(end)?;

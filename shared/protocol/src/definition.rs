@@ -52,7 +52,6 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
 /// A table's id, the change that altered it last, and its definition.
 pub(crate) type TableV1<Bytes> = (WireDot, Option<WireDot>, Bytes);
 
-/// Encodes a table's current definition with its dots.
 pub(crate) fn encode_table(
     table: &TableDefinition,
     replicas: &mut ReplicaTable,
@@ -62,7 +61,6 @@ pub(crate) fn encode_table(
     Ok((id, altered, encode_definition(table)?))
 }
 
-/// The inverse of [`encode_table`].
 pub(crate) fn decode_table(
     (id, altered, definition): &TableV1<impl AsRef<[u8]>>,
     replicas: ReplicaLookup<'_>,
@@ -72,7 +70,6 @@ pub(crate) fn decode_table(
     Ok(TableDefinition { altered, ..defined })
 }
 
-/// Decodes a table's default consistency.
 pub(crate) fn decode_consistency(name: &str) -> Result<Consistency, DecodeError> {
     let unknown = |_| DecodeError::UnknownName { what: "the table's default consistency" };
     name.parse().map_err(unknown)

@@ -7,7 +7,6 @@ use crate::{DecodeError, EncodeError};
 /// A buffer size that fits one small value and its metadata.
 pub(crate) const INITIAL_CAPACITY: usize = 256;
 
-/// Appends the encoding of `value` to `out`.
 pub(crate) fn append<T: Serialize + ?Sized>(
     what: &'static str,
     mut out: Vec<u8>,
@@ -56,7 +55,6 @@ pub(crate) fn collect_exact<T, E>(
     Ok(values)
 }
 
-/// Checks and strips the version byte.
 pub(crate) fn strip_version<'a>(
     what: &'static str,
     version: u8,

@@ -20,8 +20,7 @@ pub enum DecodeError {
         /// The version found.
         version: u8,
     },
-    /// A kind that this program does not know. The enclosing data may be stored or relayed, but never
-    /// acknowledged and dropped.
+    /// An unknown kind. The enclosing data may be stored or relayed, but never acknowledged and dropped.
     #[error("kind {kind} of {what} is not known here")]
     UnknownKind {
         /// The family of kinds.
@@ -29,8 +28,7 @@ pub enum DecodeError {
         /// The kind found.
         kind: u8,
     },
-    /// A well-formed name that this program does not know. As with [`Self::UnknownKind`], a later release may
-    /// have written it.
+    /// A well-formed but unknown name. As with [`Self::UnknownKind`], a later release may have written it.
     #[error("{what} is not known here")]
     UnknownName {
         /// The field that holds the name.

@@ -60,8 +60,7 @@ pub enum Frame {
         sent_us: u64,
         /// The changes that the sender has written or applied.
         watermark: VersionVector,
-        /// The changes that other replicas are known to have durably applied, for a receiver cut off from
-        /// them.
+        /// The known durable progress of other replicas, for a receiver cut off from them.
         others: Vec<(ReplicaId, VersionVector)>,
     },
     /// The sequencer according to the sender's settings, which apply until the member list changes. A shipper
@@ -128,8 +127,7 @@ pub enum Frame {
         /// The sequence after which changes are missing.
         after: u64,
     },
-    /// The sender's quarantined changes. This frame precedes the first acknowledgement or heartbeat whose
-    /// vector covers one of them.
+    /// The sender's quarantined changes, sent before any acknowledgement or heartbeat that covers one.
     Quarantined {
         /// All quarantined dots, in ascending order.
         dots: Vec<Dot>,

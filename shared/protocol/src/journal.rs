@@ -4,9 +4,8 @@
 //! version u8 │ starts: postcard [(replica, seq, hash)] │ records: (kind u8, length u32 le, bytes)*
 //! ```
 //!
-//! `starts` gives the previous position of each stream that the frame advances. A reader thus knows the
-//! running hash from this frame alone, and can skip irrelevant frames. Records of unknown kinds are kept and
-//! skipped.
+//! `starts` gives the previous position of each stream that the frame advances, so a reader gets the running
+//! hash from this frame alone and can skip others. Records of unknown kinds are kept and skipped.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::StreamPosition;
@@ -69,7 +68,7 @@ pub struct JournalFrameBuilder {
     starts: Vec<StreamStart>,
     records: Vec<u8>,
     changes: usize,
-    others: usize,
+    record_count: usize,
 }
 
 impl JournalFrameBuilder {
@@ -97,23 +96,17 @@ impl JournalFrameBuilder {
 
     /// Adds an encoded [`JoinedItem`](crate::JoinedItem). On error, the frame is unchanged.
     pub fn add_joined(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
-        self.record(record_kind::JOINED, bytes)?;
-        self.others += 1;
-        Ok(())
+        self.record(record_kind::JOINED, bytes)
     }
 
     /// Adds an encoded catalog. On error, the frame is unchanged.
     pub fn add_catalog(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
-        self.record(record_kind::CATALOG, bytes)?;
-        self.others += 1;
-        Ok(())
+        self.record(record_kind::CATALOG, bytes)
     }
 
     /// Adds the encoded response to an idempotent request. On error, the frame is unchanged.
     pub fn add_request(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
-        self.record(record_kind::REQUEST, bytes)?;
-        self.others += 1;
-        Ok(())
+        self.record(record_kind::REQUEST, bytes)
     }
 
     /// Adds an encoded position whose streams were at `before`. On error, discard the frame.
@@ -125,16 +118,12 @@ impl JournalFrameBuilder {
         for StreamStart { replica, before } in before {
             self.start(replica, before)?;
         }
-        self.record(record_kind::POSITION, bytes)?;
-        self.others += 1;
-        Ok(())
+        self.record(record_kind::POSITION, bytes)
     }
 
     /// Adds encoded exceptions. On error, the frame is unchanged.
     pub fn add_exceptions(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
-        self.record(record_kind::EXCEPTIONS, bytes)?;
-        self.others += 1;
-        Ok(())
+        self.record(record_kind::EXCEPTIONS, bytes)
     }
 
     fn record(&mut self, kind: u8, bytes: &[u8]) -> Result<(), EncodeError> {
@@ -142,6 +131,7 @@ impl JournalFrameBuilder {
         self.records.push(kind);
         self.records.extend_from_slice(&length.to_le_bytes());
         self.records.extend_from_slice(bytes);
+        self.record_count += 1;
         Ok(())
     }
 
@@ -152,7 +142,7 @@ impl JournalFrameBuilder {
 
     /// Returns the number of records, including changes.
     pub fn records(&self) -> usize {
-        self.changes + self.others
+        self.record_count
     }
 
     /// Returns the size of the records so far.

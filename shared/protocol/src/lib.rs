@@ -4,8 +4,7 @@
 //! keep or relay data that it does not understand. Decoding is total and bounded: any input yields a value or
 //! an error, in memory proportional to its length. Readers accept everything that writers produce.
 //!
-//! Formats never change: a new shape gets a new version beside the old one. The vectors under `golden/` pin
-//! every format.
+//! Formats never change: a new shape gets a new version beside the old one. `golden/` pins every format.
 #![doc = include_str!("../FORMAT.md")]
 
 mod agreement;

@@ -9,8 +9,7 @@ use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "members";
 
-/// The epoch, the members as (name, address, adding change), and the removed regions as (name, removing
-/// change).
+/// The epoch, the members (name, address, adding change), and the removed regions (name, removing change).
 pub(crate) type MembersV1 =
     (u64, Vec<(RegionId, String, Option<WireDot>)>, Vec<(RegionId, WireDot)>);
 

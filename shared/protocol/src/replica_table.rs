@@ -62,13 +62,11 @@ impl ReplicaTable {
         self.replicas
     }
 
-    /// Drops all but the first `count` replicas.
     pub(crate) fn truncate(&mut self, count: usize) {
         self.replicas.truncate(count);
     }
 }
 
-/// Looks replicas up while decoding.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReplicaLookup<'a> {
     replicas: &'a [ReplicaId],

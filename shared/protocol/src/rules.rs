@@ -4,7 +4,6 @@
 
 use smallvec::SmallVec;
 
-/// A broken format rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FormatViolation {
     Malformed { what: &'static str },
@@ -31,7 +30,6 @@ pub(crate) fn ascending<T: Ord>(
     require(what, items.into_iter().is_sorted_by(|before, after| before < after))
 }
 
-/// Requires distinct items, in any order.
 pub(crate) fn distinct<T: Ord>(
     what: &'static str,
     items: impl IntoIterator<Item = T>,

@@ -70,7 +70,6 @@ pub(crate) fn encode_row_decisions<'a>(
     decisions.collect()
 }
 
-/// Decodes a row's decisions for [`load_decisions`].
 pub(crate) fn decode_row_decisions(
     decisions: &[RowDecisionV1<'_>],
     replicas: ReplicaLookup<'_>,
@@ -84,8 +83,7 @@ pub(crate) fn decode_row_decisions(
     decoded.collect()
 }
 
-/// Loads decisions into `state`. They must follow the order of the writes without duplicates, so that equal
-/// states have equal bytes.
+/// Requires decisions in write order and without duplicates, so that equal states have equal bytes.
 pub(crate) fn load_decisions(
     state: &mut ItemState,
     decoded: Vec<StoredDecision>,
@@ -102,8 +100,8 @@ pub(crate) fn outcome_code(outcome: Outcome) -> u8 {
     }
 }
 
-pub(crate) fn outcome(outcome_code: u8) -> Result<Outcome, DecodeError> {
-    match outcome_code {
+pub(crate) fn outcome(code: u8) -> Result<Outcome, DecodeError> {
+    match code {
         0 => Ok(Outcome::Open),
         1 => Ok(Outcome::Restored),
         2 => Ok(Outcome::Dismissed),

@@ -28,7 +28,6 @@ pub(crate) fn encode_tallies(
         .collect()
 }
 
-/// Encodes the restart sequence of each restarted tally.
 pub(crate) fn encode_restarts(
     tallies: &BTreeMap<ReplicaId, Tally>,
     replicas: &mut ReplicaTable,

@@ -17,8 +17,7 @@ const WHAT: &str = "timeline";
 /// The most regions whose clocks a timeline holds, including removed members.
 const CLOCKS_MAX: usize = 256;
 
-/// A mark: clock readings by region index, whether the region was alone, and the vector entries that rose
-/// since the previous mark.
+/// Clock readings by region index, whether the region was alone, and the entries raised since the last mark.
 type MarkV1 = (Vec<(u32, u64)>, bool, Vec<WireDot>);
 
 /// Encodes a timeline. Equal timelines have equal bytes.

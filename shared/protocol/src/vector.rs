@@ -36,7 +36,7 @@ pub(crate) fn append_horizon(
     if horizon.is_empty() { Ok(out) } else { append(what, out, &encode_vector(horizon)?) }
 }
 
-/// Decodes a trailing horizon. The frame kind supplies `has_cut`, so that truncation is detected.
+/// Decodes a trailing horizon. The frame kind supplies `has_horizon`, so that truncation is detected.
 pub(crate) fn decode_horizon(
     what: &'static str,
     rest: &[u8],

@@ -19,7 +19,6 @@ fn raw<S: Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
 /// A stamp: below 2^64 in version 1, and with an epoch in the upper bits in version 2.
 pub(crate) type WireStamp = u128;
 
-/// Kinds of change bodies.
 pub(crate) mod body_kind {
     pub(crate) const ITEMS: u8 = 1;
     pub(crate) const DEFINE: u8 = 2;
@@ -66,7 +65,6 @@ pub(crate) struct IdempotencyV1<'a> {
     pub(crate) body: RecordedBodyV1<'a>,
 }
 
-/// The body of a recorded response.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum RecordedBodyV1<'a> {
     Nothing,
@@ -80,7 +78,6 @@ pub(crate) enum RecordedBodyV1<'a> {
     Clamped(i64),
 }
 
-/// A conflict record as it was returned.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RecordedConflictV1<'a> {
     pub(crate) table: WireDot,
@@ -95,10 +92,8 @@ pub(crate) struct RecordedConflictV1<'a> {
     pub(crate) outcome: u8,
 }
 
-/// A recorded write: dot, stamp and value.
 pub(crate) type RecordedWriteV1<'a> = (WireDot, WireStamp, RecordedValueV1<'a>);
 
-/// The value of a recorded write.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum RecordedValueV1<'a> {
     Removed,
@@ -119,14 +114,12 @@ pub(crate) struct ItemDeltaV1<'a> {
     pub(crate) decisions: Option<DeltaDecisionsV1<'a>>,
 }
 
-/// A delta's decisions about the writes of an item or set element.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct DeltaDecisionsV1<'a> {
     pub(crate) element: Option<&'a str>,
     pub(crate) outcomes: Vec<(WireDot, u8)>,
 }
 
-/// A register's delta.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum RegisterDeltaV1<'a> {
     Deleted,
@@ -137,7 +130,6 @@ pub(crate) enum RegisterDeltaV1<'a> {
     Nothing,
 }
 
-/// A set delta's effect on one element.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ElementDeltaV1<'a> {
     pub(crate) element: &'a str,
@@ -212,10 +204,8 @@ pub(crate) struct RowDecisionV1<'a> {
     pub(crate) outcome: u8,
 }
 
-/// A live entry: dot, stamp and value.
 pub(crate) type EntryV1<T> = (WireDot, WireStamp, T);
 
-/// The value of a register's entry.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum WriteV1<'a> {
     Deleted,
@@ -245,7 +235,6 @@ pub(crate) struct CounterRowV1 {
     pub(crate) live: Vec<EntryV1<()>>,
 }
 
-/// A stream and its position.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StreamV1 {
     pub(crate) replica: ReplicaId,
@@ -263,7 +252,6 @@ impl StreamV1 {
     }
 }
 
-/// The dialer's first frame.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct HelloV1<'a> {
     pub(crate) cluster: &'a str,
@@ -275,7 +263,6 @@ pub(crate) struct HelloV1<'a> {
     pub(crate) purpose: Purpose,
 }
 
-/// The response to a hello.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct WelcomeV1 {
     pub(crate) replica: ReplicaId,
@@ -285,7 +272,6 @@ pub(crate) struct WelcomeV1 {
     pub(crate) hash: [u8; 16],
 }
 
-/// Consecutive changes of one stream, compressed.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BatchV1<'a> {
     pub(crate) origin: ReplicaId,
@@ -298,7 +284,6 @@ pub(crate) struct BatchV1<'a> {
 /// A peer and the changes that it holds.
 pub(crate) type HolderV1 = (ReplicaId, VectorV1);
 
-/// A client's request for a peer to answer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ForwardV1<'a> {
     pub(crate) request: u64,
@@ -311,7 +296,6 @@ pub(crate) struct ForwardV1<'a> {
     pub(crate) body: &'a [u8],
 }
 
-/// The response to a forwarded request.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ForwardedV1<'a> {
     pub(crate) request: u64,
@@ -322,7 +306,6 @@ pub(crate) struct ForwardedV1<'a> {
     pub(crate) body: &'a [u8],
 }
 
-/// The requester's digest of a span.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct CompareV1<'a> {
     pub(crate) request: u64,
@@ -332,7 +315,6 @@ pub(crate) struct CompareV1<'a> {
     pub(crate) digest: [u8; 16],
 }
 
-/// Consecutive keys of a table.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SpanV1<'a> {
     pub(crate) table: Dot,
@@ -342,7 +324,6 @@ pub(crate) struct SpanV1<'a> {
     pub(crate) to: Option<&'a str>,
 }
 
-/// The response to a comparison.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ComparedV1<'a> {
     pub(crate) request: u64,
@@ -351,7 +332,6 @@ pub(crate) struct ComparedV1<'a> {
     pub(crate) answer: ComparisonV1<'a>,
 }
 
-/// The result of a comparison.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum ComparisonV1<'a> {
     Same,
@@ -360,7 +340,6 @@ pub(crate) enum ComparisonV1<'a> {
     NoSuchTable,
 }
 
-/// The requester's states of some items.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OfferV1<'a> {
     pub(crate) request: u64,
@@ -371,7 +350,6 @@ pub(crate) struct OfferV1<'a> {
     pub(crate) items: Vec<(&'a str, HeldV1<'a>)>,
 }
 
-/// The response to an offer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OfferedV1<'a> {
     pub(crate) request: u64,
@@ -380,7 +358,6 @@ pub(crate) struct OfferedV1<'a> {
     pub(crate) items: Vec<HeldV1<'a>>,
 }
 
-/// A region's row for an item, if it has one.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum HeldV1<'a> {
     Nothing,
@@ -388,7 +365,6 @@ pub(crate) enum HeldV1<'a> {
     TooLarge,
 }
 
-/// A state that the leader joined: the item and its row.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct JoinedV1<'a> {
     pub(crate) table: Dot,
@@ -397,7 +373,6 @@ pub(crate) struct JoinedV1<'a> {
     pub(crate) row: &'a [u8],
 }
 
-/// The part of a state transfer that the recipient requests.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum PartSelectorV1<'a> {
     Head,
@@ -418,7 +393,6 @@ pub(crate) struct PulledV1<'a> {
     pub(crate) content: PartContentV1<'a>,
 }
 
-/// The content of one part of a state transfer.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum PartContentV1<'a> {
     /// A position, a catalog and exceptions in their storage formats.

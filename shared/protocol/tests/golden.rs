@@ -1,8 +1,6 @@
-//! These tests pin the formats by checking fixed values against the bytes under `golden/`, in both
-//! directions.
+//! These tests pin the formats: fixed values must match the bytes under `golden/`, in both directions.
 //!
-//! They never write files. If a file is missing or differs, the failure prints the current encoding for a
-//! person to review.
+//! They never write files. If one is missing or differs, the failure prints the current encoding for review.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -33,7 +31,6 @@ use tombolo_protocol::{
     encode_joined_item, encode_ledger_record, encode_position, encode_row, encode_session,
     encode_timeline, encode_version, encode_voter_record, seal,
 };
-use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::{Key, TableId};
 
 fn folder() -> PathBuf {
@@ -160,18 +157,15 @@ fn region_positions() {
 
 #[test]
 fn catalogs() {
-    let catalog = stored::catalog();
-    let bytes = golden("catalog", &encode_catalog(&catalog).unwrap());
-    assert_eq!(decode_catalog(&bytes), Ok(catalog));
-    let catalog = stored::catalog_with_members();
-    let bytes = golden("catalog-with-members", &encode_catalog(&catalog).unwrap());
-    assert_eq!(decode_catalog(&bytes), Ok(catalog));
-    let catalog = stored::catalog_with_horizon();
-    let bytes = golden("catalog-with-cut", &encode_catalog(&catalog).unwrap());
-    assert_eq!(decode_catalog(&bytes), Ok(catalog));
-    let catalog = strategies::catalog();
-    let bytes = golden("catalog-with-reign", &encode_catalog(&catalog).unwrap());
-    assert_eq!(decode_catalog(&bytes), Ok(catalog));
+    for (name, catalog) in [
+        ("catalog", stored::catalog()),
+        ("catalog-with-members", stored::catalog_with_members()),
+        ("catalog-with-cut", stored::catalog_with_horizon()),
+        ("catalog-with-reign", strategies::catalog()),
+    ] {
+        let bytes = golden(name, &encode_catalog(&catalog).unwrap());
+        assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
+    }
 }
 
 #[test]
@@ -210,9 +204,7 @@ fn versions() {
 
 #[test]
 fn request_records() {
-    let change = changes::put_with_everything();
-    let kept =
-        LedgerRecord { record: change.idempotency.unwrap(), dot: change.dot, stamp: change.stamp };
+    let kept = stored::ledger_record();
     let bytes = golden("request-record", &encode_ledger_record(&kept).unwrap());
     assert_eq!(decode_ledger_record(&bytes), Ok(kept));
 }

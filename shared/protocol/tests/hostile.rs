@@ -177,10 +177,10 @@ proptest! {
         let bytes = builder.finish().unwrap();
         for end in 0..bytes.len() {
             let Ok(frame) = JournalFrame::decode(&bytes[..end]) else { continue };
-            let told: Vec<_> = frame.records().map_while(Result::ok).collect();
-            prop_assert!(told.len() < records.len(), "{end}");
+            let read: Vec<_> = frame.records().map_while(Result::ok).collect();
+            prop_assert!(read.len() < records.len(), "{end}");
             let written = records.iter().map(|record| JournalRecord::Change(record));
-            prop_assert!(written.zip(told).all(|(written, told)| written == told));
+            prop_assert!(written.zip(read).all(|(written, read)| written == read));
         }
     }
 
@@ -293,10 +293,10 @@ fn an_oversized_batch_is_refused_before_decompression() {
 #[test]
 fn a_batch_that_holds_more_than_it_claims_is_refused() {
     let bomb = vec![0; 64 << 20];
-    let told = zstd::bulk::compress(&bomb, 3).unwrap();
+    let sized = zstd::bulk::compress(&bomb, 3).unwrap();
     // A streamed zstd frame does not declare its length.
     let streamed = zstd::stream::encode_all(&*bomb, 3).unwrap();
-    for packed in [told, streamed] {
+    for packed in [sized, streamed] {
         assert!(packed.len() < 1 << 14);
         assert_eq!(batch(100, packed).unpack(1 << 20), Err(BAD_BATCH));
     }

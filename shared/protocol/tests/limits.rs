@@ -1,5 +1,4 @@
-//! Encoders and decoders both accept a value at its limit and reject one beyond it. The tests build invalid
-//! encodings by hand.
+//! Encoders and decoders both accept a value at its limit and reject one beyond it.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
@@ -44,6 +43,18 @@ fn versioned<T: serde::Serialize>(value: &T) -> Vec<u8> {
 fn refused(what: &'static str, max: usize) -> (EncodeError, DecodeError) {
     let actual = max + 1;
     (EncodeError::TooLarge { what, actual, max }, DecodeError::TooLarge { what, actual, max })
+}
+
+#[track_caller]
+fn assert_limit(
+    what: &'static str,
+    max: usize,
+    encoded: impl Fn(usize) -> Result<(), EncodeError>,
+    decoded: impl Fn(usize) -> Result<(), DecodeError>,
+) {
+    let (encode, decode) = refused(what, max);
+    assert_eq!((encoded(max), decoded(max)), (Ok(()), Ok(())));
+    assert_eq!((encoded(max + 1), decoded(max + 1)), (Err(encode), Err(decode)));
 }
 
 fn encode(body: Body) -> Result<(), EncodeError> {
@@ -91,9 +102,7 @@ fn items_of_a_change() {
         let items = keys[..n].iter().map(|key| ((0, 1), key.as_str(), &[][..], 1, &[0][..]));
         decode_items(&items.collect::<Vec<_>>())
     };
-    let (encode, decode) = refused("items of a change", ITEMS_MAX);
-    assert_eq!((encoded(ITEMS_MAX), decoded(ITEMS_MAX)), (Ok(()), Ok(())));
-    assert_eq!((encoded(ITEMS_MAX + 1), decoded(ITEMS_MAX + 1)), (Err(encode), Err(decode)));
+    assert_limit("items of a change", ITEMS_MAX, encoded, decoded);
 }
 
 #[test]
@@ -105,9 +114,7 @@ fn tables_of_a_stub() {
         let tables: Vec<WireDot> = seqs(n).map(|seq| (0, seq)).collect();
         decode(&[replica(1)], 4, &tables)
     };
-    let (encode, decode) = refused("tables of a stub", ITEMS_MAX);
-    assert_eq!((encoded(ITEMS_MAX), decoded(ITEMS_MAX)), (Ok(()), Ok(())));
-    assert_eq!((encoded(ITEMS_MAX + 1), decoded(ITEMS_MAX + 1)), (Err(encode), Err(decode)));
+    assert_limit("tables of a stub", ITEMS_MAX, encoded, decoded);
 }
 
 #[test]
@@ -121,10 +128,7 @@ fn replaced_dots_of_a_delta() {
         let ctx: Vec<WireDot> = seqs(n).map(|seq| (0, seq)).collect();
         decode_items(&[((0, 1), "k", &ctx, 1, &[0])])
     };
-    let (encode, decode) = refused("replaced dots of a delta", REPLACED_MAX);
-    let over = REPLACED_MAX + 1;
-    assert_eq!((encoded(REPLACED_MAX), decoded(REPLACED_MAX)), (Ok(()), Ok(())));
-    assert_eq!((encoded(over), decoded(over)), (Err(encode), Err(decode)));
+    assert_limit("replaced dots of a delta", REPLACED_MAX, encoded, decoded);
 }
 
 #[test]
@@ -143,10 +147,7 @@ fn outcomes_that_a_delta_decides() {
         let item = ((0_u32, 1_u64), "k", none, 1_u8, &[0_u8][..], Some((None::<u8>, outcomes)));
         decode(&[replica(1)], 1, &[item].as_slice())
     };
-    let (encode, decode) = refused("settling of a delta", REPLACED_MAX);
-    let over = REPLACED_MAX + 1;
-    assert_eq!((encoded(REPLACED_MAX), decoded(REPLACED_MAX)), (Ok(()), Ok(())));
-    assert_eq!((encoded(over), decoded(over)), (Err(encode), Err(decode)));
+    assert_limit("settling of a delta", REPLACED_MAX, encoded, decoded);
 }
 
 #[test]
@@ -154,9 +155,7 @@ fn replicas_of_one_encoding() {
     let encoded =
         |n| encode(Body::Stub(replicas(n).map(|replica| TableId(Dot::new(replica, 1))).collect()));
     let decoded = |n| decode(&replicas(n).collect::<Vec<_>>(), 4, &Vec::<WireDot>::new());
-    let (encode, decode) = refused("replicas of one encoding", STREAMS_MAX);
-    assert_eq!((encoded(STREAMS_MAX), decoded(STREAMS_MAX)), (Ok(()), Ok(())));
-    assert_eq!((encoded(STREAMS_MAX + 1), decoded(STREAMS_MAX + 1)), (Err(encode), Err(decode)));
+    assert_limit("replicas of one encoding", STREAMS_MAX, encoded, decoded);
 }
 
 #[test]
@@ -169,9 +168,7 @@ fn streams_of_a_region() {
         let streams: Vec<_> = replicas(n).map(|replica| (replica, 0_u64, [0_u8; 16])).collect();
         decode_position(&versioned(&(0_u64, streams))).map(drop)
     };
-    let (encode, decode) = refused("streams of a region", STREAMS_MAX);
-    assert_eq!((encoded(STREAMS_MAX), decoded(STREAMS_MAX)), (Ok(()), Ok(())));
-    assert_eq!((encoded(STREAMS_MAX + 1), decoded(STREAMS_MAX + 1)), (Err(encode), Err(decode)));
+    assert_limit("streams of a region", STREAMS_MAX, encoded, decoded);
 }
 
 #[test]
@@ -220,10 +217,7 @@ fn tables_of_a_catalog() {
         let wire = ([replica(1)].to_vec(), tables.collect::<Vec<_>>());
         decode_catalog(&versioned(&wire)).map(drop)
     };
-    let max = Catalog::TABLES_MAX;
-    let (encode, decode) = refused("tables", max);
-    assert_eq!((encoded(max), decoded(max)), (Ok(()), Ok(())));
-    assert_eq!((encoded(max + 1), decoded(max + 1)), (Err(encode), Err(decode)));
+    assert_limit("tables", Catalog::TABLES_MAX, encoded, decoded);
 }
 
 #[test]

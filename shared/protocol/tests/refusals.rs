@@ -1,5 +1,4 @@
-//! Encoders and decoders reject the same violations, so durable data is never unreadable. The tests build
-//! invalid encodings by hand.
+//! Encoders and decoders reject the same violations, so durable data is never unreadable.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 

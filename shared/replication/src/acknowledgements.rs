@@ -136,8 +136,8 @@ impl PeerProgress {
         self.is_lost = true;
     }
 
-    /// Returns true if the peer is known to have nothing beyond `shown` from any current or former sequencer.
-    /// This covers the streams of `region` and those of all replicas outside `living`.
+    /// Returns true if the peer is known to have nothing beyond `visible` from any current or former
+    /// sequencer. This covers the streams of `region` and those of all replicas outside `living`.
     ///
     /// A peer that denies this region's membership has membership changes that are missing here.
     pub fn has_no_more(
@@ -235,49 +235,41 @@ impl WriteConcern {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::Incarnation;
 
     use super::*;
-
-    fn replica(region: &str, incarnation: u64) -> ReplicaId {
-        ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(incarnation))
-    }
-
-    fn vector(seq: u64) -> VersionVector {
-        [(replica("a", 1), seq)].into_iter().collect()
-    }
+    use crate::fixtures::{replica, replica_id, upto};
 
     fn dot(seq: u64) -> Dot {
-        Dot::new(replica("a", 1), seq)
+        Dot::new(replica("a"), seq)
     }
 
     #[test]
     fn direct_and_relayed_reports_both_count() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(3));
-        assert!(known.record_ack(&vector(4)) && !known.record_ack(&vector(4)));
+        known.record_connection(replica("c"), &upto(3));
+        assert!(known.record_ack(&upto(4)) && !known.record_ack(&upto(4)));
         assert!(known.contains(&dot(4)) && !known.contains(&dot(5)));
-        assert!(known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(7)));
-        assert!(!known.record_relayed(PeerContact::Direct, replica("c", 1), &vector(6)));
+        assert!(known.record_relayed(PeerContact::Cut, replica("c"), &upto(7)));
+        assert!(!known.record_relayed(PeerContact::Direct, replica("c"), &upto(6)));
         assert!(known.contains(&dot(7)) && !known.contains(&dot(8)));
-        assert_eq!((known.direct(), known.vector()), (&vector(4), vector(7)));
-        assert_eq!(known.report_to_relay(), Some((replica("c", 1), vector(7))));
+        assert_eq!((known.direct(), known.vector()), (&upto(4), upto(7)));
+        assert_eq!(known.report_to_relay(), Some((replica("c"), upto(7))));
     }
 
     #[test]
     fn a_hello_counts_once_it_is_acknowledged() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(3));
-        known.record_hello(replica("c", 1), &vector(5));
+        known.record_connection(replica("c"), &upto(3));
+        known.record_hello(replica("c"), &upto(5));
         assert!(!known.contains(&dot(1)));
-        assert_eq!(known.report_to_relay(), Some((replica("c", 1), VersionVector::new())));
-        assert_eq!(known.direct(), &vector(5));
-        assert!(known.record_ack(&vector(5)) && known.contains(&dot(5)));
+        assert_eq!(known.report_to_relay(), Some((replica("c"), VersionVector::new())));
+        assert_eq!(known.direct(), &upto(5));
+        assert!(known.record_ack(&upto(5)) && known.contains(&dot(5)));
         // Acknowledgements survive a reconnection of the same incarnation.
-        known.record_connection(replica("c", 1), &vector(6));
+        known.record_connection(replica("c"), &upto(6));
         assert!(known.contains(&dot(5)) && !known.contains(&dot(6)));
         // A smaller vector from the same incarnation is accepted.
-        known.record_connection(replica("c", 1), &vector(2));
+        known.record_connection(replica("c"), &upto(2));
         assert!(known.contains(&dot(2)) && !known.contains(&dot(3)));
     }
 
@@ -285,30 +277,30 @@ mod tests {
     #[test]
     fn a_late_hello_from_a_lost_incarnation_is_ignored() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 2), &VersionVector::new());
-        known.record_hello(replica("c", 1), &vector(5));
+        known.record_connection(replica_id("c", 2), &VersionVector::new());
+        known.record_hello(replica("c"), &upto(5));
         assert_eq!(known.direct(), &VersionVector::new());
     }
 
     #[test]
     fn a_peer_is_no_holder_of_its_quarantined_changes() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(3));
-        known.record_quarantined(replica("c", 1), &[dot(4)]);
-        known.record_quarantined(replica("c", 1), &[]);
-        known.record_ack(&vector(6));
+        known.record_connection(replica("c"), &upto(3));
+        known.record_quarantined(replica("c"), &[dot(4)]);
+        known.record_quarantined(replica("c"), &[]);
+        known.record_ack(&upto(6));
         assert!([3, 5, 6].iter().all(|seq| known.contains(&dot(*seq))));
         assert!(!known.contains(&dot(4)));
         // The peer has stored the change, so it needs no resend.
-        assert_eq!((known.direct(), known.vector()), (&vector(6), vector(6)));
-        assert_eq!(known.report_to_relay(), Some((replica("c", 1), vector(3))));
+        assert_eq!((known.direct(), known.vector()), (&upto(6), upto(6)));
+        assert_eq!(known.report_to_relay(), Some((replica("c"), upto(3))));
         // A relayed report does not override the quarantine.
-        known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(9));
+        known.record_relayed(PeerContact::Cut, replica("c"), &upto(9));
         assert!(!known.contains(&dot(4)) && known.contains(&dot(9)));
         // A new incarnation has its own list, even before this region dials it.
-        known.record_quarantined(replica("c", 2), &[dot(2)]);
-        known.record_connection(replica("c", 2), &vector(4));
-        known.record_ack(&vector(4));
+        known.record_quarantined(replica_id("c", 2), &[dot(2)]);
+        known.record_connection(replica_id("c", 2), &upto(4));
+        known.record_ack(&upto(4));
         assert!(known.contains(&dot(4)) && !known.contains(&dot(2)));
     }
 
@@ -316,8 +308,8 @@ mod tests {
     fn the_quarantine_list_is_bounded() {
         let mut known = PeerProgress::default();
         let dots: Vec<_> = (1..=2_000).map(dot).collect();
-        known.record_quarantined(replica("c", 1), &dots);
-        known.record_quarantined(replica("c", 1), &dots[1_500..]);
+        known.record_quarantined(replica("c"), &dots);
+        known.record_quarantined(replica("c"), &dots[1_500..]);
         assert_eq!(known.quarantined.1.len(), Exceptions::CHANGES_MAX);
     }
 
@@ -325,9 +317,9 @@ mod tests {
     fn relayed_reports_count_for_a_peer_that_never_connected() {
         let mut known = PeerProgress::default();
         assert_eq!(known.report_to_relay(), None);
-        assert!(known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(2)));
+        assert!(known.record_relayed(PeerContact::Cut, replica("c"), &upto(2)));
         assert!(known.contains(&dot(2)) && known.direct().is_empty());
-        assert_eq!(known.report_to_relay(), Some((replica("c", 1), vector(2))));
+        assert_eq!(known.report_to_relay(), Some((replica("c"), upto(2))));
     }
 
     #[test]
@@ -336,14 +328,14 @@ mod tests {
         let nobody = BTreeSet::new();
         let a = RegionId::new("a").unwrap();
         let has_no_more = |known: &PeerProgress, seq| {
-            known.has_no_more(PeerContact::Direct, (a, &nobody), &vector(seq))
+            known.has_no_more(PeerContact::Direct, (a, &nobody), &upto(seq))
         };
         assert!(!has_no_more(&known, 9));
-        known.record_connection(replica("c", 1), &vector(3));
+        known.record_connection(replica("c"), &upto(3));
         assert!(has_no_more(&known, 3) && !has_no_more(&known, 2));
         known.record_denial();
         assert!(!has_no_more(&known, 3));
-        known.record_connection(replica("c", 1), &vector(3));
+        known.record_connection(replica("c"), &upto(3));
         assert!(has_no_more(&known, 3));
     }
 
@@ -351,19 +343,19 @@ mod tests {
     fn a_lost_peer_is_not_awaited_unless_it_returns() {
         let (a, nobody) = (RegionId::new("a").unwrap(), BTreeSet::new());
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(3));
+        known.record_connection(replica("c"), &upto(3));
         known.declare_lost();
         let has_no_more =
-            |known: &PeerProgress, contact| known.has_no_more(contact, (a, &nobody), &vector(2));
+            |known: &PeerProgress, contact| known.has_no_more(contact, (a, &nobody), &upto(2));
         assert!(has_no_more(&known, PeerContact::Cut) && !has_no_more(&known, PeerContact::Direct));
-        known.record_ack(&vector(3));
+        known.record_ack(&upto(3));
         assert!(!has_no_more(&known, PeerContact::Cut));
     }
 
     #[test]
     fn a_sequencer_waits_for_the_changes_of_its_predecessor() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(3));
+        known.record_connection(replica("c"), &upto(3));
         let b = RegionId::new("b").unwrap();
         let has_no_more = |living: &[ReplicaId]| {
             let living = living.iter().copied().collect();
@@ -377,23 +369,23 @@ mod tests {
     #[test]
     fn a_new_incarnation_resets_progress() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(9));
-        known.record_relayed(PeerContact::Cut, replica("c", 1), &vector(9));
-        known.record_connection(replica("c", 2), &vector(1));
-        assert!(known.record_ack(&vector(1)));
+        known.record_connection(replica("c"), &upto(9));
+        known.record_relayed(PeerContact::Cut, replica("c"), &upto(9));
+        known.record_connection(replica_id("c", 2), &upto(1));
+        assert!(known.record_ack(&upto(1)));
         assert!(known.contains(&dot(1)) && !known.contains(&dot(2)));
         // The relay does not know the new incarnation yet.
-        assert!(!known.record_relayed(PeerContact::Direct, replica("c", 1), &vector(9)));
+        assert!(!known.record_relayed(PeerContact::Direct, replica("c"), &upto(9)));
         assert!(!known.contains(&dot(2)));
-        assert_eq!(known.report_to_relay(), Some((replica("c", 2), vector(1))));
+        assert_eq!(known.report_to_relay(), Some((replica_id("c", 2), upto(1))));
     }
 
     #[test]
     fn relays_report_the_new_incarnation_of_an_unreachable_peer() {
         let mut known = PeerProgress::default();
-        known.record_connection(replica("c", 1), &vector(9));
-        assert!(known.record_relayed(PeerContact::Cut, replica("c", 2), &vector(10)));
-        assert_eq!(known.report_to_relay(), Some((replica("c", 2), vector(10))));
+        known.record_connection(replica("c"), &upto(9));
+        assert!(known.record_relayed(PeerContact::Cut, replica_id("c", 2), &upto(10)));
+        assert_eq!(known.report_to_relay(), Some((replica_id("c", 2), upto(10))));
     }
 
     #[test]

@@ -255,7 +255,6 @@ mod tests {
         assert!(catalog.is_empty());
     }
 
-    /// Returns streams that have reached `seq`.
     fn at(seq: u64) -> Streams {
         let at = StreamPosition { seq, ..StreamPosition::default() };
         [(definition(1, "a").id.0.replica, at)].into_iter().collect()

@@ -1,7 +1,7 @@
 //! The sequencer proposes the collection horizon, up to which tombstones may be garbage collected.
 //!
 //! ```text
-//!  heartbeats ─▶ Said (one for each peer) ─▶ cut() ─▶ leader ─▶ Body::Collect ─▶ every catalog
+//!  heartbeats ─▶ PeerWatermark (one per peer) ─▶ horizon() ─▶ leader ─▶ Body::Collect ─▶ every catalog
 //! ```
 //!
 //! The horizon is the minimum of the members' watermarks. A watermark counts only once all of it is visible
@@ -28,7 +28,7 @@ pub struct AgreedHorizon {
 }
 
 impl AgreedHorizon {
-    /// Returns true if `cut` adds nothing to this horizon except the change that announced it.
+    /// Returns true if `horizon` adds nothing to this horizon except the change that announced it.
     pub(crate) fn covers(&self, horizon: &VersionVector) -> bool {
         let mut covered = self.horizon.clone();
         if covered.get(&self.by.replica) + 1 == self.by.seq {
@@ -109,8 +109,8 @@ pub fn horizon(
     Some(horizon)
 }
 
-/// Truncates `cut` before the first change that only some regions have quarantined, because those regions
-/// still hold the data that it removed. `set_aside` has one entry per region.
+/// Truncates `horizon` before the first change that only some regions have quarantined, because those regions
+/// still hold the data that it removed. `quarantined` has one entry per region.
 pub fn undisputed(horizon: &VersionVector, quarantined: &[BTreeSet<Dot>]) -> VersionVector {
     let is_disputed = |dot: &&Dot| !quarantined.iter().all(|of_one| of_one.contains(*dot));
     truncate_before(horizon, quarantined.iter().flatten().filter(is_disputed))
@@ -118,41 +118,24 @@ pub fn undisputed(horizon: &VersionVector, quarantined: &[BTreeSet<Dot>]) -> Ver
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::Incarnation;
 
     use super::*;
-    use crate::{MemberAddress, MemberCommand};
-
-    fn region(name: &str) -> RegionId {
-        RegionId::new(name).unwrap()
-    }
-
-    fn replica(name: &str, incarnation: u64) -> ReplicaId {
-        ReplicaId::new(region(name), Incarnation(incarnation))
-    }
-
-    fn vector(entries: &[(&str, u64)]) -> VersionVector {
-        entries.iter().map(|(name, seq)| (replica(name, 1), *seq)).collect()
-    }
-
-    fn members(names: &[&str]) -> Membership {
-        let address = MemberAddress::new("host:1").unwrap();
-        Membership::founding(names.iter().map(|name| (region(name), address.clone())))
-    }
+    use crate::MemberCommand;
+    use crate::fixtures::{founding, region, replica, replica_id, vector};
 
     /// A partitioned peer that loses its directory no longer has the changes that it reported.
     #[test]
     fn a_relayed_new_incarnation_resets_the_watermark() {
         let mut reports = PeerWatermark::default();
-        reports.record_heartbeat(replica("b", 1), &vector(&[("a", 5)]), &vector(&[("a", 5)]));
-        assert!(!reports.record_replica(replica("b", 1)) && reports.stable().is_some());
-        assert!(reports.record_replica(replica("b", 2)) && reports.stable().is_none());
+        reports.record_heartbeat(replica("b"), &vector(&[("a", 5)]), &vector(&[("a", 5)]));
+        assert!(!reports.record_replica(replica("b")) && reports.stable().is_some());
+        assert!(reports.record_replica(replica_id("b", 2)) && reports.stable().is_none());
     }
 
     #[test]
     fn a_watermark_counts_once_it_is_visible() {
         let mut reports = PeerWatermark::default();
-        let b = replica("b", 1);
+        let b = replica("b");
         assert!(!reports.record_heartbeat(b, &vector(&[("b", 5)]), &vector(&[("b", 4)])));
         assert_eq!(reports.stable(), None);
         // Later watermarks are skipped while one is pending.
@@ -167,9 +150,9 @@ mod tests {
     #[test]
     fn a_heartbeat_of_a_new_incarnation_resets_the_watermark() {
         let mut reports = PeerWatermark::default();
-        reports.record_heartbeat(replica("b", 1), &vector(&[("a", 5)]), &vector(&[("a", 5)]));
+        reports.record_heartbeat(replica("b"), &vector(&[("a", 5)]), &vector(&[("a", 5)]));
         assert!(reports.record_heartbeat(
-            replica("b", 2),
+            replica_id("b", 2),
             &vector(&[("a", 2)]),
             &vector(&[("a", 1)])
         ));
@@ -178,7 +161,7 @@ mod tests {
 
     #[test]
     fn the_horizon_is_the_minimum_over_all_members() {
-        let list = members(&["a", "b", "c"]);
+        let list = founding(&["a", "b", "c"]);
         let visible = vector(&[("a", 9), ("b", 9), ("c", 9)]);
         let reports = |c: Option<VersionVector>| {
             move |of: RegionId| {
@@ -189,13 +172,13 @@ mod tests {
             horizon(region("a"), &visible, &list, reports(Some(vector(&[("a", 7), ("b", 2)]))));
         assert_eq!(away, Some(vector(&[("a", 4), ("b", 2)])));
         assert_eq!(horizon(region("a"), &visible, &list, reports(None)), None);
-        assert_eq!(horizon(region("a"), &visible, &members(&["a"]), |_| None), Some(visible));
+        assert_eq!(horizon(region("a"), &visible, &founding(&["a"]), |_| None), Some(visible));
     }
 
     #[test]
     fn a_removed_region_stops_counting_once_all_apply_the_removal() {
-        let by = Dot::new(replica("a", 1), 5);
-        let list = members(&["a", "b", "c"])
+        let by = Dot::new(replica("a"), 5);
+        let list = founding(&["a", "b", "c"])
             .after(MemberCommand::Remove { region: region("c"), is_lost: false }, by);
         let visible = vector(&[("a", 9)]);
         let of_b = |seq| horizon(region("a"), &visible, &list, |_| Some(vector(&[("a", seq)])));
@@ -207,7 +190,7 @@ mod tests {
     fn only_a_disputed_quarantine_limits_the_horizon() {
         let horizon = vector(&[("a", 9), ("b", 9)]);
         let dots = |seqs: &[u64]| -> BTreeSet<Dot> {
-            seqs.iter().map(|seq| Dot::new(replica("b", 1), *seq)).collect()
+            seqs.iter().map(|seq| Dot::new(replica("b"), *seq)).collect()
         };
         assert_eq!(
             undisputed(&horizon, &[dots(&[3, 7]), dots(&[3])]),
@@ -219,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_horizon_covers_its_own_announcement() {
-        let by = Dot::new(replica("a", 1), 10);
+        let by = Dot::new(replica("a"), 10);
         let collected = AgreedHorizon { horizon: vector(&[("a", 9), ("b", 3)]), by };
         assert!(collected.covers(&vector(&[("a", 10), ("b", 3)])));
         assert!(!collected.covers(&vector(&[("a", 11)])));

@@ -119,13 +119,9 @@ pub(crate) fn truncate_before<'a>(
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
     use super::*;
-
-    fn replica(region: &str) -> ReplicaId {
-        ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(1))
-    }
+    use crate::fixtures::replica;
 
     #[test]
     fn a_vector_ends_before_the_first_of_each_stream() {

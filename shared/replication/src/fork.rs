@@ -1,9 +1,9 @@
 //! Fork recovery rescues the writes of a replica whose history has diverged.
 //!
 //! ```text
-//!                 ┌─ c+1 … m   what the peers have seen, for ever
+//!                 ┌─ c+1 … m   the peers' history, which stays
 //!   1 … c ────────┤
-//!                 └─ c+1 … n   what an old copy of the directory wrote before it met them
+//!                 └─ c+1 … n   the writes of an old copy of the directory
 //! ```
 //!
 //! A directory that is restored from a copy and written to before it meets its peers reuses dots.

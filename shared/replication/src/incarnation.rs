@@ -43,7 +43,7 @@ pub enum IncarnationVerdict {
     Running,
 }
 
-/// Compares the local position `here` with a peer's position `theirs`.
+/// Compares the local position `local` with a peer's position `theirs`.
 pub fn evidence(here: StreamPosition, theirs: StreamPosition) -> PeerEvidence {
     if theirs.seq > here.seq {
         PeerEvidence::KnowsMore
@@ -105,7 +105,7 @@ pub fn verdict(reports: impl IntoIterator<Item = PeerEvidence>) -> IncarnationVe
     each.max().unwrap_or(IncarnationVerdict::LivesOn)
 }
 
-/// Returns true if the peer's history of this stream differs from the local one. `here_then` is the local
+/// Returns true if the peer's history of this stream differs from the local one. `local_hash` is the local
 /// running hash at the peer's sequence, or `None` if the log no longer has it.
 pub fn is_forked(
     here: StreamPosition,

@@ -140,7 +140,6 @@ pub struct Intake {
     own: ReplicaId,
     limits: Limits,
     streams: BTreeMap<ReplicaId, Stream>,
-    /// The changes delivered to the leader.
     delivered: VersionVector,
     /// The sender and last sequence of changes dropped after a gap or for lack of space.
     dropped: BTreeMap<ReplicaId, (RegionId, u64)>,
@@ -386,8 +385,8 @@ impl Intake {
     }
 }
 
-/// Returns the entries of `deps` that `handed` lacks. The local stream is skipped, because a peer can depend
-/// only on changes that this replica has written.
+/// Returns the entries of `deps` that `delivered` lacks. The local stream is skipped, because a peer can
+/// depend only on changes that this replica has written.
 fn missing<'a>(
     own: ReplicaId,
     delivered: &'a VersionVector,

@@ -71,14 +71,9 @@ impl Lag {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
     use super::*;
-
-    fn upto(seq: u64) -> VersionVector {
-        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        [(replica, seq)].into_iter().collect()
-    }
+    use crate::fixtures::upto;
 
     #[test]
     fn caught_up_lag_is_the_age_of_the_last_heartbeat() {

@@ -102,8 +102,8 @@ impl Leader {
         }
     }
 
-    /// Expires the idempotency records in `aged.requests` now, and the conflicts in `aged.conflicts` at their
-    /// items' next writes. Returns the records to delete from storage.
+    /// Expires the idempotency records in `expired.requests` now, and the conflicts in `expired.conflicts` at
+    /// their items' next writes. Returns the records to delete from storage.
     pub fn expire(&mut self, expired: ExpiredChanges) -> Vec<RecordPosition> {
         self.expired_conflicts = expired.conflicts;
         self.applier.expire_requests(expired.now_ms, &expired.requests)

@@ -1,9 +1,9 @@
 //! This crate holds the sans-IO state machines of one region.
 //!
 //! ```text
-//!  client ─ Command ─▶ leader ─ Change ─▶ (journal) ─▶ shipper ─ batch ─▶ … another region …
-//!                        ▲                                                      │
-//!                        └────────── Apply ◀── intake ◀──────── batch ──────────┘
+//!  client ─ ItemCommand ─▶ leader ─ Change ─▶ (journal) ─▶ shipper ─ batch ─▶ … another region …
+//!                            ▲                                                      │
+//!                            └────────── Apply ◀── intake ◀──────── batch ──────────┘
 //! ```
 //!
 //! Each state machine takes the time and an input, and returns outputs. It never blocks, reads a clock or
@@ -21,6 +21,8 @@ mod conflicts;
 mod consistency;
 mod digest;
 mod exceptions;
+#[cfg(test)]
+mod fixtures;
 pub mod fork;
 mod history;
 pub mod idempotency;
@@ -55,7 +57,7 @@ pub use idempotency::IdempotencyRecord;
 pub use key::{ItemKey, Key, KeyError, TableId, TableName, TableNameError};
 pub use membership::{
     Admission, InvalidMembership, LinkChanges, Member, MemberAddress, MemberAddressError,
-    MemberCommand, Membership, Plan as MemberPlan, Prerequisite, RemovalConvergence, Removed,
+    MemberCommand, MemberPlan, Membership, Prerequisite, RemovalConvergence, Removed,
     RemovedIncarnation,
 };
 pub use reign::{

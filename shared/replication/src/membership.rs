@@ -19,7 +19,7 @@ use tombolo_causality::{Dot, RegionId, VersionVector};
 
 pub use self::agreement::Prerequisite;
 pub use self::convergence::RemovalConvergence;
-pub use self::decision::{MemberCommand, Plan};
+pub use self::decision::{MemberCommand, MemberPlan};
 pub use self::link_changes::LinkChanges;
 
 /// A member's unresolved `host:port`. Port 0 means unknown, and appears only in a region's settings for

@@ -77,7 +77,7 @@ pub struct Reconciler {
 }
 
 impl Reconciler {
-    /// Creates a reconciler for `tables`, backed in disputes by the regions in `speaks_for`.
+    /// Creates a reconciler for `tables`, backed in disputes by the regions in `authority`.
     pub fn new(
         limits: Limits,
         tables: impl IntoIterator<Item = TableId>,

@@ -45,14 +45,9 @@ pub fn release_before(
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
     use super::*;
-
-    fn upto(seq: u64) -> VersionVector {
-        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        [(replica, seq)].into_iter().collect()
-    }
+    use crate::fixtures::upto;
 
     fn segments() -> Vec<Segment> {
         (1..=3).map(|n| Segment { number: n, bytes: 10, end: upto(n * 100) }).collect()

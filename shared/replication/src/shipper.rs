@@ -95,9 +95,7 @@ pub enum Output {
 /// The send window of one local stream on this connection.
 #[derive(Debug, Default)]
 struct Window {
-    /// The last sequence sent.
     sent: u64,
-    /// The unacknowledged batches.
     in_flight: VecDeque<BatchExtent>,
     in_flight_bytes: usize,
 }
@@ -109,7 +107,6 @@ impl Window {
         self.in_flight_bytes += read.bytes;
     }
 
-    /// Releases the batches up to `seq`.
     fn acknowledge(&mut self, seq: u64) {
         while let Some(read) = self.in_flight.pop_front_if(|read| read.last <= seq) {
             self.in_flight_bytes -= read.bytes;
@@ -126,7 +123,6 @@ pub struct Shipper {
     peer_added_by: Option<Dot>,
     /// This region's durable changes.
     tail: VersionVector,
-    /// The peer's durable changes.
     acknowledged: VersionVector,
     windows: BTreeMap<ReplicaId, Window>,
     needs_snapshot: bool,
@@ -257,14 +253,7 @@ mod tests {
     use tombolo_causality::Incarnation;
 
     use super::*;
-
-    fn replica(region: &str) -> ReplicaId {
-        ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(1))
-    }
-
-    fn vector(entries: &[(&str, u64)]) -> VersionVector {
-        entries.iter().map(|(region, seq)| (replica(region), *seq)).collect()
-    }
+    use crate::fixtures::{replica, vector};
 
     fn shipper(tail: &[(&str, u64)]) -> Shipper {
         let limits = Limits { window_bytes_max: 100 };

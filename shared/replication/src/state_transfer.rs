@@ -1,7 +1,7 @@
 //! State transfer catches a region up when its peers' logs no longer hold the changes that it lacks.
 //!
 //! ```text
-//!  Head ─▶ tables ─▶ items, span by span ─▶ answers to requests ─▶ adopt the head's streams ─▶ wait
+//!  StateHead ─▶ tables ─▶ items, span by span ─▶ idempotency records ─▶ adopt the head's streams ─▶ wait
 //! ```
 //!
 //! The recipient pulls the donor's whole state and joins it with its own, so no local write is lost. Each
@@ -140,7 +140,7 @@ impl StateTransfer {
         &self.goal.seen
     }
 
-    /// Returns true if the transfer can resume from a donor that reconnects with `shown`.
+    /// Returns true if the transfer can resume from a donor that reconnects with `visible`.
     ///
     /// A donor that has lost changes since its first part would omit them from later parts. The changes that
     /// its items may have seen prove nothing, because it may still be waiting for those items itself.
@@ -313,8 +313,8 @@ pub struct Adopted {
 }
 
 impl StateHead {
-    /// Returns the streams in which this head is ahead of `ours`, with their quarantined changes. `set_aside`
-    /// is the recipient's own quarantine.
+    /// Returns the streams in which this head is ahead of `ours`, with their quarantined changes.
+    /// `quarantined` is the recipient's own quarantine.
     pub fn adoptable(
         &self,
         own: ReplicaId,

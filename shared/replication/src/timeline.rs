@@ -98,19 +98,14 @@ impl Timeline {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+    use tombolo_causality::RegionId;
 
     use super::*;
+    use crate::fixtures::upto;
 
     const DAY_MS: u64 = 86_400_000;
     const TODAY_MS: u64 = 20_000 * DAY_MS;
 
-    fn applied(seq: u64) -> VersionVector {
-        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        [(replica, seq)].into_iter().collect()
-    }
-
-    /// Returns readings for the clocks of `a`, `b` and so on.
     fn clocks(readings: &[u64]) -> Clocks {
         let named = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap()).into_iter();
         let is_alone = readings.len() == 1;
@@ -122,54 +117,54 @@ mod tests {
         let mut timeline = Timeline::default();
         let at = |ms| clocks(&[ms, ms]);
         assert_eq!(timeline.applied_before(&at(9_000), 0), None);
-        assert!(timeline.mark(&at(1_000), &applied(1), DAY_MS));
-        assert!(timeline.mark(&at(2_000), &applied(5), DAY_MS));
-        assert!(!timeline.mark(&at(3_000), &applied(5), DAY_MS));
+        assert!(timeline.mark(&at(1_000), &upto(1), DAY_MS));
+        assert!(timeline.mark(&at(2_000), &upto(5), DAY_MS));
+        assert!(!timeline.mark(&at(3_000), &upto(5), DAY_MS));
         assert_eq!(timeline.applied_before(&at(3_000), 2_001), None);
-        assert_eq!(timeline.applied_before(&at(3_000), 1_001), Some(&applied(1)));
-        assert_eq!(timeline.applied_before(&at(3_000), 1_000), Some(&applied(5)));
+        assert_eq!(timeline.applied_before(&at(3_000), 1_001), Some(&upto(1)));
+        assert_eq!(timeline.applied_before(&at(3_000), 1_000), Some(&upto(5)));
     }
 
     #[test]
     fn marks_go_on_ageing_after_a_lone_region_gains_a_peer() {
         let mut timeline = Timeline::default();
-        timeline.mark(&clocks(&[1_000]), &applied(1), DAY_MS);
-        timeline.mark(&clocks(&[2_000, 2_000]), &applied(2), DAY_MS);
+        timeline.mark(&clocks(&[1_000]), &upto(1), DAY_MS);
+        timeline.mark(&clocks(&[2_000, 2_000]), &upto(2), DAY_MS);
         let now = clocks(&[5_000, 5_000]);
         assert_eq!(timeline.applied_before(&now, 3_001), None);
-        assert_eq!(timeline.applied_before(&now, 3_000), Some(&applied(2)));
+        assert_eq!(timeline.applied_before(&now, 3_000), Some(&upto(2)));
     }
 
     #[test]
     fn a_clock_that_stays_wrong_ages_marks_like_any_other() {
         let mut timeline = Timeline::default();
-        timeline.mark(&clocks(&[TODAY_MS, 5]), &applied(1), DAY_MS);
+        timeline.mark(&clocks(&[TODAY_MS, 5]), &upto(1), DAY_MS);
         let later = clocks(&[TODAY_MS + DAY_MS, 5 + DAY_MS]);
-        assert_eq!(timeline.applied_before(&later, DAY_MS), Some(&applied(1)));
+        assert_eq!(timeline.applied_before(&later, DAY_MS), Some(&upto(1)));
     }
 
     #[test]
     fn a_clock_that_was_set_ages_nothing_unless_most_agree() {
         let mut timeline = Timeline::default();
-        timeline.mark(&clocks(&[5, TODAY_MS]), &applied(1), DAY_MS);
+        timeline.mark(&clocks(&[5, TODAY_MS]), &upto(1), DAY_MS);
         let set = clocks(&[TODAY_MS, TODAY_MS + 1_000]);
         assert_eq!(timeline.applied_before(&set, DAY_MS), None);
         let mut timeline = Timeline::default();
-        timeline.mark(&clocks(&[5, TODAY_MS, TODAY_MS]), &applied(1), DAY_MS);
+        timeline.mark(&clocks(&[5, TODAY_MS, TODAY_MS]), &upto(1), DAY_MS);
         let later = TODAY_MS + DAY_MS;
         let set = clocks(&[later, later, later]);
         assert_eq!(timeline.applied_before(&set, DAY_MS + 1), None);
-        assert_eq!(timeline.applied_before(&set, DAY_MS), Some(&applied(1)));
+        assert_eq!(timeline.applied_before(&set, DAY_MS), Some(&upto(1)));
     }
 
     #[test]
     fn a_region_alone_that_starts_in_1970_makes_nothing_old() {
         let mut timeline = Timeline::default();
-        timeline.mark(&clocks(&[TODAY_MS]), &applied(1), DAY_MS);
-        timeline.mark(&clocks(&[5]), &applied(2), DAY_MS);
+        timeline.mark(&clocks(&[TODAY_MS]), &upto(1), DAY_MS);
+        timeline.mark(&clocks(&[5]), &upto(2), DAY_MS);
         let right_again = clocks(&[TODAY_MS + 1_000]);
         assert_eq!(timeline.applied_before(&right_again, 1_001), None);
-        assert_eq!(timeline.applied_before(&right_again, 1_000), Some(&applied(2)));
+        assert_eq!(timeline.applied_before(&right_again, 1_000), Some(&upto(2)));
     }
 
     /// A mark every minute for two months.
@@ -180,7 +175,7 @@ mod tests {
         let steps = 60 * DAY_MS / step_ms;
         let at = |step| clocks(&[step * step_ms, step * step_ms]);
         for step in 1..=steps {
-            timeline.mark(&at(step), &applied(step), age_ms_max);
+            timeline.mark(&at(step), &upto(step), age_ms_max);
         }
         assert!(timeline.marks().len() < Timeline::MARKS_MAX / 2, "{}", timeline.marks().len());
         for age_ms in [10 * step_ms, DAY_MS, 7 * DAY_MS, 30 * DAY_MS] {

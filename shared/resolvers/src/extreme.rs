@@ -7,9 +7,7 @@
 use core::cmp::Ordering;
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{
-    Basis, Delta, Entry, ItemState, JsonText, Presence, TypeState, Write, WriteId,
-};
+use tombolo_datatypes::{Basis, Delta, Entry, ItemState, JsonText, Presence, Write, WriteId};
 
 use crate::visible::has_lost;
 use crate::{LossReason, LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
@@ -17,9 +15,7 @@ use crate::{LossReason, LostWrite, Resolver, VisibleItem, WriteView, permanent_w
 /// The `max` and `min` resolvers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Extreme {
-    /// The largest value wins.
     Max,
-    /// The smallest value wins.
     Min,
 }
 
@@ -74,8 +70,7 @@ impl Resolver for Extreme {
 
     /// Returns the winner and the live writes of the same value.
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        let (TypeState::Register(register), Some(winner)) = (state.value(), self.winner(state))
-        else {
+        let (Some(register), Some(winner)) = (state.register(), self.winner(state)) else {
             return Vec::new();
         };
         let mut dots = register.live.dots(|write| are_equivalent(write, &winner.value));
@@ -86,8 +81,7 @@ impl Resolver for Extreme {
     }
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
-        let (TypeState::Register(register), Some(winner)) = (state.value(), self.winner(state))
-        else {
+        let (Some(register), Some(winner)) = (state.register(), self.winner(state)) else {
             return Vec::new();
         };
         let beyond = match self {

@@ -1,18 +1,15 @@
 //! The smallest (stamp, replica) wins forever, which suits immutable records.
 //!
-//! A region that holds the item refuses to overwrite or delete it. So only concurrent writes coexist, and all
-//! but the first are open conflicts. A later epoch outranks any time, so a stranded write never displaces an
-//! acknowledged one.
+//! A region refuses to overwrite or delete an item that it holds. Concurrent writes after the first are open
+//! conflicts. A later epoch outranks any time, so a stranded write never displaces an acknowledged one.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
-    Basis, Delta, Entry, ItemLimits, ItemState, Operation, OperationError, TypeState, Write,
-    WriteId,
+    Basis, Delta, Entry, ItemLimits, ItemState, Operation, OperationError, Write, WriteId,
 };
 
 use crate::{LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
 
-/// The `first_write_wins` resolver.
 #[derive(Debug)]
 pub(crate) struct FirstWriteWins;
 
@@ -42,7 +39,7 @@ impl Resolver for FirstWriteWins {
     }
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
-        let (TypeState::Register(register), Some(first)) = (state.value(), winner(state)) else {
+        let (Some(register), Some(first)) = (state.register(), winner(state)) else {
             return Vec::new();
         };
         LostWrite::against(first, register)

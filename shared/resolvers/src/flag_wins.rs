@@ -1,5 +1,4 @@
-//! One side wins when a flag is enabled and disabled concurrently. The other side's live writes are open
-//! conflicts.
+//! One side wins when a flag is switched both ways concurrently. The loser's live writes are open conflicts.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Entry, FlagState, ItemState, TypeState};
@@ -40,19 +39,12 @@ impl Resolver for FlagWins {
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
         let Some((flag, value)) = self.resolve(state) else { return Vec::new() };
-        let winner = flag.live.iter().rfind(|entry| entry.value == value).map(write_view);
+        let winner = flag.live.iter().rfind(|entry| entry.value == value);
+        let Some(kept) = winner.map(write_view) else { return Vec::new() };
         let all = flag.live.outcomes();
         let losers = all.filter(|(entry, outcome)| has_lost(*outcome, entry.value != value));
-        let losers =
-            winner.into_iter().flat_map(|kept| losers.clone().map(move |entry| (kept, entry)));
-        losers
-            .map(|(kept, (entry, outcome))| LostWrite {
-                element: None,
-                lost: write_view(entry),
-                kept,
-                reason: LossReason::Concurrent,
-                outcome,
-            })
-            .collect()
+        let reason = LossReason::Concurrent;
+        let conflict = |lost, outcome| LostWrite { element: None, lost, kept, reason, outcome };
+        losers.map(|(entry, outcome)| conflict(write_view(entry), outcome)).collect()
     }
 }

@@ -5,7 +5,6 @@ use tombolo_datatypes::{ItemState, TypeState};
 
 use crate::{LostWrite, Resolver, VisibleItem, VisibleValue};
 
-/// The `merge` resolver of counters.
 #[derive(Debug)]
 pub(crate) struct Merge;
 

@@ -5,17 +5,13 @@
 
 use core::cmp::Ordering;
 
-use tombolo_datatypes::{Delta, Entry, ItemState, TypeState, Write, WriteId};
+use tombolo_datatypes::{Delta, Entry, ItemState, Write, WriteId};
 
 /// A total order of writes, in which the greater wins.
 pub(crate) type WriteOrder = fn(&Entry<Write>, &Entry<Write>) -> Ordering;
 
-/// Returns the winning write.
 pub(crate) fn winner(state: &ItemState, order: WriteOrder) -> Option<&Entry<Write>> {
-    match state.value() {
-        TypeState::Register(register) => register.writes().max_by(|a, b| order(a, b)),
-        _ => None,
-    }
+    state.register()?.writes().max_by(|a, b| order(a, b))
 }
 
 /// Joins a delta and keeps the winner.

@@ -29,9 +29,8 @@ pub trait Resolver: Debug + Sync {
 
     /// Returns the sorted dots that a new write replaces: those behind the visible value.
     ///
-    /// This includes a winning deletion. It excludes lost writes, which stay in the conflict log until
-    /// explicitly removed. For a set, these dots keep the set alive; the delta lists each element's
-    /// separately.
+    /// This includes a winning deletion but no lost write, which stays in the conflict log until explicitly
+    /// removed. For a set, these dots keep the set alive; the delta lists each element's separately.
     fn replaces(&self, state: &ItemState) -> Vec<Dot>;
 
     /// Returns all conflicts, open and settled, in (stamp, dot) order within the item or each element.
@@ -74,8 +73,7 @@ pub trait Resolver: Debug + Sync {
 }
 
 impl dyn Resolver + '_ {
-    /// Computes the delta for `operation` by `author`. The resolver supplies the basis, and the data type the
-    /// content.
+    /// Computes the delta for `operation`. The resolver supplies the basis, and the data type the content.
     ///
     /// If the client gives a `version`, the write replaces only the writes within it, winning or not. It also
     /// replaces all deletions, because other regions may have collected them and would see no conflict.
@@ -99,8 +97,7 @@ impl dyn Resolver + '_ {
         Ok(delta)
     }
 
-    /// Computes the delta for an operation other than a settlement. Covered writes are left intact, so that
-    /// an undo can reinstate them.
+    /// Computes the delta for an ordinary operation. Covered writes stay, so that an undo can reinstate them.
     pub(crate) fn write(
         &self,
         state: &ItemState,

@@ -5,9 +5,7 @@
 //! live writes are the element's open conflicts.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{
-    Basis, Element, ItemState, Live, Presence, SetState, TypeState, winning_presence,
-};
+use tombolo_datatypes::{Basis, Element, ItemState, Live, Presence, winning_presence};
 
 use crate::visible::has_lost;
 use crate::{LossReason, LostWrite, Resolver, VisibleItem, VisibleSet, VisibleValue, WriteView};
@@ -16,16 +14,9 @@ use crate::{LossReason, LostWrite, Resolver, VisibleItem, VisibleSet, VisibleVal
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SetWins(pub(crate) Presence);
 
-fn set(state: &ItemState) -> Option<&SetState> {
-    match state.value() {
-        TypeState::Set(set) => Some(set),
-        _ => None,
-    }
-}
-
 impl Resolver for SetWins {
     fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
-        let Some(set) = set(state) else { return VisibleItem::Absent };
+        let Some(set) = state.set() else { return VisibleItem::Absent };
         let latest = set.live.latest();
         latest.map_or(VisibleItem::Absent, |latest| {
             let value = VisibleValue::Set(VisibleSet { state: set, wins: self.0 });
@@ -34,11 +25,11 @@ impl Resolver for SetWins {
     }
 
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        set(state).map(|set| set.live.dots(|()| true)).unwrap_or_default()
+        state.set().map(|set| set.live.dots(|()| true)).unwrap_or_default()
     }
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
-        let elements = set(state).into_iter().flat_map(|set| &set.elements);
+        let elements = state.set().into_iter().flat_map(|set| &set.elements);
         elements.flat_map(|(element, live)| element_conflicts(element, live, self.0)).collect()
     }
 

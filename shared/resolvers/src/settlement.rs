@@ -1,8 +1,7 @@
 //! A settlement dismisses a lost write, restores it, or undoes either.
 //!
 //! The settled write goes out of effect but stays live, as does the winner that a restore covers. An undo
-//! reinstates both. If the restored value was overwritten since, the newer write still wins and only the
-//! conflict reopens.
+//! reinstates both. If the restored value was overwritten since, an undo only reopens the conflict.
 
 use core::cmp::Reverse;
 
@@ -14,7 +13,6 @@ use tombolo_datatypes::{
 
 use crate::{LostWrite, Resolver, VisibleValue};
 
-/// Computes the delta for `settlement`.
 pub(crate) fn settle(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -80,8 +78,7 @@ fn restore(
     }
 }
 
-/// Undoes the settlement of `record`: removes any restoring writes still in effect, and reinstates the writes
-/// that they cover.
+/// Removes the restoring writes of `record` that are still in effect, and reinstates those that they cover.
 fn undo(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -109,8 +106,7 @@ fn undo(
         }
     }
     let (after, _) = dry_run(resolver, state, author, &delta);
-    // A permanent winner survives being replaced. Set elements are exempt from this check, because their dot
-    // also keeps the set alive.
+    // A permanent winner survives being replaced. Elements are exempt: their dot also keeps the set alive.
     let winners = resolver.replaces(&after);
     if element.is_none() && restoring.iter().any(|by| winners.contains(&by.dot)) {
         return Err(OperationError::NotUndoable);
@@ -118,12 +114,10 @@ fn undo(
     Ok(delta)
 }
 
-/// Returns a delta that writes nothing.
 fn empty_delta(state: &ItemState) -> Result<Delta, OperationError> {
     Delta::empty(state.data_type()).ok_or(OperationError::NoSuchConflict)
 }
 
-/// Returns the operation that repeats a lost write.
 fn restoring_operation(lost: &LostWrite<'_>) -> Operation {
     match (lost.element, lost.lost.value) {
         (Some(element), Some(_)) => {

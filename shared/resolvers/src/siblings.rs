@@ -3,22 +3,12 @@
 //! A deletion concurrent with a value is hidden, and the next write removes it.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{
-    Basis, ItemLimits, ItemState, JsonText, Operation, OperationError, RegisterState, TypeState,
-};
+use tombolo_datatypes::{Basis, ItemLimits, ItemState, JsonText, Operation, OperationError};
 
-use crate::{LostWrite, Resolver, Siblings as SideBySide, VisibleItem, VisibleValue};
+use crate::{LostWrite, Resolver, Siblings, VisibleItem, VisibleValue};
 
-/// The `siblings` resolver.
 #[derive(Debug)]
 pub(crate) struct KeepSiblings;
-
-fn register(state: &ItemState) -> Option<&RegisterState> {
-    match state.value() {
-        TypeState::Register(register) => Some(register),
-        _ => None,
-    }
-}
 
 fn bytes(value: &JsonText) -> usize {
     value.as_str().len()
@@ -26,8 +16,8 @@ fn bytes(value: &JsonText) -> usize {
 
 impl Resolver for KeepSiblings {
     fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
-        let Some(register) = register(state) else { return VisibleItem::Absent };
-        let siblings = SideBySide(register);
+        let Some(register) = state.register() else { return VisibleItem::Absent };
+        let siblings = Siblings(register);
         let mut values = siblings.values();
         match (values.next(), values.next()) {
             (None, _) => VisibleItem::Absent,
@@ -39,7 +29,7 @@ impl Resolver for KeepSiblings {
     }
 
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        register(state).map(|register| register.live.dots(|_| true)).unwrap_or_default()
+        state.register().map(|register| register.live.dots(|_| true)).unwrap_or_default()
     }
 
     fn all_conflicts<'a>(&self, _: &'a ItemState) -> Vec<LostWrite<'a>> {
@@ -53,7 +43,7 @@ impl Resolver for KeepSiblings {
         basis: &Basis,
         limits: &ItemLimits,
     ) -> Result<(), OperationError> {
-        let (Operation::Put(_) | Operation::Delete, Some(register)) = (operation, register(state))
+        let (Operation::Put(_) | Operation::Delete, Some(register)) = (operation, state.register())
         else {
             return Ok(());
         };

@@ -81,7 +81,7 @@ pub struct LostWrite<'a> {
 }
 
 impl<'a> LostWrite<'a> {
-    /// Returns a register's conflicts with `standing`. Two deletions do not conflict.
+    /// Returns a register's conflicts with `winner`. Two deletions do not conflict.
     pub(crate) fn against(winner: &'a Entry<Write>, register: &'a RegisterState) -> Vec<Self> {
         let kept = WriteView::new(winner);
         let has_lost_to = |write: &Entry<Write>| {
@@ -181,7 +181,6 @@ impl LossReason {
 }
 
 impl<'a> WriteView<'a> {
-    /// Wraps a register's write.
     pub(crate) fn new(write: &'a Entry<Write>) -> Self {
         let value = write.value.value.as_ref().map(VisibleValue::Json);
         Self { written: write.written(), value }

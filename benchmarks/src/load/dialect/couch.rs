@@ -13,7 +13,6 @@ use super::{Dialect, StoreReply};
 use crate::http;
 use crate::load::{KeyNumber, WriteNumber, value};
 
-/// The database of the benchmarks.
 pub(crate) const DATABASE_PATH: &str = "/bench";
 
 /// The last revision of every document, known to all connections.
@@ -27,7 +26,6 @@ impl Revisions {
     }
 }
 
-/// The state of one `CouchDB` connection.
 #[derive(Debug)]
 pub(super) struct Couch {
     server: SocketAddr,

@@ -17,7 +17,6 @@ const PREFIX_BYTES: usize = 5;
 /// The field of a `Range` response that holds the item, if it exists.
 const ITEM: u64 = 2;
 
-/// The state of one etcd connection.
 #[derive(Debug)]
 pub(super) struct Etcd {
     put: Call,

@@ -33,7 +33,6 @@ pub(super) enum Http2FrameKind {
 pub(super) const ACK_OR_END: u8 = 1;
 const END_HEADERS: u8 = 4;
 
-/// A whole frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Http2Frame<'a> {
     pub(super) kind: Http2FrameKind,
@@ -76,7 +75,6 @@ impl<'a> Iterator for Http2Frames<'a> {
     }
 }
 
-/// Adds a frame to `out`.
 pub(super) fn push(
     out: &mut Vec<u8>,
     kind: Http2FrameKind,

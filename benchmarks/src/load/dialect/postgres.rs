@@ -19,7 +19,6 @@ const PUT: &str = "INSERT INTO bench VALUES ($1, $2) \
                    ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const GET: &str = "SELECT value FROM bench WHERE key = $1";
 
-/// The handshake and request templates of one Postgres connection.
 #[derive(Debug)]
 pub(super) struct Postgres {
     handshake: Vec<Vec<u8>>,

@@ -10,7 +10,6 @@ use crate::load::{KeyNumber, WriteNumber, value};
 
 const OK: &[u8] = b"+OK\r\n";
 
-/// The request templates of one Redis connection.
 #[derive(Debug)]
 pub(super) struct Redis {
     set: Template,

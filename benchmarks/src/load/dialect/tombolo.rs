@@ -10,7 +10,6 @@ use crate::http;
 use crate::load::request::Template;
 use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 
-/// The request templates of one Tombolo connection.
 #[derive(Debug)]
 pub(super) struct Tombolo {
     put: Template,
@@ -45,7 +44,6 @@ impl Dialect for Tombolo {
     }
 }
 
-/// Parses `received` as one HTTP response.
 pub(super) fn http_answer(received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
     let Some(answer) = http::BorrowedResponse::parse(received)? else { return Ok(None) };
     let is_done = answer.status() != 404;

@@ -64,7 +64,7 @@ impl<'a> Plot<'a> {
         writeln!(self.page, "\"><title>{}</title></path>", Escaped(name))
     }
 
-    /// Draws a point of the `nth` line, with `what` as its tooltip.
+    /// Draws a point of the `nth` line.
     pub(super) fn point(&mut self, nth: usize, (x, y): (f64, f64), tooltip: &str) -> fmt::Result {
         let (x, y, colour) = (self.x_of(x), self.y_of(y), nth % COLOURS);
         write!(
@@ -83,7 +83,6 @@ impl<'a> Plot<'a> {
         text(self.page, "middle", (f64::midpoint(left, right), TOP - 6.0), name)
     }
 
-    /// Ends the drawing.
     pub(super) fn end(self) -> fmt::Result {
         writeln!(self.page, "</svg>")
     }

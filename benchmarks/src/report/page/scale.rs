@@ -9,7 +9,6 @@ const SPREAD_MAX: f64 = 20.0;
 /// The widest ratio on a logarithmic axis. Smaller figures are clamped.
 const FACTOR_MAX: f64 = 10_000.0;
 
-/// One axis.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct AxisScale {
     low: f64,
@@ -20,7 +19,6 @@ pub(super) struct AxisScale {
 }
 
 impl AxisScale {
-    /// Creates a linear axis with the given ticks.
     pub(super) fn with_ticks(low: f64, high: f64, ticks: Vec<(f64, String)>) -> Self {
         Self { low, high, is_logarithmic: false, ticks }
     }

@@ -24,7 +24,6 @@ use crate::watch;
 /// The queue capacity of one connection. Excess packets are dropped, and Raft repeats them.
 const OUTBOX_PACKETS_MAX: usize = 256;
 
-/// The agreement's connections to members and witnesses.
 #[derive(Debug)]
 pub(crate) struct Transport {
     cluster: String,
@@ -89,7 +88,6 @@ impl Transport {
         }
     }
 
-    /// Dials every member and witness that has no connection.
     pub(super) fn dial_missing(self: &Arc<Self>) {
         if self.is_witness() {
             return;

@@ -20,10 +20,8 @@ use crate::clock::random;
 use crate::error::SubmitError;
 use crate::leader::{CheckWritable, DraftChange, Drafted};
 
-/// The time after which a proposal is resent.
 const RESEND_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The result of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Agreed {
     /// This change executed the call.

@@ -11,7 +11,6 @@ use crate::forwarding::{ForwardError, ForwardReply, ForwardRequest, NOT_DONE, is
 /// The status that means "another region decides". Clients never see it.
 const MISDIRECTED: u16 = 421;
 
-/// The result of forwarding a request.
 pub(super) enum ForwardOutcome {
     Answered(ForwardReply),
     /// The peer did nothing, because in its view another region decides.

@@ -20,7 +20,6 @@ pub(crate) struct HistoryClient {
     writer: FrameWriter,
 }
 
-/// The local and the remote position of one stream.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StreamPositions {
     pub(crate) replica: ReplicaId,
@@ -33,7 +32,7 @@ pub(crate) fn incarnations(view: &View, region: RegionId) -> Vec<(ReplicaId, Str
     view.position().streams.iter().filter(|(replica, _)| replica.region == region).collect()
 }
 
-/// Returns the local running hash at `seq` of a stream that ends at `here`.
+/// Returns the local running hash at `seq` of a stream that ends at `local`.
 pub(crate) fn local_hash(
     log: &mut LogReader,
     (replica, here): (ReplicaId, StreamPosition),
@@ -43,7 +42,6 @@ pub(crate) fn local_hash(
 }
 
 impl HistoryClient {
-    /// Dials `peer` and sends `hello`.
     pub(crate) async fn connect(
         hello: Hello,
         peer: RegionId,

@@ -26,7 +26,6 @@ use crate::watch;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The task that replays the saved changes.
 #[derive(Debug)]
 pub(crate) struct ForkReplay {
     pub(crate) own: RegionId,
@@ -39,7 +38,6 @@ pub(crate) struct ForkReplay {
 }
 
 impl ForkReplay {
-    /// Replays the whole file.
     pub(crate) async fn run(mut self, mut file: ReauthoredReader) {
         match self.replay(&mut file).await {
             Ok(true) => {

@@ -26,7 +26,7 @@ pub struct ForkedDisk {
     fork: Fork,
 }
 
-/// The content of the new disk; see [`Recovered`](super::Recovered).
+/// The content of the new disk; see [`ForkRecovery`](super::ForkRecovery).
 #[derive(Clone, Debug)]
 pub struct Rewritten {
     /// The replica whose history had forked.

@@ -139,7 +139,6 @@ pub(super) async fn find(
     Ok(Fork { from, common, known })
 }
 
-/// A comparison of one peer's history with the local one.
 struct HistoryComparison {
     client: HistoryClient,
     /// The timeout for each answer.
@@ -215,7 +214,6 @@ impl HistoryComparison {
     }
 }
 
-/// Requests running hashes from a peer.
 async fn hashes_of(
     client: &mut HistoryClient,
     up_to: &[Dot],
@@ -249,7 +247,7 @@ mod tests {
         });
         let hash = |byte| RunningHash([byte; 16]);
         let (here, there) = duplex(1 << 10);
-        let ((reading, writing), (asked, answering)) = (split(here), split(there));
+        let ((reading, writing), (input, output)) = (split(here), split(there));
         let welcome = Welcome {
             replica: peer,
             protocol: 1,
@@ -264,11 +262,11 @@ mod tests {
         let there = Some(StreamPosition { seq: 7, hash: hash(ours) });
         let inconclusive = Inconclusive { peer: replica.region, replica, there, between: (0, 7) };
         let answers = async {
-            let (mut asked, mut answering) =
-                (FrameReader::new(Box::new(asked)), FrameWriter::new(Box::new(answering)));
-            let question = asked.read(HELLO_BYTES_MAX, WAIT).await.unwrap();
+            let (mut input, mut output) =
+                (FrameReader::new(Box::new(input)), FrameWriter::new(Box::new(output)));
+            let question = input.read(HELLO_BYTES_MAX, WAIT).await.unwrap();
             assert_eq!(question, Frame::RequestHistory { origin: replica, seq: 7 });
-            answering.write(&Frame::History { seq: 7, hash: theirs.map(hash) }).await.unwrap();
+            output.write(&Frame::History { seq: 7, hash: theirs.map(hash) }).await.unwrap();
         };
         tokio::join!(inconclusive.is_covered_by(&mut other, WAIT), answers).0.unwrap()
     }

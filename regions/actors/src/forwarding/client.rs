@@ -26,7 +26,6 @@ pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
 /// The time between two health checks, and between two attempts to connect.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The task that owns the forwarding connection to one peer.
 #[derive(Debug)]
 pub(crate) struct ForwardClient {
     pub(crate) cluster: String,

@@ -17,10 +17,8 @@ use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::host::Thread;
 use crate::links::{Link, PROBES_IN_FLIGHT_MAX, RequestPath};
 
-/// The status that answers a health check.
 const HEALTHY: u16 = 204;
 
-/// The serving end of a forwarding connection.
 #[derive(Debug)]
 pub(crate) struct ForwardServer {
     pub(crate) link: Arc<Link>,
@@ -28,7 +26,6 @@ pub(crate) struct ForwardServer {
     /// The thread that runs the handlers.
     pub(crate) thread: Thread,
     pub(crate) in_flight_max: usize,
-    /// The size limit of a request.
     pub(crate) request_bytes_max: usize,
     /// The size limit of an answer's body.
     pub(crate) answer_bytes_max: usize,
@@ -37,7 +34,6 @@ pub(crate) struct ForwardServer {
     pub(crate) silence_max: Duration,
 }
 
-/// An answer with its request's permit.
 type Answered = (Forwarded, OwnedSemaphorePermit);
 
 impl ForwardServer {

@@ -64,13 +64,12 @@ impl Homes {
         Ok(answer)
     }
 
-    /// Waits for the end of the takeover.
     async fn wait_for_takeover(&self, table: &TableDefinition) -> Option<Arc<TableDefinition>> {
-        let wait_for_takeover =
+        let settled =
             self.replicas.until(Instant::now() + self.tables.catalog_order.wait, |view| {
                 view.catalog().by_id(&table.id).filter(|now| now.reign.takeover.is_none()).cloned()
             });
-        wait_for_takeover.await
+        settled.await
     }
 
     /// Reports the reign of `table` and the writes that its failovers have stranded.

@@ -11,7 +11,6 @@ use super::LeaderActor;
 
 type Continuation = dyn FnOnce(&mut LeaderActor, &mut Context<LeaderActor>) + Send;
 
-/// Runs a continuation on the leader.
 #[derive(Message)]
 #[rtype(result = "()")]
 struct Resume(Box<Continuation>);

@@ -18,7 +18,6 @@ pub(super) struct PendingGroup {
     pub(super) waiters: Waiters,
 }
 
-/// Releases the journal segments before the given one.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct ReleaseSegments {

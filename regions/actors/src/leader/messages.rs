@@ -48,9 +48,7 @@ pub(super) struct RemainingRun {
 /// A rejected change. The changes after it were dropped too.
 #[derive(Debug)]
 pub(crate) struct RejectedChange {
-    /// The change.
     pub(crate) dot: Dot,
-    /// The peer that sent it.
     pub(crate) sender: RegionId,
     /// The refusal code for that peer.
     pub(crate) code: RefusalCode,
@@ -64,7 +62,6 @@ pub(crate) struct RejectedChange {
 #[rtype(result = "()")]
 pub(crate) struct Expire(pub(crate) ExpiredChanges);
 
-/// The result of a table call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TableDecision {
     /// This change defined, altered or dropped the table.
@@ -81,7 +78,6 @@ pub(crate) struct DecideTable {
     pub(crate) reply: oneshot::Sender<Result<TableDecision, SubmitError>>,
 }
 
-/// The result of a call on members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MembersDecision {
     /// This change altered the membership.

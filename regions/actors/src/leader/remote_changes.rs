@@ -120,7 +120,6 @@ impl LeaderActor {
         Err(Box::new(RejectedChange { dot, sender, code, detail, streams }))
     }
 
-    /// Stages an applied change and updates the metrics.
     fn stage_remote(
         &mut self,
         sealed: &SealedChange,

@@ -12,8 +12,8 @@ use tombolo_storage::StateImporter;
 use super::LeaderActor;
 use crate::error::SubmitError;
 
-/// Joins a peer's states of distinct items. `reply` fires once the result is durable, and the other channel
-/// once the leader has capacity for more.
+/// Joins a peer's states of distinct items. `reply` fires once the result is durable, and `capacity` once the
+/// leader can take more.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct RepairItems {
@@ -24,16 +24,13 @@ pub(crate) struct RepairItems {
     pub(crate) capacity: oneshot::Sender<()>,
 }
 
-/// The result of a repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct RepairCounts {
-    /// The number of items whose state changed.
     pub(crate) changed: u64,
     /// The number of items that could not be joined.
     pub(crate) left_over: u64,
 }
 
-/// The reason why a repair failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum ItemRepairError {
     #[error(transparent)]

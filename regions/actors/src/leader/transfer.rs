@@ -9,8 +9,8 @@ use tombolo_storage::StateImportError;
 use super::LeaderActor;
 use crate::error::SubmitError;
 
-/// Performs one step. `reply` returns the adopted streams once the step is durable. The other channel fires
-/// once the leader has capacity for more.
+/// `reply` returns the adopted streams once the step is durable. `capacity` fires once the leader can take
+/// more.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct RunTransferStep {
@@ -19,7 +19,6 @@ pub(crate) struct RunTransferStep {
     pub(crate) capacity: oneshot::Sender<()>,
 }
 
-/// One step of a state transfer.
 #[derive(Debug)]
 pub(crate) enum TransferStep {
     /// Stops accepting writes.
@@ -34,7 +33,6 @@ pub(crate) enum TransferStep {
     End,
 }
 
-/// The reason why a step failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransferStepError {
     #[error(transparent)]

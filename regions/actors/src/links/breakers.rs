@@ -27,7 +27,6 @@ pub(crate) enum RequestPath {
 impl RequestPath {
     pub(crate) const ALL: [Self; 2] = [Self::Forwarding, Self::Quorum];
 
-    /// The path of a request with this method.
     pub(crate) fn of(method: &str) -> Self {
         if method == "PROBE" { Self::Quorum } else { Self::Forwarding }
     }
@@ -51,7 +50,6 @@ pub struct BreakerStatus {
     pub history: BreakerHistory,
 }
 
-/// The circuit breakers of one link, with their histories.
 #[derive(Debug)]
 pub(crate) struct Breakers {
     peer: RegionId,
@@ -98,7 +96,6 @@ impl Breakers {
         }
     }
 
-    /// Applies an event to both request breakers.
     pub(crate) fn update_both(&self, event: impl Fn(&mut RequestBreaker)) {
         for path in RequestPath::ALL {
             self.update(path, &event);

@@ -14,7 +14,6 @@ pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
 /// The limit of concurrent operator reads per peer.
 const INSPECTIONS_MAX: usize = 8;
 
-/// The reason for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Traffic {
     /// It serves a client.
@@ -73,7 +72,6 @@ pub(crate) struct ForwardJob {
     pub(crate) caller: ReplySlot,
 }
 
-/// A request's reply channel and its in-flight permit.
 #[derive(Debug)]
 pub(crate) struct ReplySlot {
     permit: OwnedSemaphorePermit,
@@ -82,7 +80,6 @@ pub(crate) struct ReplySlot {
 }
 
 impl ReplySlot {
-    /// Returns true if the outcome counts for the circuit breaker.
     pub(crate) fn feeds_breaker(&self) -> bool {
         self.traffic == Traffic::Service
     }
@@ -99,7 +96,6 @@ impl ReplySlot {
     }
 }
 
-/// The handle that forwards requests to one peer.
 #[derive(Clone, Debug)]
 pub(crate) struct Forwarder {
     jobs: mpsc::Sender<ForwardJob>,

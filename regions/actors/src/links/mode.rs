@@ -5,10 +5,8 @@ use tombolo_protocol::RefusalCode;
 
 use crate::connection::ConnectionError;
 
-/// The administrative state of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LinkMode {
-    /// The link carries traffic.
     Open,
     /// An operator has paused it here.
     Paused,

@@ -4,17 +4,14 @@ use super::Link;
 use crate::watch;
 
 impl Link {
-    /// Registers a forwarding connection and ends the previous one.
     pub(crate) fn replace_forward_connection(&self) -> watch::Receiver<u64> {
         replace(&self.forward_connections)
     }
 
-    /// Registers a verification connection and ends the previous one.
     pub(crate) fn replace_verify_connection(&self) -> watch::Receiver<u64> {
         replace(&self.verify_connections)
     }
 
-    /// Registers a state transfer connection and ends the previous one.
     pub(crate) fn replace_transfer_connection(&self) -> watch::Receiver<u64> {
         replace(&self.transfer_connections)
     }

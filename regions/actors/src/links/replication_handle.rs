@@ -29,20 +29,8 @@ pub(crate) struct SendCall(pub(crate) CatalogCall);
 /// A catalog call for the peer to decide.
 #[derive(Debug)]
 pub(crate) enum CatalogCall {
-    /// A table call.
-    Table {
-        /// The request.
-        payload: TableRequest,
-        /// The reply channel.
-        reply: oneshot::Sender<TableReply>,
-    },
-    /// A membership call.
-    Member {
-        /// The request.
-        payload: MemberAction,
-        /// The reply channel.
-        reply: oneshot::Sender<MemberReply>,
-    },
+    Table { payload: TableRequest, reply: oneshot::Sender<TableReply> },
+    Member { payload: MemberAction, reply: oneshot::Sender<MemberReply> },
 }
 
 impl CatalogCall {

@@ -7,14 +7,12 @@ use tombolo_protocol::{Frame, MemberReply, TableReply};
 
 use crate::links::CatalogCall;
 
-/// The reply channel of a call.
 #[derive(Debug)]
 enum ReplyChannel {
     Table(oneshot::Sender<TableReply>),
     Member(oneshot::Sender<MemberReply>),
 }
 
-/// The unanswered calls of one connection.
 #[derive(Debug, Default)]
 pub(super) struct PendingCalls {
     channels: BTreeMap<u64, ReplyChannel>,
@@ -55,7 +53,6 @@ impl PendingCalls {
         }
     }
 
-    /// Delivers the reply to a membership call in the same way.
     pub(super) fn member_answered(&mut self, request: u64, reply: MemberReply) {
         if let Some(ReplyChannel::Member(channel)) = self.channels.remove(&request) {
             channel.send(reply).ok();

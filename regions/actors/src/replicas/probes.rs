@@ -22,7 +22,6 @@ const ANSWERED: u16 = 200;
 /// The status of a reply from a region with amnesia.
 const NOT_AUTHORITATIVE: u16 = 203;
 
-/// The answer of a peer.
 pub(crate) struct ProbeResult {
     pub(crate) reply: ProbeReply,
     /// True if the peer has every write that it acknowledged, and so counts towards a quorum.

@@ -17,10 +17,8 @@ const PART_LIMITS: (usize, usize) = (LISTED_MAX, 1 << 20);
 /// The longest silence allowed from the recipient, which waits for its disk.
 const PULL_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// The size limit of a pull request.
 const PULL_BYTES_MAX: usize = 4 << 10;
 
-/// The donor's end of one connection.
 #[derive(Debug)]
 pub(crate) struct DonorSession {
     pub(crate) link: Arc<Link>,

@@ -53,7 +53,6 @@ impl DonorClient {
         links.map(peer).collect()
     }
 
-    /// Opens a connection to a donor.
     pub(super) fn connect(self: &Arc<Self>, donor: RegionId) -> DonorConnection {
         // Only one pull is in flight at a time.
         let ((pulls, requests), (to_recipient, events)) = (mpsc::channel(1), mpsc::channel(1));
@@ -100,10 +99,8 @@ impl DonorClient {
             result = result => result,
             closed = link.closed() => Err(closed),
         };
-        match result {
-            Ok(never) => match never {},
-            Err(error) => error,
-        }
+        let Err(error) = result;
+        error
     }
 
     async fn pull(

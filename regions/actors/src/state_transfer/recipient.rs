@@ -25,10 +25,8 @@ use crate::leader::{LeaderActor, RunTransferStep, TransferStep, TransferStepErro
 use crate::transfer_status::TransferStatus;
 use crate::watch;
 
-/// The pause before a failed file write is retried.
 const WRITE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The task that receives state transfers.
 #[derive(Debug)]
 pub(crate) struct TransferRecipient {
     pub(crate) donors: Arc<DonorClient>,
@@ -48,7 +46,6 @@ struct Stopped;
 /// A step that the leader is performing. It yields the resulting event.
 type Step = Pin<Box<dyn Future<Output = Result<TransferEvent, Stopped>>>>;
 
-/// The operations in progress.
 #[derive(Default)]
 struct InProgress {
     connection: Option<DonorConnection>,
@@ -56,7 +53,7 @@ struct InProgress {
 }
 
 impl TransferRecipient {
-    /// Resumes `begun`, then runs a transfer whenever the peers' logs cannot supply missing changes.
+    /// Resumes `pending`, then runs a transfer whenever the peers' logs cannot supply missing changes.
     pub(crate) async fn run(
         mut self,
         begun: Option<PendingTransfer>,
@@ -202,9 +199,9 @@ impl TransferRecipient {
                 Err(error) => error.needs_log().then(Streams::default),
             };
             if let Some(streams) = streams {
-                let told = deliver_to_intake(&intake, intake::Input::Adopted { streams }).await;
+                let sent = deliver_to_intake(&intake, intake::Input::Adopted { streams }).await;
                 // The intake never refuses this input.
-                told.ok_or(Stopped)?.ok();
+                sent.ok_or(Stopped)?.ok();
             }
             Ok(event(taken, done))
         })

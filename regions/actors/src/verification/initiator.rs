@@ -47,14 +47,12 @@ pub(crate) struct VerifyInitiator {
     pub(crate) frame_bytes_max: usize,
 }
 
-/// A comparison with one peer.
 #[derive(Debug)]
 pub(super) struct PeerComparison {
     initiator: VerifyInitiator,
     pub(super) link: Arc<Link>,
 }
 
-/// The state shared by a whole run.
 #[derive(Debug)]
 struct Run<'a> {
     authority_over: &'a [RegionId],

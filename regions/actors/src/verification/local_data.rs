@@ -64,7 +64,6 @@ impl LocalData {
         caught_up.unwrap_or(Ok(()))
     }
 
-    /// Returns the listing limits for the given items and bytes.
     pub(crate) fn limits(&self, (items_max, bytes_max): (usize, usize)) -> ListingLimits {
         ListingLimits { items_max, bytes_max, row_bytes_max: self.row_bytes_max }
     }

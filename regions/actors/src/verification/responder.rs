@@ -22,7 +22,6 @@ const LISTING_LIMITS: (usize, usize) = (LISTED_MAX, 1 << 20);
 /// The longest silence allowed from the initiator, which waits for its leader and its reads.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The accepting end of a verification connection.
 #[derive(Debug)]
 pub(crate) struct VerifyResponder {
     pub(crate) link: Arc<Link>,

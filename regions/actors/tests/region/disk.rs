@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex};
 
 use tombolo_storage::disk::{Disk, DiskFile};
 
-/// The file operation about to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
     Read,

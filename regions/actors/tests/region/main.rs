@@ -24,7 +24,6 @@ const STATE: &str = "state.redb";
 /// The only journal segment that small tests write to.
 const FIRST_SEGMENT: &str = "journal/00000000000000000001.log";
 
-/// Starts a region and returns it with its disk and directory.
 async fn start(name: &str, set: impl FnOnce(&mut Settings)) -> (Region, WatchedDisk, TempDir) {
     let directory = tempfile::tempdir().unwrap();
     let disk = WatchedDisk::new(RealDisk::open(directory.path()).unwrap());
@@ -36,7 +35,6 @@ async fn start(name: &str, set: impl FnOnce(&mut Settings)) -> (Region, WatchedD
     (region, disk, directory)
 }
 
-/// A region with a table.
 struct TestRegion {
     region: Region,
     table: TableId,

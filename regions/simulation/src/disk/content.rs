@@ -4,7 +4,6 @@ use std::io;
 
 use crate::Random;
 
-/// A change not yet synced.
 #[derive(Clone, Debug)]
 enum Unsynced {
     Bytes { bytes: Vec<u8>, offset: usize },
@@ -85,7 +84,7 @@ impl FileContent {
             0 => self.unsynced.clear(),
             1 => self.sync(),
             _ => {
-                let granule = GRANULES_BYTES[usize::try_from(random.below(3)).unwrap_or(0)];
+                let granule = random.pick(GRANULES_BYTES);
                 for change in std::mem::take(&mut self.unsynced) {
                     self.tear_change(change, granule, random);
                 }

@@ -28,7 +28,6 @@ pub(super) struct DiskState {
     pub(super) power_cuts: u64,
 }
 
-/// A change to a file's content.
 #[derive(Debug)]
 pub(super) enum FileChange<'a> {
     Bytes { bytes: &'a [u8], offset: u64 },

@@ -5,7 +5,6 @@ use tombolo_resolvers::ResolverKind;
 use super::item::{AcknowledgedWrite, ItemHistory};
 use super::{HistoryViolation, Promise, RecordedCondition, RecordedRequest};
 
-/// Reports every acknowledged write whose condition did not hold.
 pub(super) fn check(item: &ItemHistory<'_>, violations: &mut Vec<HistoryViolation>) {
     for write in &item.writes {
         let Some(condition) = &write.operation.condition else { continue };

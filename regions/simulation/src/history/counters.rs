@@ -6,7 +6,6 @@ use super::seen::SeenWrites;
 use super::values::ValueViolation;
 use super::{Promise, RecordedRequest};
 
-/// Checks the values of one counter.
 #[derive(Debug)]
 pub(super) struct CounterChecker<'a> {
     item: &'a ItemHistory<'a>,
@@ -61,7 +60,6 @@ fn amount(asked: &RecordedRequest) -> Option<i64> {
 /// The widest range of sums that is tracked exactly. Beyond it, every number counts as a possible sum.
 const WIDTH_MAX: i64 = 1 << 24;
 
-/// All subset sums of a few numbers.
 #[derive(Debug)]
 struct SubsetSums {
     lowest: i64,

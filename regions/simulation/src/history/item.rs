@@ -12,7 +12,6 @@ use super::{
     ClientHistory, HistoryEvent, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
 };
 
-/// An acknowledged write.
 #[derive(Debug)]
 pub(super) struct AcknowledgedWrite<'a> {
     pub(super) operation: &'a Operation,
@@ -25,7 +24,6 @@ pub(super) struct AcknowledgedWrite<'a> {
     replaces: SeenWrites,
 }
 
-/// An answer that carries a version.
 #[derive(Debug)]
 pub(super) struct VersionedAnswer<'a> {
     pub(super) operation: &'a Operation,
@@ -179,12 +177,10 @@ impl<'a> ItemHistory<'a> {
         ResolverKind::for_type(DataType::Register).contains(&self.resolver)
     }
 
-    /// Returns all acknowledged writes.
     pub(super) fn all(&self) -> SeenWrites {
         SeenWrites(self.streams.iter().map(|stream| stream.indexes.len()).collect())
     }
 
-    /// Returns true if `seen` contains the given write.
     pub(super) fn has(&self, seen: &SeenWrites, index: usize) -> bool {
         let (stream, before) = self.writes[index].at;
         seen.of(stream) > before
@@ -229,12 +225,10 @@ impl<'a> ItemHistory<'a> {
         self.difference(needed, seen).next()
     }
 
-    /// Returns the request of the given write.
     pub(super) fn asked(&self, index: usize) -> &'a RecordedRequest {
         &self.writes[index].operation.asked
     }
 
-    /// Returns the indexes of the deletions in `seen`.
     pub(super) fn deletions(&self, seen: &SeenWrites) -> impl Iterator<Item = usize> {
         self.deletions.iter().copied().filter(|index| self.has(seen, *index))
     }

@@ -9,7 +9,6 @@ use super::seen::SeenWrites;
 use super::values::ValueViolation;
 use super::{Operation, Promise, RecordedOutcome, RecordedRequest};
 
-/// Checks the values of one register.
 #[derive(Debug)]
 pub(super) struct RegisterChecker<'a> {
     item: &'a ItemHistory<'a>,
@@ -35,7 +34,6 @@ impl<'a> RegisterChecker<'a> {
         Self { item, ranks }
     }
 
-    /// Returns the violation in the visible values, if any.
     pub(super) fn check(
         &self,
         observed: &VersionedAnswer<'_>,

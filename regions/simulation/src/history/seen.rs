@@ -11,12 +11,10 @@ impl SeenWrites {
         self.0.get(replica).copied().unwrap_or_default()
     }
 
-    /// Returns the total number of seen writes.
     pub(super) fn count(&self) -> usize {
         self.0.iter().sum()
     }
 
-    /// Adds the writes in `other`.
     pub(super) fn join(&mut self, other: &Self) {
         if self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);

@@ -17,7 +17,6 @@ use super::{
     RecordedRequest,
 };
 
-/// The causal past of a write.
 #[derive(Clone, Debug, Default)]
 struct CausalPast {
     /// Its session's earlier writes.
@@ -37,7 +36,6 @@ struct Session {
     before: CausalPast,
 }
 
-/// An operation in flight.
 #[derive(Debug)]
 struct PendingOperation {
     /// The writes that the serving region had returned by then. `None` if any region may have lost data
@@ -47,7 +45,6 @@ struct PendingOperation {
     is_repeated: bool,
 }
 
-/// One moment of a history.
 #[derive(Clone, Copy, Debug)]
 enum Moment<'a> {
     Forgot(RegionId),

@@ -19,7 +19,6 @@ use super::{Operation, Promise, RecordedRequest};
 /// The writes that add (true) or remove (false) an element.
 type ElementUpdates = Vec<(usize, bool)>;
 
-/// Checks the elements of one set.
 #[derive(Debug)]
 pub(super) struct SetChecker<'a> {
     item: &'a ItemHistory<'a>,

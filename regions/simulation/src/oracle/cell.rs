@@ -55,7 +55,6 @@ pub(crate) struct Write {
     pub(crate) generation: Option<Time>,
 }
 
-/// The latest decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LastDecision {
     /// The change that decided it.

@@ -42,7 +42,7 @@ fn renamed(
 }
 
 impl Oracle {
-    /// Records that another history replaced the changes of `region` beyond `ends`.
+    /// Records that another history replaced the changes of `region` beyond `fork_points`.
     pub(crate) fn record_fork(
         &mut self,
         region: RegionIndex,
@@ -53,7 +53,7 @@ impl Oracle {
         self.recovered(region, &left, true)
     }
 
-    /// Returns true if any region has changes beyond `ends`.
+    /// Returns true if any region has changes beyond `fork_points`.
     pub(crate) fn goes_beyond(&self, ends: &ForkPoints) -> bool {
         ends.iter().any(|(replica, end)| {
             self.streams.get(replica).is_some_and(|stream| stream.len() as u64 > *end)

@@ -25,7 +25,6 @@ pub(crate) struct WriteContext {
     pub(crate) arrival_horizon: VersionVector,
 }
 
-/// The model of one item.
 #[derive(Clone, Debug)]
 pub(crate) struct Item {
     data_type: DataType,

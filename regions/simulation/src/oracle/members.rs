@@ -13,7 +13,6 @@ use tombolo_replication::{Body, Change, Membership};
 use super::seen_by;
 use crate::invariant::{Invariant, Violation};
 
-/// The membership lists by epoch.
 #[derive(Debug)]
 pub(crate) struct MembershipLog {
     founding: Arc<Membership>,

@@ -7,12 +7,10 @@ use tombolo_causality::{Dot, VersionVector};
 use super::Oracle;
 
 impl Oracle {
-    /// Records a change that no region can apply.
     pub(crate) fn record_forged(&mut self, dot: Dot) {
         self.forged.insert(dot);
     }
 
-    /// Counts the forged changes.
     pub(crate) fn forged(&self) -> usize {
         self.forged.len()
     }

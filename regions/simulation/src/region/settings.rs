@@ -18,7 +18,6 @@ pub(crate) const CLUSTER: &str = "simulated";
 /// The heartbeats between two proposals to collect tombstones.
 const COLLECTED_EVERY_HEARTBEATS: u64 = 5;
 
-/// Builds the settings of `region`.
 pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     let tuning = &env.plan.tuning;
     let ms = Duration::from_millis;

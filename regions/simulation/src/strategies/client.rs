@@ -25,10 +25,8 @@ const KEY_EVERY_US: u64 = 10_000_000;
 /// The key rotation interval for claims, which only a new key can grant.
 const CLAIM_EVERY_US: u64 = 3_000_000;
 
-/// A table and a key.
 type Item = (WorkloadTable, u64);
 
-/// A client of the strategies workload.
 pub(super) struct TimelineClient<'a> {
     workload: &'a StrategiesWorkload,
     region: RegionIndex,

@@ -17,7 +17,6 @@ use crate::invariant::Violation;
 use crate::network::RegionIndex;
 use crate::request::{ClientOperation, ClusterCommand, SimulatedReply};
 
-/// The operator of the strategies workload.
 pub(super) struct Operator<'a> {
     workload: &'a StrategiesWorkload,
     random: Random,

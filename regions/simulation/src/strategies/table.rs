@@ -12,7 +12,6 @@ use crate::invariant::{Invariant, Violation};
 use crate::plan::WorldPlan;
 use crate::timeline::KeyTimeline;
 
-/// A table of the strategies workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum WorkloadTable {
     /// Registers with `sync` or `semi_sync`, through failovers.

@@ -16,7 +16,6 @@ use crate::network::{ConnectionId, RegionIndex};
 /// The unread bytes above which the sender must wait.
 const WINDOW_BYTES: usize = 256 << 10;
 
-/// The receive buffer of one end.
 #[derive(Debug, Default)]
 pub(super) struct ReceiveBuffer {
     frames: RefCell<VecDeque<Vec<u8>>>,

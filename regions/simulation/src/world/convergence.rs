@@ -27,7 +27,6 @@ pub(super) struct IdleBaseline {
 /// answered.
 const IDLE_DELAY_US: u64 = 1_000_000;
 
-/// The length of the idle check, in heartbeats.
 const IDLE_HEARTBEATS: u64 = 10;
 
 impl World {
@@ -185,7 +184,6 @@ impl World {
         waits.into_iter().chain(regions).collect::<Vec<_>>().join("; ")
     }
 
-    /// Returns the largest lag allowed while idle, in ms.
     fn lag_ms_max(&self) -> u64 {
         2 * self.env.plan.tuning.heartbeat_ms + 500
     }

@@ -23,7 +23,6 @@ pub(super) struct DiskCopy {
 }
 
 impl World {
-    /// Wraps a copy that holds the given changes.
     pub(super) fn new_copy(&self, disk: SimulatedDisk, vector: VersionVector) -> DiskCopy {
         DiskCopy { disk, vector, assigned: self.env.oracle.assigned().len() }
     }

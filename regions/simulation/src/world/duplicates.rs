@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use tombolo_actors::host::enter;
-use tombolo_actors::{Region as Handle, StartError};
+use tombolo_actors::{Region, StartError};
 
 use super::{ScheduledEvent, World};
 use crate::coverage::{Coverage, FaultKind, PathKind};
@@ -18,12 +18,11 @@ use crate::machine::{Hardware, Machine};
 use crate::network::{RegionIndex, secondary_of};
 use crate::region::settings;
 
-/// A duplicate process.
 pub(super) struct Duplicate {
     original: ProcessId,
     machine: Rc<Machine>,
     disk: SimulatedDisk,
-    region: Option<Handle>,
+    region: Option<Region>,
     /// The fault counts at its start, if a peer was connected to the region then.
     faults_at_start: Option<(Coverage, Coverage)>,
 }
@@ -59,7 +58,7 @@ impl World {
         let (events, settings) = (self.handles.events.clone(), settings(&self.env, name));
         let on_disk = std::sync::Arc::new(disk.for_this_process());
         machine.run(async move {
-            let result = Handle::start_on(on_disk, settings).await;
+            let result = Region::start_on(on_disk, settings).await;
             events.push(ObservedEvent::DuplicateStarted { number, result });
         });
         self.duplicates
@@ -99,7 +98,7 @@ impl World {
     }
 
     /// Checks the result of a duplicate's start.
-    pub(super) fn on_duplicate_started(&mut self, number: u64, result: Result<Handle, StartError>) {
+    pub(super) fn on_duplicate_started(&mut self, number: u64, result: Result<Region, StartError>) {
         let fault_counts = self.fault_counts();
         let Some(duplicate) = self.duplicates.running.get_mut(&number) else { return };
         let first = &self.regions[duplicate.original.region];

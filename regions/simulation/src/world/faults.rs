@@ -34,7 +34,6 @@ pub(crate) enum FaultFollowUp {
 }
 
 impl World {
-    /// Draws the time until the next fault, in µs.
     pub(super) fn next_fault_in_us(&mut self) -> u64 {
         let every_us = self.env.plan.fault_every_ms * 1_000;
         every_us / 4 + self.env.random.below(every_us * 3 / 2 + 1)
@@ -74,15 +73,15 @@ impl World {
         if faults.is_empty() {
             return;
         }
-        let nth = usize::try_from(self.env.random.below(faults.len() as u64)).unwrap_or(0);
+        let fault: FaultKind = self.env.random.pick(faults);
         let region = self.any_region();
-        if self.inject(faults[nth], region) {
+        if self.inject(fault, region) {
             let name = self.regions[region].name;
-            self.env.log(|| format!("{name}: {}", faults[nth]));
-            self.env.coverage.fault(faults[nth]);
-            if self.env.plan.has_strategies && faults[nth] == FaultKind::DirectoryLost {
+            self.env.log(|| format!("{name}: {fault}"));
+            self.env.coverage.fault(fault);
+            if self.env.plan.has_strategies && fault == FaultKind::DirectoryLost {
                 // Two copies survive the loss of only one disk.
-                self.env.plan.faults.retain(|fault| *fault != faults[nth]);
+                self.env.plan.faults.retain(|other| *other != fault);
             }
         }
         if self.env.plan.allows(FaultKind::RowSetBack) && self.env.random.one_in(3) {

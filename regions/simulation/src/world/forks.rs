@@ -1,8 +1,8 @@
 //! The world forks histories and recovers them with the code of `tombolo recover-fork`.
 //!
 //! ```text
-//!  cut off, a region writes alone ─▶ copied ─▶ set back to before that ─▶ gives the same names again
-//!                                       └──────────── put back ──▶ refused ─▶ written anew ─▶ starts
+//! an isolated region writes ─▶ copied ─▶ rolled back ─▶ reuses the same dots
+//!                                └─▶ copy restored ─▶ refused ─▶ rewritten ─▶ starts
 //! ```
 //!
 //! If a region starts on such a copy while its peers are away, the world stops it before it writes.
@@ -52,7 +52,7 @@ impl World {
         }
     }
 
-    /// Records a fork at `ends`, if there are any, after the directory of `region` was replaced.
+    /// Records any fork after the directory of `region` was replaced.
     pub(super) fn record_fork(&mut self, region: RegionIndex, ends: ForkPoints) {
         self.forks.remove(&region);
         if !ends.is_empty() {
@@ -92,7 +92,6 @@ impl World {
         recovering.running = ProcessState::Starting(machine);
     }
 
-    /// Handles the result of a fork recovery.
     pub(super) fn on_fork_rewritten(
         &mut self,
         region: RegionIndex,

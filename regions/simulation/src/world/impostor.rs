@@ -36,7 +36,6 @@ const FORGED_MAX: usize = 2;
 /// The time that an impostor waits for its changes to become durable.
 const SHIP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// An impostor and its forged delta.
 struct Impostor {
     replica: ReplicaId,
     delta: ItemDelta,

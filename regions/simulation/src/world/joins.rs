@@ -43,8 +43,7 @@ impl World {
     pub(super) fn add_removed_region(&mut self) -> bool {
         let removed = self.env.oracle.members().removed().iter().map(|removed| removed.region);
         let removed = removed.filter(|name| !self.has_member_command(*name)).collect::<Vec<_>>();
-        let nth = self.env.random.below(removed.len().max(1) as u64);
-        let name = usize::try_from(nth).ok().and_then(|nth| removed.get(nth).copied());
+        let name = removed.get(self.env.random.index(removed.len())).copied();
         let Some(name) = name else { return false };
         let Some(index) = self.env.index_of(name) else { return false };
         self.set_up(name);
@@ -104,8 +103,7 @@ impl World {
         if known.is_empty() {
             known.extend(others().map(|known| known.name));
         }
-        let nth = self.env.random.below(known.len().max(1) as u64);
-        let known = usize::try_from(nth).ok().and_then(|nth| known.get(nth).copied());
+        let known = known.get(self.env.random.index(known.len())).copied();
         let named = known.into_iter().chain([region]);
         self.write_settings(region, named);
         self.env.joined_regions.insert(region);

@@ -36,7 +36,6 @@ impl World {
         self.members().any(|other| other.index != region && other.is_serving())
     }
 
-    /// Returns true if a membership command for `region` is pending.
     pub(super) fn has_member_command(&self, region: RegionId) -> bool {
         self.member_commands.values().any(|command| target_of(command) == region)
     }

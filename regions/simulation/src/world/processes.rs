@@ -23,7 +23,6 @@ const STOP_US_MAX: u64 = 30_000_000;
 /// Work on a directory while no process runs on it.
 #[derive(Debug)]
 pub(super) enum AfterStop {
-    /// Copies the directory.
     Copy,
     /// Writes these rows into its state.
     RollBackRows(Vec<SavedRow>),
@@ -58,7 +57,6 @@ impl World {
         self.restart_later(region);
     }
 
-    /// Kills a process. `power` is true for a power cut.
     pub(super) fn end_process(&mut self, region: RegionIndex, power: bool) {
         // A power cut loses the data that the disk lied about. Skip it if `may_lose_membership` holds.
         let power =
@@ -148,7 +146,6 @@ impl World {
         self.env.check(result);
     }
 
-    /// Handles the result of a region's start.
     pub(super) fn on_started(
         &mut self,
         region: RegionIndex,
@@ -208,7 +205,6 @@ impl World {
         }
     }
 
-    /// Shuts a process down cleanly and restarts it.
     pub(super) fn restart_gracefully(&mut self, region: RegionIndex) {
         let stopping = &mut self.regions[region];
         if stopping.stop(&self.handles.events) {
@@ -217,7 +213,6 @@ impl World {
         }
     }
 
-    /// Handles a completed clean shutdown.
     pub(super) fn on_stopped(&mut self, region: RegionIndex) {
         self.env.record_path(PathKind::CleanStop);
         let then = self.after_stop.remove(&region);

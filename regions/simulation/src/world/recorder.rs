@@ -22,14 +22,13 @@ use crate::history::{
 use crate::invariant::{Invariant, Violation};
 use crate::request::{ClientOperation, Request, SimulatedReply};
 
-/// Builds the client history of a world.
 #[derive(Debug)]
 pub(super) struct HistoryRecorder {
     history: ClientHistory,
     moments: u64,
     /// Each client's unanswered operation.
     pending: BTreeMap<usize, Operation>,
-    /// The session of each client and, below, the number of sessions.
+    /// The session of each client.
     sessions: BTreeMap<usize, usize>,
     begun: usize,
 }
@@ -60,7 +59,6 @@ impl HistoryRecorder {
         Moment { order: self.moments, at_us }
     }
 
-    /// Records the start of an operation.
     pub(super) fn record_request(&mut self, at_us: u64, region: RegionId, request: &Request) {
         let (table, key, asked, condition, name) = match &request.kind {
             ClientOperation::Read { table, key } => (table, key, RecordedRequest::Read, None, None),

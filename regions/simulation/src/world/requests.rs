@@ -20,10 +20,7 @@ const CLIENT_TIMEOUT_US: u64 = 5_000_000;
 
 impl World {
     pub(super) fn client(&mut self, index: usize) {
-        if self.clients[index].pending.is_some() {
-            return;
-        }
-        if self.healed {
+        if self.clients[index].pending.is_some() || self.healed {
             return;
         }
         let request = if index == 0 && !self.tables_left.is_empty() {
@@ -46,11 +43,9 @@ impl World {
         let number = request.number;
         let at_us = self.env.now_us + CLIENT_TIMEOUT_US;
         self.env.queue.schedule(at_us, ScheduledEvent::Timeout { client, number });
-        let region = self.clients[client].region;
         self.dispatch(region, request);
     }
 
-    /// Passes a request to a region.
     pub(super) fn dispatch(&mut self, region: RegionIndex, request: Request) {
         let ProcessState::Open(machine, opened) = &self.regions[region].running else {
             let (client, number, reply) =

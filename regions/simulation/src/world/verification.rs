@@ -158,8 +158,7 @@ impl World {
     /// Picks a random member. Removed regions are not compared.
     fn any_member(&mut self) -> RegionIndex {
         let members: Vec<_> = self.members().map(|region| region.index).collect();
-        let nth = self.env.random.below(members.len().max(1) as u64);
-        usize::try_from(nth).ok().and_then(|nth| members.get(nth).copied()).unwrap_or(0)
+        members.get(self.env.random.index(members.len())).copied().unwrap_or(0)
     }
 
     /// Advances the verification. Returns true when it is over.

@@ -16,10 +16,8 @@ use crate::small_file;
 pub(super) const FILE: &str = "manifest";
 const FORMAT: u32 = 1;
 
-/// The start of the last line, before the hash.
 const HASH_PREFIX: &str = "# blake3 ";
 
-/// The size of one read while hashing.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// The origin, content and checksum of a backup.
@@ -144,7 +142,6 @@ fn verified_body(bytes: &[u8]) -> Option<&str> {
     (blake3::hash(body.as_bytes()).to_hex().as_str() == hash).then_some(body)
 }
 
-/// Returns the length and the hash of a file.
 pub(super) fn hash(
     file: &dyn DiskFile,
     check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,

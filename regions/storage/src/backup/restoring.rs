@@ -26,12 +26,10 @@ use crate::journal::{Journal, OpenError};
 use crate::state::{FILE, OpenMode, StateDatabase};
 use crate::{Identity, StorageError, Store, StoreOptions, small_file};
 
-/// The marker file of an unfinished restore.
 const MARKER: &str = "restoring";
 
 const MANIFEST_BYTES_MAX: u64 = 64 << 10;
 
-/// The size of one read while copying.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// The identity and the store options of a restored region.
@@ -104,7 +102,6 @@ impl BackupManifest {
     }
 }
 
-/// Returns true if a restore into this directory did not finish.
 pub(crate) fn is_half_restored(disk: &dyn Disk) -> io::Result<bool> {
     disk.exists(MARKER)
 }
@@ -147,7 +144,6 @@ pub fn restore_disk(
     Ok((manifest, identity))
 }
 
-/// A readable state file.
 pub(super) trait StateSource {
     fn len_bytes(&self) -> io::Result<u64>;
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;

@@ -155,7 +155,6 @@ impl BackupTarget {
     }
 }
 
-/// Returns the name of a normal path component.
 fn normal_name(component: Component<'_>) -> Option<&OsStr> {
     match component {
         Component::Normal(name) => Some(name),

@@ -7,15 +7,13 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::{DataType, JsonText, Operation};
-use tombolo_replication::idempotency::{
-    IdempotencyKeyHash, IdempotentRequest, LedgerLimits, RequestHash,
-};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 
 use super::*;
 use crate::disk::RealDisk;
 use crate::failing_disk::FailingDisk;
 use crate::journal::JournalOptions;
-use crate::test_store::{NEVER_SEALS, TestStore, item};
+use crate::test_store::{NEVER_SEALS, TestStore, item, store_options};
 use crate::{Identity, LogRead, OpenMode, Store, StoreOptions};
 
 const CLUSTER: &str = "tombolo";
@@ -26,13 +24,7 @@ fn author() -> ReplicaId {
 }
 
 fn options() -> StoreOptions {
-    StoreOptions {
-        journal: JournalOptions { segment_bytes: 64 << 10, ..JournalOptions::new(9) },
-        overlay: NEVER_SEALS,
-        cache_bytes: 1 << 20,
-        has_state_thread: false,
-        requests: LedgerLimits::default(),
-    }
+    store_options(JournalOptions { segment_bytes: 64 << 10, ..JournalOptions::new(9) }, NEVER_SEALS)
 }
 
 fn same_region() -> RestoreOptions {
@@ -64,8 +56,7 @@ fn region_with_everything() -> TestStore {
         region.operate(&item(notes, &format!("{half}0")), Operation::Delete);
         region.commit();
         if half == "state" {
-            let rest = region.overlay.seal_active().unwrap();
-            region.install(&rest);
+            region.install_active();
             region.drop_table("dropped");
         }
     }
@@ -77,7 +68,6 @@ fn back_up_into(view: &View, directory: &Path) -> BackupManifest {
     back_up(view, &disk, (CLUSTER, author(), TAKEN_AT_MS), &|| true).unwrap()
 }
 
-/// Backs up that region. Returns the directory, the manifest and the copied view.
 fn backup() -> (TempDir, BackupManifest, Arc<View>) {
     let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
     let view = region.view();
@@ -195,7 +185,6 @@ fn damage_is_detected_before_the_first_write() {
     assert!(!to.exists());
 }
 
-/// A state file whose reads fail.
 struct UnreadableSource {
     len_bytes: u64,
 }

@@ -22,7 +22,6 @@ const BLOCK_BYTES: usize = 4 << 10;
 /// The size of the aligned buffer. Larger writes use the page cache.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// A file that bypasses the page cache for sequential writes.
 #[derive(Debug)]
 pub(super) struct LogFile {
     file: RealFile,
@@ -30,7 +29,6 @@ pub(super) struct LogFile {
     direct: Mutex<Option<DirectWriter>>,
 }
 
-/// A direct I/O handle and its aligned buffer.
 struct DirectWriter {
     file: File,
     /// The allocation. The buffer is the `BUFFER_BYTES` that start at the aligned index `first`.
@@ -64,7 +62,7 @@ fn open_direct(path: &Path) -> Option<File> {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn past_the_page_cache(_: &Path) -> Option<File> {
+fn open_direct(_: &Path) -> Option<File> {
     None
 }
 

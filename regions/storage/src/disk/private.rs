@@ -31,24 +31,20 @@ const LEGACY_NAMES: [&str; 12] = [
     "suspect",
 ];
 
-/// Creates a private directory.
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(DIRECTORY_MODE).create(path)
 }
 
-/// Creates a private directory and its missing parents.
 pub(super) fn create_directories(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path)
 }
 
-/// Returns options that make a newly created file private.
 pub(super) fn file_options() -> OpenOptions {
     let mut options = File::options();
     options.write(true).mode(FILE_MODE);
     options
 }
 
-/// Restricts the files of earlier releases to their owner, as far as the system permits.
 pub(super) fn make_data_private(directory: &Path) {
     make_private(LEGACY_NAMES.iter().map(|name| directory.join(name)));
 }

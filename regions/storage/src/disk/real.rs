@@ -200,7 +200,6 @@ pub(super) struct RealFile {
 
 #[cfg(test)]
 impl RealFile {
-    /// Wraps a file without locking its directory.
     pub(super) fn unlocked(file: File) -> Self {
         Self { _lock: Arc::new(file.try_clone().unwrap()), file }
     }

@@ -19,12 +19,11 @@ use tombolo_replication::{ItemKey, Key, TableId};
 use super::StateImporter;
 use crate::{ListingLimits, StorageError};
 
-/// The limits for one chunk of local items.
 const CHUNK_LIMITS: ListingLimits =
     ListingLimits { items_max: 1_024, bytes_max: 1 << 20, row_bytes_max: usize::MAX };
 
 impl StateImporter<'_> {
-    /// Prunes one chunk of the items that `part` omits, as [`Self::take`] would, and advances the span of
+    /// Prunes one chunk of the items that `part` omits, as [`Self::import`] would, and advances the span of
     /// `donor`. Returns true if more remain.
     ///
     /// Any number of deleted items may lie between two listed ones, so the caller commits each chunk before

@@ -45,7 +45,6 @@ impl FrameCache {
         }
     }
 
-    /// Returns the frame at `position` if it is cached.
     pub(super) fn at(&self, position: JournalPosition) -> Option<StoredFrame> {
         let cached = self.lock();
         let index = cached.frames.partition_point(|frame| frame.position < position);

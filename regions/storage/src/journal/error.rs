@@ -138,7 +138,7 @@ impl AppendError {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ReadError {
-    /// The segment was released. The reader needs a snapshot instead.
+    /// The segment was released. A peer that needs its changes must use a state transfer.
     #[error("position {position} is no longer kept; the journal begins at {first}")]
     Released {
         /// The requested position.

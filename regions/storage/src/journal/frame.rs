@@ -28,14 +28,12 @@ pub(super) const NUMBER_MAX: u64 = 1 << 62;
 pub(super) const MAGIC: [u8; 4] = *b"TmbJ";
 pub(super) const FORMAT_VERSION: u8 = 1;
 pub(super) const HEADER_BYTES: usize = 40;
-/// Frames begin at multiples of this.
 pub(super) const ALIGN_BYTES: usize = 8;
 
 const CRC_AT: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FrameRole {
-    /// A payload appended by the owner.
     Payload,
     /// The first frame of a segment.
     Head,
@@ -58,7 +56,6 @@ impl FrameTag {
     }
 }
 
-/// The first 40 bytes of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) tag: FrameTag,

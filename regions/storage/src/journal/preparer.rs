@@ -164,7 +164,6 @@ impl SegmentPool {
         if self.poisoned.load(Ordering::Acquire) { Err(AppendError::Poisoned) } else { Ok(()) }
     }
 
-    /// Poisons the journal after a failed write or sync of `name`.
     pub(super) fn poison(&self, name: String, source: io::Error) -> AppendError {
         self.poisoned.store(true, Ordering::Release);
         AppendError::Failed { name, source }

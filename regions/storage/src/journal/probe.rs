@@ -9,7 +9,6 @@ use crate::disk::DiskFile;
 
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// A source of frame bytes.
 pub(super) trait ReadAt {
     /// Fills `bytes` from `offset`. Fails with `UnexpectedEof` if the source is too short.
     fn read_exact_at(&mut self, bytes: &mut [u8], offset: u64) -> io::Result<()>;

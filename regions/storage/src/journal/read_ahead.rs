@@ -5,7 +5,6 @@ use std::io;
 use super::probe::ReadAt;
 use crate::disk::DiskFile;
 
-/// The size limit of the buffer.
 const READ_AHEAD_BYTES: u64 = 64 << 10;
 
 /// The most recently read range of a file.

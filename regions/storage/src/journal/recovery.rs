@@ -25,7 +25,6 @@ use super::{
 };
 use crate::disk::{Disk, DiskFile};
 
-/// The state from which the writer resumes.
 #[derive(Debug)]
 pub(super) struct RecoveredJournal {
     pub(super) nonce: u64,

@@ -9,7 +9,6 @@ use super::{
 };
 use crate::disk::DiskFile;
 
-/// The folder that holds all segments.
 pub(crate) const FOLDER: &str = "journal";
 
 const FILL_BYTES: usize = 256 << 10;
@@ -29,7 +28,6 @@ pub struct SegmentInfo {
     pub head: Arc<[u8]>,
 }
 
-/// The role of a file in the journal folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileKind {
     /// `n.log`: segment n, started or only prepared.
@@ -66,7 +64,6 @@ impl FileKind {
     }
 }
 
-/// The decoded head frame of a segment.
 #[derive(Debug)]
 pub(super) struct SegmentHead {
     pub(super) tag: FrameTag,
@@ -138,7 +135,6 @@ pub(super) fn clear(file: &dyn DiskFile, from: u64, file_bytes: u64) -> io::Resu
     Ok(())
 }
 
-/// Returns true if `head` fits in a segment of `segment_bytes`.
 pub(super) fn head_fits(head: &[u8], segment_bytes: u64) -> bool {
     (HEADER_BYTES + 16 + head.len()) as u64 <= segment_bytes
 }

@@ -16,12 +16,10 @@ use crate::disk::DiskFile;
 
 const WINDOW_BYTES: usize = 256 << 10;
 
-/// The end of a segment's frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tail {
     /// The offset of the next frame.
     pub(super) end: u64,
-    /// The number of the next frame.
     pub(super) next_number: u64,
 }
 

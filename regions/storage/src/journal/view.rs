@@ -13,7 +13,6 @@ pub(super) struct JournalView {
     pub(super) end: JournalPosition,
 }
 
-/// The position of a frame and the bound for reading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FrameLocation {
     pub(super) position: JournalPosition,
@@ -22,7 +21,6 @@ pub(super) struct FrameLocation {
 }
 
 impl JournalView {
-    /// Returns the oldest retained position.
     pub(super) fn first(&self) -> JournalPosition {
         self.segments.first().map_or(self.end, |segment| segment.start)
     }

@@ -34,12 +34,10 @@ pub struct Journal {
     nonce: u64,
     /// The segments in ascending order. The last one's `end` is stale: use `self.end`.
     segments: Arc<Vec<SegmentInfo>>,
-    /// The file being written.
     file: Arc<dyn DiskFile>,
     file_bytes: u64,
     /// The position of the next frame.
     end: JournalPosition,
-    /// The number of the next frame.
     next_number: u64,
     /// Frames with a lower number are durable.
     durable_number: u64,

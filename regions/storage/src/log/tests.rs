@@ -21,7 +21,6 @@ fn region() -> (TestStore, ItemKey, Vec<SealedChange>) {
     (region, k, vec![SealedChange { change, bytes: bytes.into() }])
 }
 
-/// Commits one group of `count` increments.
 fn group(region: &mut TestStore, k: &ItemKey, count: usize, own: &mut Vec<SealedChange>) {
     own.extend((0..count).map(|_| region.operate(k, Operation::Increment(1))));
     region.commit();

@@ -9,13 +9,10 @@ fn latest(region: &TestStore, item: &ItemKey) -> Option<i64> {
     region.overlay.latest(item).unwrap().and_then(|state| number(&state))
 }
 
-/// Returns a region with one table, and a key in that table.
 fn with_item(options: OverlayOptions) -> (TestStore, ItemKey) {
     let mut region = TestStore::new(options);
     let table = region.define("notes", DataType::Register);
-    if let Some(sealed) = region.commit() {
-        region.install(&sealed);
-    }
+    region.commit_and_install();
     (region, item(table, "k"))
 }
 
@@ -146,8 +143,7 @@ fn the_final_seal_waits_for_earlier_layers() {
     assert!(region.commit().is_none());
     assert!(region.overlay.seal_active().is_none());
     region.install(&before);
-    let rest = region.overlay.seal_active().unwrap();
-    region.install(&rest);
+    region.install_active();
     assert_eq!((region.overlay.bytes(), visible(&region.view(), &k)), (0, Some(2)));
 }
 

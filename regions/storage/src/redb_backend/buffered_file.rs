@@ -24,7 +24,6 @@ const STALLED_AFTER: Duration = Duration::from_secs(1);
 /// capacity, and a commit flushes redb's own buffer, which is one more.
 const OVERFILL_FACTOR_MAX: usize = 3;
 
-/// A file and its write buffer.
 #[derive(Debug)]
 pub(super) struct BufferedFile {
     pub(super) file: Arc<dyn DiskFile>,
@@ -34,7 +33,6 @@ pub(super) struct BufferedFile {
     buffer: Mutex<WriteBuffer>,
     /// Notified when the buffer is more than half full, and on shutdown.
     changed: Condvar,
-    /// Notified when a batch has been written.
     flushed: Condvar,
     /// True if the disk has accepted no writes for a while.
     is_stalled: AtomicBool,
@@ -221,7 +219,6 @@ impl Drop for PoisonOnDrop<'_> {
     }
 }
 
-/// Writes a batch, coalescing adjacent extents.
 fn write_coalesced(file: &dyn DiskFile, batch: &FlushBatch) -> io::Result<()> {
     let (mut at, mut run) = (batch.first().map_or(0, |(offset, _)| *offset), Vec::new());
     for (offset, extent) in batch.iter() {

@@ -15,13 +15,11 @@ pub(super) struct WriteBuffer {
     /// Disjoint extents by offset.
     extents: BTreeMap<u64, Box<[u8]>>,
     bytes: usize,
-    /// The batch being written.
     in_flight: FlushBatch,
     /// The end of the last batch. The next one continues here, so the disk sweeps in one direction.
     cursor: u64,
 }
 
-/// The location of the bytes that a read requested.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum BufferRead {
     /// The buffer held all bytes and copied them out.
@@ -37,13 +35,11 @@ impl WriteBuffer {
         self.bytes
     }
 
-    /// Buffers a write at `offset`.
     pub(super) fn put(&mut self, offset: u64, bytes: &[u8]) {
         self.discard(offset, offset + bytes.len() as u64);
         self.insert(offset, bytes);
     }
 
-    /// Discards pending writes to `from..to`.
     pub(super) fn discard(&mut self, from: u64, to: u64) {
         let before = self.extents.range(..from).next_back();
         let before = before.filter(|(at, extent)| *at + extent.len() as u64 > from);

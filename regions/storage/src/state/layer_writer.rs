@@ -83,7 +83,6 @@ impl StateDatabase {
     }
 }
 
-/// The progress of writing one layer.
 struct LayerWriter<'a> {
     layer: &'a Layer,
     before: &'a Catalog,

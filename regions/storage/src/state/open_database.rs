@@ -21,7 +21,6 @@ pub(super) struct OpenDatabase {
     database: Option<Database>,
     pages: PagesHandle,
     is_damaged: AtomicBool,
-    /// The run marker, if a region runs on this database.
     run_marker: Option<RunMarker>,
 }
 
@@ -41,7 +40,6 @@ impl OpenDatabase {
         Ok(self.deref().begin_write()?)
     }
 
-    /// Attaches the run marker, which a clean close removes.
     pub(super) fn set_run_marker(&mut self, run_marker: RunMarker) {
         self.run_marker = Some(run_marker);
     }

@@ -16,7 +16,6 @@ const REQUESTS: TableDefinition<'static, &[u8; KEY_BYTES], &[u8]> =
 
 const KEY_BYTES: usize = 24;
 
-/// Adds `records`, then removes the `expired` ones.
 pub(super) fn write(
     transaction: &WriteTransaction,
     records: &[LedgerRecord],
@@ -35,14 +34,10 @@ pub(super) fn write(
 
 /// Reads all records, oldest first.
 pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<LedgerRecord>, StorageError> {
-    let requests = match transaction.open_table(REQUESTS) {
-        Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Vec::new()),
-        requests => requests?,
-    };
+    let Some(requests) = open(transaction)? else { return Ok(Vec::new()) };
     requests.iter()?.map(|entry| decode(entry?.1.value())).collect()
 }
 
-/// A snapshot of the records.
 pub(super) type RequestTable = ReadOnlyTable<&'static [u8; KEY_BYTES], &'static [u8]>;
 
 /// Opens the table, or returns `None` if it was never created.

@@ -15,7 +15,6 @@ use crate::item_bytes::after_prefix;
 
 const REPLICAS: &str = "replicas";
 
-/// The item tables of one write transaction.
 pub(super) struct ItemTables<'a> {
     items: Table<'a, &'static [u8], &'static [u8]>,
     contested: Table<'a, &'static [u8], ()>,
@@ -48,13 +47,11 @@ impl<'a> ItemTables<'a> {
         self.changed_bytes
     }
 
-    /// Returns the state of an item.
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
         let row = self.items.get(key)?;
         row.map(|row| decode(&self.replicas, row.value())).transpose()
     }
 
-    /// Writes the state of an item.
     pub(super) fn put(&mut self, key: &[u8], state: &ItemState) -> Result<(), StorageError> {
         let known = self.replicas.count();
         let row = self.replicas.encode_row(state)?;
@@ -72,7 +69,6 @@ impl<'a> ItemTables<'a> {
         Ok(())
     }
 
-    /// Removes an item.
     pub(super) fn remove(&mut self, key: &[u8]) -> Result<(), StorageError> {
         self.changed_bytes += PAGE_BYTES;
         let before = self.items.remove(key)?;
@@ -82,7 +78,6 @@ impl<'a> ItemTables<'a> {
         Ok(())
     }
 
-    /// Removes all items whose keys start with `prefix`.
     pub(super) fn remove_all(&mut self, prefix: [u8; 8]) -> Result<(), StorageError> {
         let start = Bound::Included(&prefix[..]);
         let end = after_prefix(prefix);
@@ -103,7 +98,6 @@ pub(super) fn read_replicas(
     replicas.map_err(|source| StorageError::Decode { what: "replicas", source })
 }
 
-/// Decodes a row.
 pub(super) fn decode(replicas: &RowReplicas, row: &[u8]) -> Result<Arc<ItemState>, StorageError> {
     let state = replicas.decode_row(row).map(Arc::new);
     state.map_err(|source| StorageError::Decode { what: "item", source })

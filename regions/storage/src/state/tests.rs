@@ -8,14 +8,11 @@ use super::*;
 use crate::KeyRange;
 use crate::test_store::{NEVER_SEALS, TestStore, item};
 
-/// Commits and materializes all staged changes.
 fn materialize(region: &mut TestStore) {
     region.commit();
-    let rest = region.overlay.seal_active().unwrap();
-    region.install(&rest);
+    region.install_active();
 }
 
-/// Counts the rows in the database.
 fn rows(region: &TestStore) -> usize {
     region.view().snapshot.scan(Bound::Unbounded).unwrap().map(Result::unwrap).count()
 }

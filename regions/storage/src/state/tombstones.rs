@@ -23,10 +23,8 @@ pub(super) const TOMBSTONES: TableDefinition<'static, &[u8], ()> = TableDefiniti
 /// The rows visited per layer, in addition to one for each item written.
 const ROWS_PER_LAYER_MIN: usize = 4_096;
 
-/// The progress of a pass over the tombstone index.
 #[derive(Debug, Default)]
 pub(crate) struct Sweep {
-    /// The latest collection horizon.
     horizon: VersionVector,
     /// The last key visited, or `None` between passes.
     after: Option<Box<[u8]>>,
@@ -73,11 +71,8 @@ impl Sweep {
     }
 }
 
-/// The state of a row after collection.
 enum SweptRow {
-    /// The row was deleted.
     Deleted,
-    /// The row holds no tombstones.
     Clean,
     /// The row still holds tombstones beyond the horizon.
     HasTombstones,

@@ -11,7 +11,10 @@ use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, Re
 use tombolo_replication::leader::ExpiredChanges;
 
 use super::*;
-use crate::test_store::{NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item, open, visible};
+use crate::small_file::read_up_to;
+use crate::test_store::{
+    NEVER_SEALS, SEALS_EACH_GROUP, TestStore, item, open, store_options, visible,
+};
 
 const STATE: &str = "state.redb";
 
@@ -21,9 +24,7 @@ fn counted(options: OverlayOptions, count: i64) -> (TestStore, ItemKey) {
     let k = item(region.define("hits", DataType::Counter), "k");
     for _ in 0..count {
         region.operate(&k, Operation::Increment(1));
-        if let Some(sealed) = region.commit() {
-            region.install(&sealed);
-        }
+        region.commit_and_install();
     }
     (region, k)
 }
@@ -148,9 +149,7 @@ fn a_directory_that_lost_its_journal_is_refused() {
 #[test]
 fn an_empty_database_cannot_replace_a_lost_state() {
     let other = TestStore::new(NEVER_SEALS);
-    let file = other.disk.open(STATE).unwrap();
-    let mut empty = vec![0; usize::try_from(file.len_bytes().unwrap()).unwrap()];
-    file.read_exact_at(&mut empty, 0).unwrap();
+    let empty = read_up_to(&*other.disk, STATE, u64::MAX).unwrap().unwrap();
     let (error, ..) = released(NEVER_SEALS).reopen_error(OpenMode::Existing, |disk| {
         disk.remove(STATE).unwrap();
         disk.create(STATE).unwrap().write_all_at(&empty, 0).unwrap();
@@ -163,9 +162,8 @@ fn an_empty_database_cannot_replace_a_lost_state() {
 fn a_journal_that_ends_before_the_state_does_is_refused() {
     let older = TestStore::new(NEVER_SEALS);
     let names = older.disk.list("journal").unwrap();
-    let file = older.disk.open(&format!("journal/{}", names[0])).unwrap();
-    let mut copy = vec![0; usize::try_from(file.len_bytes().unwrap()).unwrap()];
-    file.read_exact_at(&mut copy, 0).unwrap();
+    let copy =
+        read_up_to(&*older.disk, &format!("journal/{}", names[0]), u64::MAX).unwrap().unwrap();
     let (error, ..) = counted(SEALS_EACH_GROUP, 3).0.reopen_error(OpenMode::Existing, |disk| {
         remove_journal(disk);
         let file = disk.create(&format!("journal/{}", names[0])).unwrap();
@@ -177,8 +175,7 @@ fn a_journal_that_ends_before_the_state_does_is_refused() {
 #[test]
 fn a_gap_between_state_and_journal_is_refused() {
     let (mut region, k) = counted(NEVER_SEALS, 1);
-    let rest = region.overlay.seal_active().unwrap();
-    region.install(&rest);
+    region.install_active();
     for _ in 0..40 {
         region.operate(&k, Operation::Increment(1));
         region.commit();
@@ -195,14 +192,7 @@ fn a_directory_that_lost_its_identity_is_refused_and_keeps_the_rest() {
     let (region, k) = counted(SEALS_EACH_GROUP, 40);
     let (error, disk, directory) = region.reopen_error(OpenMode::Create, |_| {});
     assert!(matches!(error, StorageError::Lost { what: "identity" }), "{error}");
-    let journal = JournalOptions::new(7);
-    let options = StoreOptions {
-        journal,
-        overlay: NEVER_SEALS,
-        cache_bytes: 1 << 20,
-        has_state_thread: false,
-        requests: LedgerLimits::default(),
-    };
+    let options = store_options(JournalOptions::new(7), NEVER_SEALS);
     let store = Store::open(&disk, OpenMode::Existing, &options).unwrap();
     assert!(store.materialized.is_some());
     let region = TestStore::from_store(store, disk, directory);
@@ -221,14 +211,7 @@ fn an_interrupted_creation_starts_over() {
     let disk = crate::disk::RealDisk::open(directory.path()).unwrap();
     disk.create(STATE).unwrap().write_all_at(b"half a database", 0).unwrap();
     let disk: Arc<dyn Disk> = Arc::new(disk);
-    let journal = JournalOptions::new(7);
-    let options = StoreOptions {
-        journal,
-        overlay: NEVER_SEALS,
-        cache_bytes: 1 << 20,
-        has_state_thread: false,
-        requests: LedgerLimits::default(),
-    };
+    let options = store_options(JournalOptions::new(7), NEVER_SEALS);
     for _ in 0..2 {
         let store = Store::open(&disk, OpenMode::Create, &options).unwrap();
         assert_eq!((store.materialized, store.recovered.applied().is_empty()), (None, true));
@@ -253,8 +236,7 @@ fn idempotency_records_are_recovered_from_journal_and_state() {
 
     let mut region = region.reopen(NEVER_SEALS);
     assert_eq!(remembered(&mut region, &request(1)), first);
-    let rest = region.overlay.seal_active().unwrap();
-    region.install(&rest);
+    region.install_active();
     region.put_idempotent(&item(table, "k"), 2, request(2));
     region.commit();
 

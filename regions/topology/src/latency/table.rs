@@ -13,7 +13,6 @@ use crate::places::{COUNT, PLACES};
 
 const COLUMNS: &str = "from\tto\tmin\tavg\tmax\tmdev";
 
-/// Parses `text` into a matrix indexed by the two places.
 pub(super) const fn parse(text: &str) -> [[Rtt; COUNT]; COUNT] {
     let mut lines = Bytes(text.as_bytes());
     let mut line = lines.up_to(b'\n');

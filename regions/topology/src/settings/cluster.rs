@@ -166,7 +166,6 @@ impl ClusterSettings {
     /// The most regions that a cluster has.
     pub const REGIONS_MAX: usize = 9;
 
-    /// Creates a cluster of one region.
     pub(super) fn single(name: RegionId, replication: PeerAddress) -> Self {
         Self { regions: vec![MemberSettings { name, replication }], ..Self::empty() }
     }

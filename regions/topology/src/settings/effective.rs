@@ -7,7 +7,6 @@ use super::field::Field;
 use super::layers::Layers;
 use super::{Origin, Settings, Unit, facts};
 
-/// The text that replaces a secret.
 const HIDDEN: &str = "(hidden)";
 
 /// Prefixes of the keys whose values normally differ between regions.

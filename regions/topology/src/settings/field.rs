@@ -11,12 +11,10 @@ use tombolo_causality::RegionId;
 use super::raw::RawSetting;
 use super::reference::Unit;
 
-/// A type that a setting can have.
 pub(super) trait Field: Sized {
     /// Parses the value, or returns `None` if its type is wrong. Does not check ranges.
     fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self>;
 
-    /// Converts the value to TOML.
     fn value(&self, unit: Unit) -> toml::Value;
 }
 
@@ -72,7 +70,6 @@ impl Field for PathBuf {
     }
 }
 
-/// The most elements of a list.
 const ELEMENTS_MAX: usize = 64;
 
 /// A list: an array of texts, or one text with commas between them.

@@ -27,7 +27,6 @@ pub(super) struct Layers {
 }
 
 impl Layers {
-    /// Reads the file at `path` and merges `environment` into it.
     pub(super) fn load(
         path: &Path,
         environment: impl IntoIterator<Item = (OsString, OsString)>,

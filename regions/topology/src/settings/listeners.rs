@@ -68,7 +68,6 @@ impl Http {
 }
 
 impl Listen {
-    /// Checks that no two listeners share a port on one address.
     pub(super) fn check(&self) -> Result<(), SettingsError> {
         let listeners = [
             ("listen.api", self.api),

@@ -24,7 +24,6 @@ const REPLICATION: Fact = Fact {
     meaning: "The address that the other regions dial. A region ignores its own.",
 };
 
-/// The settings of one member.
 pub(super) const FACTS: &[Fact] = &[NAME, REPLICATION];
 
 /// Returns the values of `member`, in the order of [`FACTS`].
@@ -32,7 +31,6 @@ pub(super) fn values(member: &MemberSettings) -> [toml::Value; 2] {
     [member.name.value(NAME.unit), member.replication.value(REPLICATION.unit)]
 }
 
-/// Parses the members of `list`, in order.
 pub(super) fn parse(
     given: &RawSetting<'_>,
     list: &Fact,
@@ -45,7 +43,6 @@ pub(super) fn parse(
     elements.enumerate().map(|(index, element)| from_table(&element, list, index)).collect()
 }
 
-/// The most witnesses that a cluster has.
 const WITNESSES_MAX: usize = 4;
 
 /// The witnesses, as one line of text.

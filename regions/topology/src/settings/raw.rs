@@ -6,7 +6,6 @@ use super::error::{Origin, SettingsError, quoted, readable};
 use super::field::Field;
 use super::reference::{Allowed, Fact};
 
-/// The unparsed value of one setting.
 #[derive(Debug, Clone)]
 pub(super) struct RawSetting<'a> {
     pub(super) value: &'a Value,
@@ -67,7 +66,6 @@ impl<'a> RawSetting<'a> {
         }
     }
 
-    /// Returns the elements of an array.
     pub(super) fn elements(&self) -> Option<impl Iterator<Item = RawSetting<'a>>> {
         let ValueKind::Array(elements) = &self.value.kind else { return None };
         let origin = self.origin.clone();

@@ -123,7 +123,6 @@ impl Fact {
         self.key.rsplit('.').next().unwrap_or(self.key)
     }
 
-    /// Returns the setting's environment variable.
     pub(super) fn variable(&self) -> String {
         variable(self.key)
     }
@@ -149,7 +148,6 @@ impl Fact {
     }
 }
 
-/// Returns the environment variable of `key`.
 pub(super) fn variable(key: &str) -> String {
     format!("{PREFIX}{SEPARATOR}{}", key.replace('.', SEPARATOR)).to_ascii_uppercase()
 }

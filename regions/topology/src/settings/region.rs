@@ -35,12 +35,10 @@ const DATA_DIR: Fact = Fact {
 };
 
 impl RegionSettings {
-    /// Loads both settings, which are required.
     pub(super) fn load(layers: &Layers) -> Result<Self, SettingsError> {
         Ok(Self { name: layers.required(&NAME)?, data_dir: layers.required(&DATA_DIR)? })
     }
 
-    /// Returns the section without values.
     pub(super) fn without_values() -> SectionValues {
         let entries = Self::FACTS.iter().map(|fact| SectionEntry { fact, value: None });
         SectionValues { name: Self::NAME, about: Self::ABOUT, entries: entries.collect() }

@@ -7,7 +7,6 @@ use super::{Settings, members};
 
 const COLUMNS: usize = 100;
 
-/// The comments to write with the values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comments {
     None,
@@ -15,7 +14,6 @@ pub(super) enum Comments {
     Reference,
 }
 
-/// Renders all sections in order.
 pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
     let mut out = Output { text: String::new(), comments };
     if comments == Comments::Reference {

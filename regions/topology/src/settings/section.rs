@@ -12,7 +12,6 @@
 
 use super::reference::{Allowed, Fact};
 
-/// A section with its values.
 #[derive(Debug)]
 pub(super) struct SectionValues {
     pub(super) name: &'static str,
@@ -20,23 +19,19 @@ pub(super) struct SectionValues {
     pub(super) entries: Vec<SectionEntry>,
 }
 
-/// A setting with its value, if it has one.
 #[derive(Debug)]
 pub(super) struct SectionEntry {
     pub(super) fact: &'static Fact,
     pub(super) value: Option<toml::Value>,
 }
 
-/// A section of the settings file.
 pub(super) trait Section {
     /// The section's TOML name.
     const NAME: &'static str;
-    /// The section's description.
     const ABOUT: &'static str;
     /// Its settings, in display order.
     const FACTS: &'static [Fact];
 
-    /// Returns its settings with their values.
     fn values(&self) -> SectionValues;
 }
 

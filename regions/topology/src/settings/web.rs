@@ -39,11 +39,8 @@ pub enum OtlpEndpoint {
 #[error("not of the form that is asked for")]
 pub struct WebTextError;
 
-/// The longest name of a host, in bytes.
 const HOST_BYTES_MAX: usize = 253;
-/// The default port of OTLP over HTTP.
 const OTLP_PORT: u16 = 4_318;
-/// The default path for traces.
 const OTLP_PATH: &str = "/v1/traces";
 
 pub(super) const ORIGINS: Allowed = Allowed::Form(

@@ -63,7 +63,6 @@ impl World {
         with_timeout(TcpStream::connect(self.wan.address("a", "b").unwrap()).unwrap())
     }
 
-    /// Accepts the next connection at `b`.
     pub(crate) fn accept(&self) -> TcpStream {
         with_timeout(self.b.accept().unwrap().0)
     }
@@ -91,14 +90,12 @@ fn with_timeout(stream: TcpStream) -> TcpStream {
     stream
 }
 
-/// Reads exactly `bytes` bytes.
 pub(crate) fn receive(stream: &mut TcpStream, bytes: usize) -> Vec<u8> {
     let mut received = vec![0; bytes];
     stream.read_exact(&mut received).unwrap();
     received
 }
 
-/// Reads to the end of the stream.
 pub(crate) fn receive_all(stream: &mut TcpStream) -> Vec<u8> {
     let mut received = Vec::new();
     stream.read_to_end(&mut received).unwrap();
@@ -113,7 +110,6 @@ pub(crate) fn is_silent(stream: &mut TcpStream) -> bool {
     read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
-/// Waits for a read to fail and returns the error kind.
 pub(crate) fn read_error(stream: &mut TcpStream) -> ErrorKind {
     stream.read(&mut [0]).unwrap_err().kind()
 }

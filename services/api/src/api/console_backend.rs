@@ -11,7 +11,6 @@ use tombolo_console::{AdminCall, AdminReply, Backend};
 use super::Api;
 use crate::route::{ListenerKind, Route};
 
-/// The reason why a call has no answer.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum CallError {
     #[error("the console is read-only (admin.console_read_only)")]

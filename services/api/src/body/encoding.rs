@@ -10,7 +10,6 @@ use crate::problem::Problem;
 /// U+FEFF in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Reads the JSON value that `body` holds.
 pub(crate) fn parse_json(body: &[u8]) -> Result<JsonText, Problem> {
     let text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     JsonText::parse(text).map_err(|mut error| {

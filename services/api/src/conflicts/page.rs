@@ -26,7 +26,6 @@ pub(super) struct ConflictQuery {
     pub(super) limit: usize,
 }
 
-/// A conflict with its table and key.
 #[derive(Debug)]
 pub(super) struct FoundConflict {
     pub(super) table: Arc<TableDefinition>,
@@ -34,7 +33,6 @@ pub(super) struct FoundConflict {
     pub(super) record: ConflictRecord,
 }
 
-/// One page of a listing.
 #[derive(Debug, Default)]
 pub(super) struct ConflictPage {
     pub(super) found: Vec<FoundConflict>,
@@ -43,7 +41,6 @@ pub(super) struct ConflictPage {
     bytes: usize,
 }
 
-/// Reads the next page.
 pub(super) fn page(view: &View, query: &ConflictQuery) -> Result<ConflictPage, StorageError> {
     let mut page = ConflictPage::default();
     let from = query.start.as_ref().map(|cursor| &cursor.item);

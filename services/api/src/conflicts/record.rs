@@ -8,7 +8,6 @@ use tombolo_replication::{ConflictRecord, RecordedWrite};
 use super::page::FoundConflict;
 use crate::rfc3339;
 
-/// One conflict in a response.
 #[derive(Debug, Serialize)]
 pub(crate) struct ConflictBody<'a> {
     pub(crate) id: String,
@@ -27,7 +26,6 @@ pub(crate) struct ConflictBody<'a> {
 pub(crate) struct ConflictSideBody<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value: Option<&'a RawValue>,
-    /// True if the write was a removal.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub(crate) deleted: bool,
     pub(crate) region: &'a str,

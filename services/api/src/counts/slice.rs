@@ -14,7 +14,6 @@ const ROWS_MAX: usize = 1_024;
 pub(super) type CountSlice =
     fn(&View, &Arc<TableDefinition>, Option<Key>) -> Result<Slice, StorageError>;
 
-/// The count of one slice.
 #[derive(Debug)]
 pub(super) struct Slice {
     pub(super) count: u64,

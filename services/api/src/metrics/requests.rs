@@ -10,7 +10,6 @@ use crate::route::{RouteClass, Verb};
 
 pub(super) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
-/// The request instruments of one region.
 #[derive(Debug)]
 pub(crate) struct RequestMetrics {
     /// The time from a write's arrival until it is offered to the leader.

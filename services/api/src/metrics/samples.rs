@@ -7,7 +7,6 @@ use prometheus::{Histogram, TextEncoder};
 
 use super::Metric;
 
-/// The samples of one metric in one scrape.
 #[derive(Debug, Default)]
 pub(super) struct Samples(Vec<proto::Metric>);
 

@@ -6,15 +6,15 @@ use super::parameters::{
     WRITE_CONDITIONS,
 };
 use super::problems::{
-    BEHIND, CONCERN, CONDITIONS, GUARANTEES, KEY_OF_ITEM, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
+    BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
 use crate::route::{RouteClass, Verb};
 
-static OF_CONFLICT: &[&[&Param]] =
+static SETTLE_PARAMS: &[&[&Param]] =
     &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];
 static SETTLED: &[ResponseSpec] = &[ResponseSpec {
     headers: &[&ACKS, &ETAG, &SCOPE],
-    ..json(200, "The record as it now is.", "Conflict")
+    ..json(200, "The updated conflict.", "Conflict")
 }];
 
 const fn settle(
@@ -25,7 +25,7 @@ const fn settle(
 ) -> OperationSpec {
     OperationSpec {
         verb: Verb::Post,
-        parameters: OF_CONFLICT,
+        parameters: SETTLE_PARAMS,
         ..read(class, id, "conflicts", summary, SETTLED, problems)
     }
 }
@@ -37,12 +37,12 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             RouteClass::Conflicts,
             "list_conflicts",
             "conflicts",
-            "The conflicts, a page at a time: one record for each write that has lost, open or settled",
-            &[json(200, "A page. It is the last where `next` is null.", "Conflicts")],
+            "List open and settled conflicts in pages, with one record for each losing write",
+            &[json(200, "One page. `next` is null on the last page.", "Conflicts")],
             &[
                 GUARANTEES,
                 BEHIND,
-                KEY_OF_ITEM,
+                ITEM_KEY,
                 READ_ROWS,
                 &["bad_cursor", "bad_table_name", "no_such_table"],
             ],
@@ -51,7 +51,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
     settle(
         RouteClass::ConflictRestore,
         "restore_conflict",
-        "Write the lost value anew",
+        "Write the losing value again",
         &[
             GUARANTEES,
             CONCERN,
@@ -67,7 +67,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
     settle(
         RouteClass::ConflictDismiss,
         "dismiss_conflict",
-        "Let the lost value go",
+        "Dismiss the losing value",
         &[
             GUARANTEES,
             CONCERN,
@@ -82,7 +82,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
     settle(
         RouteClass::ConflictUndo,
         "undo_conflict",
-        "Take back what settled a conflict: it is open again, and what was restored stands no more",
+        "Reopen a settled conflict, and withdraw its value if it was restored",
         &[
             GUARANTEES,
             CONCERN,

@@ -1,13 +1,13 @@
 //! This module describes the calls on items.
 
-use super::operations::{BodySpec, JSON, OperationSpec, ResponseSpec, json, read};
+use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{
     ACKS, ETAG, KEY, KEY_IN_QUERY, ORDERED, Param, RANGE, READ, READ_CONDITIONS, SCOPE, TABLE,
     WRITE, WRITE_CONDITIONS,
 };
 use super::problems::{
-    BEHIND, CONCERN, CONDITIONS, GUARANTEES, JSON_BODY, KEY_OF_ITEM, OF_TABLE, READ_ITEM,
-    READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
+    BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, READ_ITEM, READ_ROWS, TABLE_PATH,
+    UNANSWERED, UNMET, WRITE_ITEM,
 };
 use crate::route::{RouteClass, Verb};
 
@@ -35,17 +35,24 @@ macro_rules! items {
                     $item,
                     $get,
                     "items",
-                    "An item as it stands in this region",
+                    "Read an item",
                     &[
-                        tagged("The item: its value, or several side by side.", "Item"),
+                        tagged("The item with its value or its siblings.", "Item"),
                         ResponseSpec {
                             status: 304,
-                            meaning: "It has the version that `If-None-Match` names.",
+                            meaning: "The version matches `If-None-Match`.",
                             body: None,
                             headers: READ_HEADERS,
                         },
                     ],
-                    &[GUARANTEES, KEY_OF_ITEM, OF_TABLE, BEHIND, READ_ITEM, &["bad_header", "version_mismatch"]],
+                    &[
+                        GUARANTEES,
+                        ITEM_KEY,
+                        TABLE_PATH,
+                        BEHIND,
+                        READ_ITEM,
+                        &["bad_header", "version_mismatch"],
+                    ],
                 )
             },
             OperationSpec {
@@ -55,14 +62,14 @@ macro_rules! items {
                 tag: "items",
                 summary: "Set an item's value",
                 parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
-                body: Some(BodySpec {
-                    meaning: "The value: any JSON that the table's type holds.",
-                    media: &[JSON],
-                    schema: "Value",
-                }),
+                body: Some(json_body("Any JSON value that the table's type accepts.", "Value")),
                 replies: &[
-                    written(200, "Replaced, durable here.", "Written"),
-                    written(201, "Created, durable here.", "Written"),
+                    written(
+                        200,
+                        "The value was replaced and is durable in this region.",
+                        "Written",
+                    ),
+                    written(201, "The item was created and is durable in this region.", "Written"),
                 ],
                 problems: &[
                     GUARANTEES,
@@ -70,8 +77,8 @@ macro_rules! items {
                     UNMET,
                     CONDITIONS,
                     JSON_BODY,
-                    KEY_OF_ITEM,
-                    OF_TABLE,
+                    ITEM_KEY,
+                    TABLE_PATH,
                     BEHIND,
                     UNANSWERED,
                     WRITE_ITEM,
@@ -84,22 +91,18 @@ macro_rules! items {
                 verb: Verb::Patch,
                 id: $patch,
                 tag: "items",
-                summary: "Apply operations to an item, together; creates what is not there",
+                summary: "Apply operations to an item together, creating it if it is absent",
                 parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
-                body: Some(BodySpec {
-                    meaning: "The operations.",
-                    media: &[JSON],
-                    schema: "Operations",
-                }),
-                replies: &[written(200, "Applied, durable here.", "Operated")],
+                body: Some(json_body("The operations.", "Operations")),
+                replies: &[written(200, "The operations are durable in this region.", "Operated")],
                 problems: &[
                     GUARANTEES,
                     CONCERN,
                     UNMET,
                     CONDITIONS,
                     JSON_BODY,
-                    KEY_OF_ITEM,
-                    OF_TABLE,
+                    ITEM_KEY,
+                    TABLE_PATH,
                     BEHIND,
                     UNANSWERED,
                     WRITE_ITEM,
@@ -116,7 +119,7 @@ macro_rules! items {
                 body: None,
                 replies: &[ResponseSpec {
                     status: 204,
-                    meaning: "Deleted, durable here.",
+                    meaning: "The deletion is durable in this region.",
                     body: None,
                     headers: &[&ACKS, &SCOPE],
                 }],
@@ -125,8 +128,8 @@ macro_rules! items {
                     CONCERN,
                     UNMET,
                     CONDITIONS,
-                    KEY_OF_ITEM,
-                    OF_TABLE,
+                    ITEM_KEY,
+                    TABLE_PATH,
                     BEHIND,
                     UNANSWERED,
                     WRITE_ITEM,
@@ -139,9 +142,12 @@ macro_rules! items {
                     $history,
                     $why,
                     "items",
-                    "Why an item shows what it shows",
-                    &[tagged("The writes behind it, and its conflicts; of a deleted item while it is remembered.", "History")],
-                    &[GUARANTEES, KEY_OF_ITEM, OF_TABLE, BEHIND, READ_ITEM],
+                    "Explain an item's value",
+                    &[tagged(
+                        "The writes and conflicts, even of a deleted item until it is collected.",
+                        "History",
+                    )],
+                    &[GUARANTEES, ITEM_KEY, TABLE_PATH, BEHIND, READ_ITEM],
                 )
             },
         ]
@@ -176,8 +182,8 @@ pub(super) static SCAN: [OperationSpec; 1] = [OperationSpec {
         RouteClass::Items,
         "scan_items",
         "items",
-        "The items of a table in key order, a page at a time",
-        &[json(200, "A page. It may be short, and is the last where `next` is null.", "Items")],
-        &[GUARANTEES, OF_TABLE, BEHIND, READ_ROWS, &["bad_cursor"]],
+        "List a table's items in key order, a page at a time",
+        &[json(200, "One page, which may be short. `next` is null on the last page.", "Items")],
+        &[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS, &["bad_cursor"]],
     )
 }];

@@ -4,7 +4,6 @@ use super::parameters::Param;
 use super::{conflicts, console, items, operators, tables};
 use crate::route::{RouteClass, Verb};
 
-/// One method of one route.
 #[derive(Debug)]
 pub(super) struct OperationSpec {
     pub(super) class: RouteClass,
@@ -19,7 +18,6 @@ pub(super) struct OperationSpec {
     pub(super) problems: &'static [&'static [&'static str]],
 }
 
-/// A request body.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BodySpec {
     pub(super) meaning: &'static str,
@@ -37,7 +35,12 @@ pub(super) struct ResponseSpec {
     pub(super) headers: &'static [&'static Param],
 }
 
-pub(super) const JSON: &str = "application/json";
+const JSON: &str = "application/json";
+
+pub(super) const fn json_body(meaning: &'static str, schema: &'static str) -> BodySpec {
+    BodySpec { meaning, media: &[JSON], schema }
+}
+
 pub(super) const fn json(status: u16, meaning: &'static str, schema: &'static str) -> ResponseSpec {
     ResponseSpec { status, meaning, body: Some((JSON, schema)), headers: &[] }
 }
@@ -55,7 +58,6 @@ pub(super) const fn read(
     OperationSpec { class, verb, id, tag, summary, parameters: &[], body: None, replies, problems }
 }
 
-/// Returns all operations of `class`.
 pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static OperationSpec> {
     let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCAN);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);

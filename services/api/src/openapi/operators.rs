@@ -1,9 +1,9 @@
 //! This module describes the calls on the region: health, links, members, digests and pages.
 
-use super::operations::{BodySpec, JSON, OperationSpec, ResponseSpec, json, read};
+use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{LOST, MEMBER, PEER, Param, TABLE_IN_QUERY};
 use super::problems::{
-    ADD_MEMBER, BACK_UP, JSON_BODY, LINK_ACTION, MEMBERS, OF_TABLE_IN_QUERY, REMOVE_MEMBER,
+    ADD_MEMBER, BACK_UP, JSON_BODY, LINK_ACTION, MEMBERS, REMOVE_MEMBER, TABLE_QUERY,
 };
 use crate::route::{RouteClass, Verb};
 
@@ -11,14 +11,14 @@ const fn page(meaning: &'static str, media: &'static str) -> ResponseSpec {
     ResponseSpec { status: 200, meaning, body: Some((media, "Text")), headers: &[] }
 }
 
-static OF_PEER: &[&[&Param]] = &[&[&PEER]];
-static LINK_NOW: &[ResponseSpec] = &[json(200, "The link as it now is.", "Link")];
+static LINK_PARAMS: &[&[&Param]] = &[&[&PEER]];
+static UPDATED_LINK: &[ResponseSpec] = &[json(200, "The updated link.", "Link")];
 
 const fn link_action(class: RouteClass, id: &'static str, summary: &'static str) -> OperationSpec {
     OperationSpec {
         verb: Verb::Post,
-        parameters: OF_PEER,
-        ..read(class, id, "links", summary, LINK_NOW, LINK_ACTION)
+        parameters: LINK_PARAMS,
+        ..read(class, id, "links", summary, UPDATED_LINK, LINK_ACTION)
     }
 }
 
@@ -27,7 +27,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Region,
         "get_region",
         "region",
-        "Who this region is and how far it has come",
+        "Get the region's identity and progress",
         &[json(200, "The region.", "Region")],
         &[],
     ),
@@ -35,16 +35,16 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Live,
         "get_livez",
         "region",
-        "Whether the process lives",
-        &[json(200, "It does.", "Health")],
+        "Check that the process is alive",
+        &[json(200, "The check passed.", "Health")],
         &[],
     ),
     read(
         RouteClass::Ready,
         "get_readyz",
         "region",
-        "Whether the region takes commands; other regions have no say in it",
-        &[json(200, "It does.", "Health")],
+        "Check that the region accepts commands, regardless of other regions",
+        &[json(200, "The check passed.", "Health")],
         &[&["not_ready"]],
     ),
     OperationSpec {
@@ -53,9 +53,9 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
             RouteClass::Digests,
             "get_digests",
             "region",
-            "A digest of what is shown: equal vectors have equal digests",
+            "Get a digest of the visible data; equal vectors have equal digests",
             &[json(200, "The digest.", "Digest")],
-            &[OF_TABLE_IN_QUERY],
+            &[TABLE_QUERY],
         )
     },
     OperationSpec {
@@ -64,24 +64,20 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
             RouteClass::Verify,
             "verify",
             "region",
-            "Compare with every other region what is held, and repair what differs",
-            &[json(200, "What came of it, by region.", "Verification")],
+            "Compare data with every other region, and repair differences",
+            &[json(200, "The results, by region.", "Verification")],
             &[&["verify_running", "stopping"]],
         )
     },
     OperationSpec {
         verb: Verb::Post,
-        body: Some(BodySpec {
-            meaning: "Where, on the machine of the region.",
-            media: &[JSON],
-            schema: "BackupRequest",
-        }),
+        body: Some(json_body("The destination on the region's machine.", "BackupRequest")),
         ..read(
             RouteClass::Backups,
             "write_backup",
             "region",
-            "Write a backup of what is shown now, while writes go on",
-            &[json(201, "It is durable.", "Backup")],
+            "Back up the visible data while writes continue",
+            &[json(201, "The backup is durable.", "Backup")],
             &[JSON_BODY, BACK_UP],
         )
     },
@@ -89,29 +85,29 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Links,
         "list_links",
         "links",
-        "The links to the other regions",
+        "List the links to other regions",
         &[json(200, "The links.", "Links")],
         &[],
     ),
     link_action(
         RouteClass::LinkPause,
         "pause_link",
-        "Stop all traffic with a region, in both directions; outlives a restart",
+        "Pause all traffic to and from a region, even across restarts",
     ),
-    link_action(RouteClass::LinkResume, "resume_link", "End a pause"),
+    link_action(RouteClass::LinkResume, "resume_link", "Resume a paused link"),
     OperationSpec {
         problems: &[&["bad_path", "no_such_peer"], &["verify_running", "catching_up", "stopping"]],
         ..link_action(
             RouteClass::LinkResync,
             "resync_link",
-            "Begin to compare with a region all that both hold, and to repair what differs",
+            "Start comparing data with one region and repairing differences",
         )
     },
     read(
         RouteClass::Members,
         "list_members",
         "members",
-        "The members, how far that is agreed, and what removed regions have left",
+        "List current and removed members, and the state of their agreement",
         &[json(200, "The members.", "Members")],
         &[],
     ),
@@ -120,16 +116,12 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         verb: Verb::Post,
         id: "add_member",
         tag: "members",
-        summary: "Add a region; answered when all members have confirmed it",
+        summary: "Add a region, and wait until all members confirm it",
         parameters: &[],
-        body: Some(BodySpec {
-            meaning: "The region that is added.",
-            media: &[JSON],
-            schema: "NewMember",
-        }),
+        body: Some(json_body("The region to add.", "NewMember")),
         replies: &[
-            json(200, "It is a member already.", "Member"),
-            json(201, "All members have confirmed it.", "Member"),
+            json(200, "The region is already a member.", "Member"),
+            json(201, "All members have confirmed the addition.", "Member"),
         ],
         problems: &[JSON_BODY, ADD_MEMBER, MEMBERS],
     },
@@ -138,12 +130,12 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         verb: Verb::Delete,
         id: "remove_member",
         tag: "members",
-        summary: "Remove a region; answered when all who stay have confirmed it",
+        summary: "Remove a region, and wait until the remaining members confirm it",
         parameters: &[&[&MEMBER, &LOST]],
         body: None,
         replies: &[ResponseSpec {
             status: 204,
-            meaning: "All who stay have confirmed it.",
+            meaning: "All remaining members have confirmed the removal.",
             body: None,
             headers: &[],
         }],
@@ -154,17 +146,17 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         verb: Verb::Post,
         id: "promote",
         tag: "members",
-        summary: "Agree without the regions that are down, after the majority was lost",
+        summary: "Recover from a lost majority by agreeing without the regions that are down",
         parameters: &[],
         body: None,
-        replies: &[json(200, "A majority answers.", "Promotion")],
+        replies: &[json(200, "A majority is reachable.", "Promotion")],
         problems: &[MEMBERS],
     },
     read(
         RouteClass::Metrics,
         "get_metrics",
         "region",
-        "Metrics, for Prometheus",
+        "Get metrics for Prometheus",
         &[page("The metrics.", "text/plain")],
         &[],
     ),
@@ -172,7 +164,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::OpenApi,
         "get_openapi",
         "pages",
-        "This document",
+        "Get this document",
         &[json(200, "The document.", "Value")],
         &[],
     ),
@@ -180,7 +172,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Docs,
         "get_docs",
         "pages",
-        "This document, to browse",
+        "Browse this document",
         &[page("The page.", "text/html")],
         &[],
     ),
@@ -188,7 +180,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::DocsScript,
         "get_docs_script",
         "pages",
-        "The script of that page",
+        "Get the API reference's script",
         &[page("The script.", "text/javascript")],
         &[],
     ),
@@ -196,7 +188,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Console,
         "get_console",
         "pages",
-        "The console's overview of the cluster",
+        "Get the console's overview of the cluster",
         &[page("The page.", "text/html")],
         &[],
     ),
@@ -204,7 +196,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::ConsoleScript,
         "get_console_script",
         "pages",
-        "The script of that page",
+        "Get the console's script",
         &[page("The script.", "text/javascript")],
         &[],
     ),

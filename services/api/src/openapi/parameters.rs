@@ -10,7 +10,6 @@ use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 
 use crate::conflicts;
 
-/// The location of a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ParamLocation {
     Path,
@@ -40,86 +39,77 @@ const fn header(name: &'static str, meaning: &'static str) -> Param {
     Param { name, location: ParamLocation::Header, is_required: false, meaning, schema: text }
 }
 
-/// Describes a required response header.
-const fn always(name: &'static str, meaning: &'static str) -> Param {
+const fn required_header(name: &'static str, meaning: &'static str) -> Param {
     Param { is_required: true, ..header(name, meaning) }
 }
 
 pub(super) static TABLE: Param = in_path("table", "The table's name.", table_name);
 pub(super) static KEY: Param = in_path(
     "key",
-    "The item's key: 1 to 512 bytes of UTF-8, percent-encoded; `%2F` is a slash in the key. `.` and \
-     `..` are no keys.",
+    "The item's key: 1 to 512 bytes of UTF-8, percent-encoded. Write a slash as `%2F`. `.` and `..` are \
+     not valid keys.",
     key,
 );
 pub(super) static KEY_IN_QUERY: Param = Param {
     is_required: true,
-    ..in_query("key", "The item's key, where proxies leave it alone.", key)
+    ..in_query("key", "The item's key. Proxies do not normalize it here.", key)
 };
 pub(super) static PEER: Param = in_path("peer", "The other region's name.", text);
 pub(super) static MEMBER: Param = in_path("region", "The member's name.", text);
 pub(super) static LOST: Param = in_query(
     "lost",
-    "`true` where it is gone for good, and its disk with it: nobody waits for what it alone may know.",
+    "Set `true` if the region and its disk are lost for good. The cluster then does not wait for changes \
+     that only this region may have.",
     boolean,
 );
 pub(super) static CONFLICT: Param =
-    in_path("id", "The conflict, by the id that it has in every region.", conflict_id);
+    in_path("id", "The conflict's id, which is the same in every region.", conflict_id);
 pub(super) static CONFLICT_HINTS: [&Param; 2] = [
-    &in_query(
-        "table",
-        "The conflict's table. With `key` it spares a search of all conflicts.",
-        text,
-    ),
+    &in_query("table", "The conflict's table. With `key` it avoids a full search.", text),
     &in_query("key", "The key of the conflict's item. A wrong hint only costs the search.", text),
 ];
 pub(super) static PAGE: Param = in_path("page", "The page's name.", text);
-pub(super) static LOCATION: Param = always("Location", "The next page, as a relative URL.");
-pub(super) static TABLE_IN_QUERY: Param = in_query(
-    "table",
-    "Only this table; all of them without it, or where it is empty.",
-    table_or_all,
-);
+pub(super) static LOCATION: Param =
+    required_header("Location", "The next page, as a relative URL.");
+pub(super) static TABLE_IN_QUERY: Param =
+    in_query("table", "Selects one table. Omitted or empty, it selects all.", table_or_all);
 
 /// The parameters of a scan.
 pub(super) static RANGE: [&Param; 5] = [
-    &in_query("prefix", "Only keys that begin with this.", text),
-    &in_query("from", "Only keys from this one on, it included.", text),
-    &in_query("to", "Only keys before this one.", text),
+    &in_query("prefix", "Selects keys with this prefix.", text),
+    &in_query("from", "The inclusive lower bound of the keys.", text),
+    &in_query("to", "The exclusive upper bound of the keys.", text),
     &CURSOR,
     &LIMIT,
 ];
 /// The parameters of a listing of conflicts.
 pub(super) static CONFLICTS: [&Param; 5] = [
     &TABLE_IN_QUERY,
-    &in_query(
-        "key",
-        "Only of items with this key; of all without it, or where it is empty.",
-        key_or_all,
-    ),
-    &in_query("state", "Only those that are open, or were settled so.", record_state),
+    &in_query("key", "Selects one key. Omitted or empty, it selects all.", key_or_all),
+    &in_query("state", "Selects conflicts in this state.", record_state),
     &CURSOR,
     &LIMIT,
 ];
 static CURSOR: Param =
-    in_query("cursor", "Where to go on: the `next` of the page before, of the same listing.", text);
-static LIMIT: Param = in_query("limit", "How many there may be on the page.", limit);
+    in_query("cursor", "The `next` value of this listing's previous page.", text);
+static LIMIT: Param = in_query("limit", "The maximum number of entries on the page.", limit);
 
 /// The guarantees of a read.
 pub(super) static READ: [&Param; 5] = [
     &CONSISTENCY,
     &STALENESS,
     &WAIT,
-    &in_query("r", "How many regions the read asks; the table's R without it.", at_least_one),
+    &in_query("r", "The number of regions to read. Defaults to the table's R.", at_least_one),
     &TIMEOUT,
 ];
 static TIMEOUT: Param =
-    in_query("timeout_ms", "How long to wait for other regions, in ms; 5000 without it.", number);
+    in_query("timeout_ms", "The longest wait for other regions, in ms. Defaults to 5000.", number);
 /// The guarantees of any write.
 pub(super) static WRITE: [&Param; 2] = [
     &in_query(
         "w",
-        "How many regions must hold it durably, and show it, before it is answered; the table's own number without it.",
+        "The number of regions in which the write must be durable and visible before the response. \
+         Defaults to the table's own number.",
         at_least_one,
     ),
     &TIMEOUT,
@@ -130,7 +120,7 @@ pub(super) static ORDERED: [&Param; 3] = [
     &WAIT,
     &in_query(
         "scope",
-        "`global` with `If-None-Match: *` creates the item once in the world.",
+        "`global` with `If-None-Match: *` creates the item at most once across all regions.",
         scope,
     ),
 ];
@@ -138,24 +128,23 @@ pub(super) static ORDERED: [&Param; 3] = [
 pub(super) static WRITE_CONDITIONS: [&Param; 3] = [
     &header(
         "If-Match",
-        "Only where the item, or the table, has this version, or one of these, as `ETag` writes \
-         them; `*`: only where there is one. Of an item of a `siblings` table it names what is \
-         replaced.",
+        "The item or table must have one of these `ETag` versions. With `*`, it must exist. For an item \
+         of a `siblings` table, the version selects the values to replace.",
     ),
-    &header("If-None-Match", "`*`: only where there is none."),
+    &header("If-None-Match", "With `*`, the item or table must not exist."),
     &Param {
         schema: idempotency_key,
         ..header(
             "Idempotency-Key",
-            "With the same key the same request is done once, and answered as it was the first \
-             time. Other parameters of the query do not make it another request.",
+            "A request repeated with the same key takes effect once and gets the first response. \
+             Different query parameters do not make it a new request.",
         )
     },
 ];
 /// The conditions of a read.
 pub(super) static READ_CONDITIONS: [&Param; 2] = [
-    &header("If-Match", "Only where the item has this version, or one of these."),
-    &header("If-None-Match", "Only where it has none of these."),
+    &header("If-Match", "The current version must be one of these."),
+    &header("If-None-Match", "Returns 304 if the current version is one of these."),
 ];
 static CONSISTENCY: Param = in_query(
     "consistency",
@@ -165,64 +154,67 @@ static CONSISTENCY: Param = in_query(
 );
 static STALENESS: Param = in_query(
     "max_staleness_ms",
-    "For how long at most, in ms, a write may be missing that any region has acknowledged; 5000 where \
-     only `consistency=bounded` is asked for. It can be asked for with every `consistency`. Less than the \
-     round trip to the farthest region cannot be had.",
+    "The longest time, in ms, for which a read may miss a write that any region has acknowledged. \
+     Defaults to 5000 with `consistency=bounded`, and works with every `consistency`. A bound below the \
+     round trip to the farthest region cannot be met.",
     number,
 );
 static WAIT: Param = in_query(
     "wait_ms",
-    "How long to wait, in ms, for what the session has seen and is not here yet, before another \
-     region is asked; 1000 without it.",
+    "The longest wait, in ms, for this region to catch up with the session before it forwards the \
+     request. Defaults to 1000.",
     number,
 );
 
 pub(super) static ON_EVERY_CALL: [&Param; 2] = [
     &header("Tombolo-Session", "The latest session token, from any region."),
-    &in_query("session", "The session token, where headers cannot be set.", text),
+    &in_query("session", "The session token, for clients that cannot set headers.", text),
 ];
-/// The trace context of a write.
 pub(super) static TRACEPARENT: Param =
-    header("traceparent", "The trace that the call belongs to (W3C); carried with the change.");
+    header("traceparent", "The call's W3C trace context. The change carries it.");
 
-pub(super) static ETAG: Param = always(
+pub(super) static ETAG: Param = required_header(
     "ETag",
-    "The item's version in quotes, in answers to writes too: there it is no tag of the answer's own body.",
+    "The item's version in quotes. After a write it also identifies the item, not the response body.",
 );
-pub(super) static ETAG_OF_TABLE: Param =
-    always("ETag", "Changes whenever the table's definition does.");
-pub(super) static ACKS: Param =
-    always("Tombolo-Acks", "The regions that had it durably when it was answered.");
+pub(super) static TABLE_ETAG: Param =
+    required_header("ETag", "This tag changes whenever the table's definition does.");
+pub(super) static ACKS: Param = required_header(
+    "Tombolo-Acks",
+    "The regions that held the write durably when it was answered.",
+);
 pub(super) static ACKS_IF_UNMET: Param =
-    header("Tombolo-Acks", "Where `w` is unmet: the regions that are known to hold the write.");
+    header("Tombolo-Acks", "The regions known to hold the write, if `w` was not met.");
 pub(super) static SCOPE: Param = Param {
     schema: scope,
     ..header(
         "Tombolo-Condition-Scope",
-        "How far a condition was checked, where there was one: against this region's state, or \
-         where it is decided for all.",
+        "The scope in which the request's condition, if any, was checked: this region or the whole \
+         cluster.",
     )
 };
-pub(super) static RETRY_AFTER: Param =
-    Param { schema: number, ..always("Retry-After", "After how many seconds to try again.") };
+pub(super) static RETRY_AFTER: Param = Param {
+    schema: number,
+    ..required_header("Retry-After", "The seconds to wait before a retry.")
+};
 pub(super) static ACCEPT: Param = header("Accept", "The `Content-Type` to send.");
 pub(super) static ACCEPT_ENCODING: Param =
-    header("Accept-Encoding", "`identity`, where the body was compressed.");
+    header("Accept-Encoding", "`identity`, if the request body was compressed.");
 pub(super) static ACCEPT_PATCH: Param =
-    always("Accept-Patch", "The `Content-Type` to send with a PATCH.");
+    required_header("Accept-Patch", "The `Content-Type` to send with a PATCH.");
 pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
-    &header("Tombolo-Warning", "A promise that the answer does not make, because W + R <= N."),
-    &always("Cache-Control", "That no cache may give the answer to anybody else."),
-    &always("Vary", "The headers of the request on which the answer depends."),
-    &always("Tombolo-Region", "The region that was asked."),
-    &always("Tombolo-Served-By", "The region that answered."),
-    &always("Tombolo-Session", "The session as it now is: to be sent with the next call."),
+    &header("Tombolo-Warning", "Warns that a read may be stale, because W + R <= N."),
+    &required_header("Cache-Control", "Forbids caches to share the response between clients."),
+    &required_header("Vary", "The request headers on which the response depends."),
+    &required_header("Tombolo-Region", "The region that received the request."),
+    &required_header("Tombolo-Served-By", "The region that served the request."),
+    &required_header("Tombolo-Session", "The updated session token. Send it with the next call."),
     &Param {
         schema: at_least_one,
         ..header(
             "Tombolo-Session-Lost",
-            "Of how many replicas the session has forgotten something: no region has it any more, a failover \
-             has stranded it, or the token has no room for it.",
+            "The number of replicas for which the session has dropped changes. Either no region has them \
+             any more, a failover stranded them, or they do not fit in the token.",
         )
     },
 ];
@@ -289,7 +281,6 @@ pub(super) fn consistency() -> Schema {
     words(Consistency::ALL.map(Consistency::name))
 }
 
-/// Returns the schema of an enumeration.
 pub(super) fn words<const N: usize>(words: [&'static str; N]) -> Schema {
     ObjectBuilder::new().schema_type(Type::String).enum_values(Some(words)).build().into()
 }
@@ -310,7 +301,6 @@ impl Param {
             .build()
     }
 
-    /// Describes the parameter as a response header.
     pub(super) fn describe_header(&self) -> Header {
         let mut described = Header::new((self.schema)());
         described.description = Some(self.meaning.to_owned());

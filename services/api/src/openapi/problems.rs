@@ -19,25 +19,18 @@ use crate::problem::{Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];
 
-/// The errors of any write on the admin listener.
-pub(super) const OF_OPERATORS: Codes = &["foreign_host", "foreign_origin"];
+pub(super) const ADMIN_WRITE: Codes = &["foreign_host", "foreign_origin"];
 /// The errors of any call, since each may carry a session token.
-pub(super) const OF_EVERY_CALL: Codes = &["bad_session_token", "bad_parameter"];
+pub(super) const EVERY_CALL: Codes = &["bad_session_token", "bad_parameter"];
 /// The errors of any call that needs the region's data.
-pub(super) const OF_STATE: Codes = &["catching_up", "overloaded"];
-/// The errors of any call below `/v1/`.
-pub(super) const OF_THE_CONTRACT: Codes = &["unknown_parameter"];
-/// The errors of a table's name in the path.
-pub(super) const OF_TABLE: Codes = &["bad_path", "bad_table_name", "no_such_table"];
-/// The errors of a table's name in the query.
-pub(super) const OF_TABLE_IN_QUERY: Codes =
+pub(super) const DATA_CALL: Codes = &["catching_up", "overloaded"];
+pub(super) const V1_CALL: Codes = &["unknown_parameter"];
+pub(super) const TABLE_PATH: Codes = &["bad_path", "bad_table_name", "no_such_table"];
+pub(super) const TABLE_QUERY: Codes =
     &["bad_table_name", "no_such_table", "stopping", "storage_unreadable"];
-pub(super) const KEY_OF_ITEM: Codes = &["bad_key"];
-/// The errors of invalid guarantees.
+pub(super) const ITEM_KEY: Codes = &["bad_key"];
 pub(super) const GUARANTEES: Codes = &["bad_parameter", "strong_needs_home"];
-/// The error of an invalid write concern.
 pub(super) const CONCERN: Codes = &["write_concern_too_large"];
-/// The error of a write concern that times out.
 pub(super) const UNMET: Codes = &["write_concern_unmet"];
 /// The errors if no reachable region can give the guarantees.
 pub(super) const BEHIND: Codes = &[
@@ -48,7 +41,6 @@ pub(super) const BEHIND: Codes = &[
     "overloaded",
     "stopping",
 ];
-/// The error of a forwarded write whose outcome is unknown.
 pub(super) const UNANSWERED: Codes = &["forward_unanswered"];
 /// The errors of conditions and idempotency keys.
 pub(super) const CONDITIONS: Codes =
@@ -89,15 +81,6 @@ pub(super) const DEFINE: Codes = &[
     "upgrade_needed",
     "table_exists",
     "too_many_tables",
-    "definition_pending",
-    "not_a_member",
-    "settings_differ",
-    "overloaded",
-    "storage_full",
-    "clock_ahead",
-    "starting",
-    "stopping",
-    "storage_failed",
 ];
 pub(super) const ALTER: Codes = &[
     "bad_definition",
@@ -107,15 +90,6 @@ pub(super) const ALTER: Codes = &[
     "regions_mismatch",
     "strategy_mismatch",
     "upgrade_needed",
-    "definition_pending",
-    "not_a_member",
-    "settings_differ",
-    "overloaded",
-    "storage_full",
-    "clock_ahead",
-    "starting",
-    "stopping",
-    "storage_failed",
 ];
 pub(super) const BACK_UP: Codes = &[
     "bad_backup",
@@ -127,7 +101,7 @@ pub(super) const BACK_UP: Codes = &[
     "storage_full",
     "stopping",
 ];
-pub(super) const DROP: Codes = &[
+pub(super) const TABLE_CHANGE: Codes = &[
     "definition_pending",
     "not_a_member",
     "settings_differ",
@@ -138,7 +112,6 @@ pub(super) const DROP: Codes = &[
     "stopping",
     "storage_failed",
 ];
-/// The errors of any membership change.
 pub(super) const MEMBERS: Codes = &[
     "membership_pending",
     "not_a_member",
@@ -160,130 +133,94 @@ pub(super) const LINK_ACTION: &[Codes] =
 
 /// Groups `codes` by status, and describes each status.
 pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u16, String> {
-    let mut of_status = BTreeMap::<u16, Vec<String>>::new();
+    let mut grouped = BTreeMap::<u16, Vec<String>>::new();
     let entries = entries();
     for code in codes {
         let Some(entry) = entries.iter().find(|entry| entry.code == code) else { continue };
-        let words = of_status.entry(entry.status.as_u16()).or_default();
+        let words = grouped.entry(entry.status.as_u16()).or_default();
         let word = format!("`{code}`: {}", entry.title);
         if !words.contains(&word) {
             words.push(word);
         }
     }
-    of_status.into_iter().map(|(status, words)| (status, words.join("; ") + ".")).collect()
+    grouped.into_iter().map(|(status, words)| (status, words.join("; ") + ".")).collect()
 }
 
-/// Returns the error table's entry for every code.
 pub(super) fn entries() -> Vec<ProblemEntry> {
-    samples().iter().chain(&samples_of_strategies()).map(Problem::entry).collect()
+    let samples = [request_samples(), submit_samples(), strategy_samples()];
+    samples.iter().flatten().map(Problem::entry).collect()
 }
 
-/// Returns one problem of each code.
-fn samples() -> Vec<Problem> {
-    let (nothing, none) = (String::new, || "none");
+fn request_samples() -> Vec<Problem> {
     let region = RegionId::new("us-east").ok();
     let malformed = [
         decode("%", Plus::Literal)
             .err()
-            .map(|source| Problem::BadEncoding { what: none(), source }),
+            .map(|source| Problem::BadEncoding { what: "none", source }),
         TableName::new("").err().map(Problem::from),
         JsonText::parse(b"").err().map(Problem::from),
         region.map(|region| Problem::NotReady { region }),
         region.map(|region| RequestError::ForwardUnanswered { region }.into()),
-        region.map(|home| RequestError::HomeUnavailable { home, cause: nothing() }.into()),
+        region.map(|home| RequestError::HomeUnavailable { home, cause: String::new() }.into()),
         region.map(|region| Problem::Submit(SubmitError::SettingsDiffer { region })),
     ];
     let data_type = DataType::Register;
     let mut samples = vec![
         Problem::NoSuchRoute { escaped: None },
         Problem::PathTooLong { bytes_max: 0 },
-        Problem::MethodNotAllowed { method: Method::POST, allow: none(), escaped: None },
+        Problem::MethodNotAllowed { method: Method::POST, allow: "none", escaped: None },
         Problem::NoKey,
-        Problem::BadParameter { name: none(), detail: nothing() },
-        Problem::UnknownParameter { name: nothing(), read: Vec::new() },
-        Problem::NotSupportedYet { what: nothing() },
+        Problem::BadParameter { name: "none", detail: String::new() },
+        Problem::UnknownParameter { name: String::new(), read: Vec::new() },
+        Problem::NotSupportedYet { what: String::new() },
         Problem::StrongNeedsHome,
-        Problem::MediaType { expected: none() },
+        Problem::MediaType { expected: "none" },
         Problem::TooLarge { bytes_max: 0 },
         Problem::BodyTimeout { timeout: core::time::Duration::ZERO },
         Problem::BodyIncomplete,
-        Problem::BadPatch { detail: nothing() },
-        Problem::WrongOperation { data_type, operation: nothing() },
+        Problem::BadPatch { detail: String::new() },
+        Problem::WrongOperation { data_type, operation: String::new() },
         Problem::NumberTooLarge,
-        Problem::BadDefinition { detail: nothing() },
-        Problem::UnknownMember { name: nothing() },
-        Problem::FixedMember { name: none() },
-        Problem::ResolverMismatch { data_type: none(), resolver: nothing(), fitting: &[] },
-        Problem::FieldsMismatch { data_type: none() },
-        Problem::RegionsMismatch { detail: nothing() },
-        Problem::NoSuchTable { name: nothing() },
+        Problem::BadDefinition { detail: String::new() },
+        Problem::UnknownMember { name: String::new() },
+        Problem::FixedMember { name: "none" },
+        Problem::ResolverMismatch { data_type: "none", resolver: String::new(), fitting: &[] },
+        Problem::FieldsMismatch { data_type: "none" },
+        Problem::RegionsMismatch { detail: String::new() },
+        Problem::NoSuchTable { name: String::new() },
         Problem::NoSuchItem,
-        Problem::NoSuchPeer { name: nothing() },
-        Problem::ForeignHost { host: nothing() },
-        Problem::ForeignOrigin { origin: nothing() },
+        Problem::NoSuchPeer { name: String::new() },
+        Problem::ForeignHost { host: String::new() },
+        Problem::ForeignOrigin { origin: String::new() },
         Problem::Verify(VerifyError::Running),
         Problem::Verify(VerifyError::CatchingUp),
-        Problem::BadBackup { detail: nothing() },
+        Problem::BadBackup { detail: String::new() },
         Problem::Backup(RegionBackupError::NotConfigured),
-        Problem::Backup(RegionBackupError::Place(BackupTargetError::NotEmpty {
-            path: nothing().into(),
-        })),
+        Problem::Backup(RegionBackupError::Place(BackupTargetError::NotEmpty { path: "".into() })),
         Problem::Backup(RegionBackupError::Place(BackupTargetError::Outside {
-            path: nothing().into(),
-            root: nothing().into(),
-            detail: none(),
+            path: "".into(),
+            root: "".into(),
+            detail: "none",
         })),
         Problem::Backup(RegionBackupError::Running),
-        Problem::Backup(RegionBackupError::Failed { detail: nothing() }),
+        Problem::Backup(RegionBackupError::Failed { detail: String::new() }),
         Problem::Version(EncodeError::Compression),
-        Problem::Submit(SubmitError::Overloaded),
-        Problem::Submit(SubmitError::StorageFull),
-        Problem::Submit(SubmitError::ClockAhead),
-        Problem::Submit(SubmitError::Starting),
-        Problem::Submit(SubmitError::Stopping),
-        Problem::Submit(SubmitError::Unreadable { detail: nothing() }),
-        Problem::Submit(SubmitError::Unknown),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::TableExists)),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::IdempotencyKeyReused)),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::TooManyIdempotencyKeys {
-            retry_after_ms: 0,
-        })),
-        Problem::BadHeader { name: nothing(), detail: nothing() },
+        Problem::BadHeader { name: String::new(), detail: String::new() },
         Problem::ForeignCursor,
         Problem::NoSuchConflict,
         Problem::BadSession(SessionTokenError::Damaged),
         Problem::WriteConcernTooLarge { w: 0, regions: 0 },
-        Problem::Submit(SubmitError::Refused(WriteRefusal::TooManyTables)),
         Problem::Table(TableError::Pending { regions: Vec::new() }),
-        Problem::NoSuchMember { name: nothing() },
-        Problem::BadMember { detail: nothing() },
+        Problem::NoSuchMember { name: String::new() },
+        Problem::BadMember { detail: String::new() },
         Problem::Member(MemberError::Pending { regions: Vec::new() }),
         Problem::Member(MemberError::SelfRemoval),
-        Problem::Submit(SubmitError::NotAMember),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::MemberExists)),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::TooManyMembers)),
-        Problem::Submit(SubmitError::Refused(WriteRefusal::LastMember)),
     ];
     samples.extend(malformed.into_iter().flatten());
-    let refused = |error| Problem::Submit(SubmitError::Refused(WriteRefusal::Operation(error)));
-    samples.extend(
-        [
-            OperationError::WrongValue { data_type },
-            OperationError::Immutable,
-            OperationError::AlreadyWritten,
-            OperationError::TooManySiblings { max: 0 },
-            OperationError::WouldLoseAgain { reason: none() },
-            OperationError::AlreadySettled { outcome: Outcome::Restored },
-            OperationError::NotSettled,
-            OperationError::NotUndoable,
-        ]
-        .map(refused),
-    );
     samples
 }
 
-fn samples_of_strategies() -> Vec<Problem> {
+fn strategy_samples() -> Vec<Problem> {
     let shortfall = Shortfall::default();
     vec![
         Problem::ReadQuorumTooLarge { r: 0, regions: 0 },
@@ -295,4 +232,39 @@ fn samples_of_strategies() -> Vec<Problem> {
         RequestError::QuorumUnavailable(shortfall.clone()).into(),
         RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent: false }.into(),
     ]
+}
+
+fn submit_samples() -> Vec<Problem> {
+    let operations = [
+        OperationError::WrongValue { data_type: DataType::Register },
+        OperationError::Immutable,
+        OperationError::AlreadyWritten,
+        OperationError::TooManySiblings { max: 0 },
+        OperationError::WouldLoseAgain { reason: "none" },
+        OperationError::AlreadySettled { outcome: Outcome::Restored },
+        OperationError::NotSettled,
+        OperationError::NotUndoable,
+    ];
+    let refusals = [
+        WriteRefusal::TableExists,
+        WriteRefusal::VersionMismatch,
+        WriteRefusal::IdempotencyKeyReused,
+        WriteRefusal::TooManyIdempotencyKeys { retry_after_ms: 0 },
+        WriteRefusal::TooManyTables,
+        WriteRefusal::MemberExists,
+        WriteRefusal::TooManyMembers,
+        WriteRefusal::LastMember,
+    ];
+    let errors = [
+        SubmitError::Overloaded,
+        SubmitError::StorageFull,
+        SubmitError::ClockAhead,
+        SubmitError::Starting,
+        SubmitError::Stopping,
+        SubmitError::Unreadable { detail: String::new() },
+        SubmitError::Unknown,
+        SubmitError::NotAMember,
+    ];
+    let refusals = refusals.into_iter().chain(operations.map(WriteRefusal::Operation));
+    errors.into_iter().chain(refusals.map(SubmitError::Refused)).map(Problem::Submit).collect()
 }

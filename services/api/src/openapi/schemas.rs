@@ -17,7 +17,7 @@ use crate::{
     verify, vocabulary,
 };
 
-/// Any JSON, at most 64 deep; numbers come back with the digits they were sent with.
+/// Any JSON value, nested at most 64 deep. Numbers keep their digits.
 #[derive(Serialize, ToSchema)]
 #[schema(value_type = Json)]
 struct Value(Json);
@@ -52,7 +52,7 @@ struct TableDefinition {
 /// The changeable members of a table's definition.
 #[derive(Serialize, ToSchema)]
 struct TableAlteration {
-    /// Members that it leaves out stay as they are.
+    /// Omitted members keep their values.
     #[schema(required = false)]
     strategy: Strategy,
     /// The default read level.
@@ -115,7 +115,6 @@ fn mode() -> Schema {
     parameters::words(vocabulary::STRATEGY_MODES)
 }
 
-/// Returns all schemas by name.
 pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     let mut all = Vec::new();
     add::<Value>(&mut all);

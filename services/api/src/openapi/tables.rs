@@ -1,17 +1,18 @@
 //! This module describes the calls on tables.
 
-use super::operations::{BodySpec, JSON, OperationSpec, ResponseSpec, json, read};
+use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{
-    ACKS, ETAG_OF_TABLE, Param, READ, READ_CONDITIONS, SCOPE, TABLE, WRITE, WRITE_CONDITIONS,
+    ACKS, Param, READ, READ_CONDITIONS, SCOPE, TABLE, TABLE_ETAG, WRITE, WRITE_CONDITIONS,
 };
 use super::problems::{
-    ALTER, BEHIND, CONCERN, CONDITIONS, DEFINE, DROP, GUARANTEES, JSON_BODY, OF_TABLE, UNMET,
+    ALTER, BEHIND, CONCERN, CONDITIONS, DEFINE, GUARANTEES, JSON_BODY, TABLE_CHANGE, TABLE_PATH,
+    UNMET,
 };
 use crate::route::{RouteClass, Verb};
 
-const READ_HEADERS: &[&Param] = &[&ETAG_OF_TABLE, &SCOPE];
+const READ_HEADERS: &[&Param] = &[&TABLE_ETAG, &SCOPE];
 const HOME: &[ResponseSpec] = &[json(200, "The home.", "Home")];
-const WRITE_HEADERS: &[&Param] = &[&ETAG_OF_TABLE, &ACKS, &SCOPE];
+const WRITE_HEADERS: &[&Param] = &[&TABLE_ETAG, &ACKS, &SCOPE];
 
 pub(super) static OPERATIONS: [OperationSpec; 7] = [
     OperationSpec {
@@ -20,9 +21,9 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
             RouteClass::Home,
             "get_home",
             "tables",
-            "A table's home, its epoch, and the writes that failovers have stranded",
+            "Get a table's home, its epoch, and the writes that failovers have stranded",
             HOME,
-            &[OF_TABLE, &["strategy_mismatch", "storage_unreadable", "stopping"]],
+            &[TABLE_PATH, &["strategy_mismatch", "storage_unreadable", "stopping"]],
         )
     },
     OperationSpec {
@@ -32,16 +33,12 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
         tag: "tables",
         summary: "Move a table's home, and wait until it serves",
         parameters: &[&[&TABLE]],
-        body: Some(BodySpec {
-            meaning: "Only `region` is needed.",
-            media: &[JSON],
-            schema: "HomeRequest",
-        }),
+        body: Some(json_body("Only `region` is needed.", "HomeRequest")),
         replies: HOME,
         problems: &[
-            OF_TABLE,
+            TABLE_PATH,
             JSON_BODY,
-            DROP,
+            TABLE_CHANGE,
             &["bad_home", "regions_mismatch", "strategy_mismatch"],
             &["home_unavailable", "quorum_unavailable"],
         ],
@@ -52,7 +49,7 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
             RouteClass::Tables,
             "list_tables",
             "tables",
-            "All tables, by name",
+            "List all tables by name",
             &[json(200, "The tables.", "Tables")],
             &[GUARANTEES, BEHIND],
         )
@@ -63,20 +60,20 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
             RouteClass::Table,
             "get_table",
             "tables",
-            "A table's definition",
+            "Get a table's definition",
             &[
                 ResponseSpec {
                     headers: READ_HEADERS,
-                    ..json(200, "The definition, its defaults filled in.", "Table")
+                    ..json(200, "The definition with its defaults filled in.", "Table")
                 },
                 ResponseSpec {
                     status: 304,
-                    meaning: "It has the version that `If-None-Match` names.",
+                    meaning: "The version matches `If-None-Match`.",
                     body: None,
                     headers: READ_HEADERS,
                 },
             ],
-            &[GUARANTEES, OF_TABLE, BEHIND, &["bad_header", "version_mismatch"]],
+            &[GUARANTEES, TABLE_PATH, BEHIND, &["bad_header", "version_mismatch"]],
         )
     },
     OperationSpec {
@@ -86,16 +83,12 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
         tag: "tables",
         summary: "Define a table in all regions",
         parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
-        body: Some(BodySpec {
-            meaning: "Only `type` is needed.",
-            media: &[JSON],
-            schema: "TableDefinition",
-        }),
+        body: Some(json_body("Only `type` is needed.", "TableDefinition")),
         replies: &[
             ResponseSpec { headers: WRITE_HEADERS, ..json(200, "An equal table exists.", "Table") },
             ResponseSpec { headers: WRITE_HEADERS, ..json(201, "Every region holds it.", "Table") },
         ],
-        problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, DEFINE],
+        problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, DEFINE, TABLE_CHANGE],
     },
     OperationSpec {
         class: RouteClass::Table,
@@ -104,16 +97,12 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
         tag: "tables",
         summary: "Change a table's strategy or default consistency in all regions",
         parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
-        body: Some(BodySpec {
-            meaning: "At least one of its members.",
-            media: &[JSON],
-            schema: "TableAlteration",
-        }),
+        body: Some(json_body("One or more members to change.", "TableAlteration")),
         replies: &[ResponseSpec {
             headers: WRITE_HEADERS,
-            ..json(200, "Every region has it so.", "Table")
+            ..json(200, "Every region has applied the change.", "Table")
         }],
-        problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, OF_TABLE, ALTER],
+        problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, TABLE_PATH, ALTER, TABLE_CHANGE],
     },
     OperationSpec {
         class: RouteClass::Table,
@@ -125,10 +114,10 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
         body: None,
         replies: &[ResponseSpec {
             status: 204,
-            meaning: "It is gone here.",
+            meaning: "This region has dropped the table.",
             body: None,
             headers: &[&ACKS, &SCOPE],
         }],
-        problems: &[GUARANTEES, CONCERN, UNMET, CONDITIONS, OF_TABLE, DROP],
+        problems: &[GUARANTEES, CONCERN, UNMET, CONDITIONS, TABLE_PATH, TABLE_CHANGE],
     },
 ];

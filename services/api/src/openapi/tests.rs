@@ -64,13 +64,13 @@ fn every_code_is_documented_and_refuses_something() {
         problems::entries().iter().map(|entry| entry.code.to_owned()).collect();
     assert_eq!(sampled, table);
 
-    let of_all = problems::OF_OPERATORS.iter().chain(problems::OF_EVERY_CALL);
-    let of_all = of_all.chain(problems::OF_THE_CONTRACT).chain(problems::OF_STATE);
+    let common = problems::ADMIN_WRITE.iter().chain(problems::EVERY_CALL);
+    let common = common.chain(problems::V1_CALL).chain(problems::DATA_CALL);
     let refusing: BTreeSet<_> = RouteClass::ALL
         .into_iter()
         .flat_map(operations::for_class)
         .flat_map(|operation| operation.problems.iter().copied().flatten())
-        .chain(of_all)
+        .chain(common)
         // These belong to no operation. The document's introduction describes them.
         .chain(&["no_such_route", "method_not_allowed", "path_too_long"])
         .map(|code| (*code).to_owned())

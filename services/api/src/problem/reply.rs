@@ -50,7 +50,6 @@ pub(crate) struct ProblemBody<'a> {
 }
 
 impl Problem {
-    /// Builds the response.
     pub(crate) fn reply(&self, responses: &ResponseHeaders) -> HttpResponse {
         let ProblemEntry { status, code, title, retry, outcome } = self.entry();
         let shortfall = match self {

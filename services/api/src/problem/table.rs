@@ -134,7 +134,6 @@ const WRITE_UNKNOWN: ProblemEntry = ProblemEntry {
 };
 
 impl Problem {
-    /// Looks up the problem's row.
     pub(crate) fn entry(&self) -> ProblemEntry {
         use StatusCode as S;
         let unfit = |code, title| refused(S::UNPROCESSABLE_ENTITY, code, title);

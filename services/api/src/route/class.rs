@@ -2,7 +2,6 @@
 
 use super::{ConflictAction, KeyLocation, LinkAction, ListenerKind, Route, Verb};
 
-/// A route, whatever table, key or peer it names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RouteClass {
     Tables,
@@ -197,7 +196,6 @@ impl RouteClass {
 }
 
 impl ListenerKind {
-    /// Returns the listener's routes.
     pub(crate) fn classes(self) -> impl Iterator<Item = RouteClass> {
         let classes = RouteClass::ALL.into_iter();
         classes.filter(move |class| self == Self::Admin || !class.is_admin_only())

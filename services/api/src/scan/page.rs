@@ -7,7 +7,6 @@ use tombolo_storage::{KeyRange, View};
 use crate::item_json::{self, Version};
 use crate::problem::Problem;
 
-/// The limits of a page.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) items: usize,

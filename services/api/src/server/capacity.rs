@@ -12,7 +12,6 @@ use thiserror::Error;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::Http;
 
-/// The most concurrent connections of operators and scrapers.
 const ADMIN_CONNECTIONS_MAX: u64 = 256;
 
 /// The fewest files with which a region can start.
@@ -29,18 +28,15 @@ pub const UNAUTHENTICATED_DIVISOR: u64 = 8;
 /// Files that the event loop of a thread opens.
 const FILES_OF_WORKER: u64 = 4;
 
-/// The threads and connections of the listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Capacity {
     /// Threads that answer applications.
     pub(super) workers: usize,
     /// Connections of applications, divided equally among the workers.
     pub(super) api: usize,
-    /// Connections of operators.
     pub(super) admin: usize,
 }
 
-/// The process may open too few files for a region to start.
 #[derive(Debug, Error)]
 #[error(
     "this process may open {files_max} files, and a region needs at least {FILES_MIN}; {REMEDY}"
@@ -49,7 +45,6 @@ struct TooFewFiles {
     files_max: u64,
 }
 
-/// The remedy for an operator.
 const REMEDY: &str =
     "raise the limit with LimitNOFILE= in a systemd unit, or with ulimit -Hn in a shell";
 

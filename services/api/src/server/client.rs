@@ -27,7 +27,6 @@ pub(super) struct Timeouts {
     pub(super) idle: Duration,
 }
 
-/// The connection of an HTTP client.
 #[derive(Debug)]
 pub(super) struct ClientStream {
     stream: TcpStream,

@@ -60,8 +60,7 @@ impl Framing {
         matches!(self.next, Next::Head(_) | Next::Lost)
     }
 
-    /// Returns true if only empty lines, which belong to no request, have followed the last one (RFC 9112,
-    /// section 2.2).
+    /// Returns true if only empty lines have followed the last request (RFC 9112, section 2.2).
     pub(super) fn is_after_empty_lines(&self) -> bool {
         matches!(self.next, Next::Request { has_empty_lines: true })
     }

@@ -23,7 +23,6 @@ impl RegionsTag {
         Self(hash.as_str().chars().take(HASH_LETTERS).collect())
     }
 
-    /// Returns the tag of a table with this version.
     pub(super) fn tag(&self, version: &VersionVector) -> Result<String, EncodeError> {
         Ok([&encode_version(version)?, ".", &self.0].concat())
     }

@@ -15,7 +15,7 @@ use crate::problem::Problem;
 /// The attempts of one PATCH. If other changes overtake them all, it is refused with `overloaded`.
 const ATTEMPTS_MAX: usize = 8;
 
-/// Alters the table as `body` says. `asked` gives its name, the condition and the idempotency key.
+/// Alters the table as `body` says. `requested` gives its name, the condition and the idempotency key.
 pub(super) async fn alter(
     cx: &ApiContext,
     requested: TableCommand,

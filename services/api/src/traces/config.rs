@@ -24,10 +24,8 @@ const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 const DELAY_DEFAULT: Duration = Duration::from_secs(1);
 const DURATION_MS_MAX: usize = 3_600_000;
 
-/// Looks up a variable.
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// The configuration of the span export.
 #[derive(Debug)]
 pub(super) struct Config {
     pub(super) url: String,

@@ -16,7 +16,6 @@ pub(crate) struct TraceTally {
     pub(super) queued_spans: AtomicUsize,
 }
 
-/// Counts by outcome.
 #[derive(Debug)]
 pub(crate) struct Outcomes {
     /// Taken by the collector.

@@ -1,7 +1,5 @@
 //! These tests check conditional and idempotent requests.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::encode_version;
@@ -154,7 +152,6 @@ async fn siblings_are_bounded_by_their_length_as_well() {
     running.stop().await;
 }
 
-/// Deletions that replace nothing must not accumulate.
 #[actix_rt::test]
 async fn deletions_that_replace_nothing_do_not_accumulate() {
     let running = Running::start_with(|settings| settings.items.siblings_max = 3).await;
@@ -259,10 +256,7 @@ async fn an_idempotent_write_among_siblings_repeats_its_response() {
 
 #[actix_rt::test]
 async fn an_idempotent_write_is_retryable_after_an_unmet_concern() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    });
-    let running = running.await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     // The definition times out on the absent region, but the table exists here.
     running.put("/v1/tables/cnt", r#"{"type":"counter"}"#).await;
     let path = "/v1/tables/cnt/items/k?w=2&timeout_ms=1";

@@ -15,7 +15,6 @@ use crate::support::{Running, call, exchange, refused};
 
 const LIVE: &[u8] = b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
 
-/// Sends a request and waits for its answer.
 async fn ask(stream: &mut TcpStream) {
     stream.write_all(LIVE).await.unwrap();
     answered(stream).await;

@@ -60,7 +60,6 @@ async fn fill(running: &Running) -> (usize, Reply) {
     }
 }
 
-/// Writes item `nth` as soon as that is possible.
 async fn put_when_space_is_free(running: &Running, nth: usize) {
     loop {
         let reply = running.put(&path(nth), "1").await;

@@ -1,7 +1,5 @@
 //! These tests list, add and remove members.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use crate::openapi::check;
@@ -21,10 +19,7 @@ fn listed(members: &Value) -> Vec<(&str, &str)> {
 
 #[actix_rt::test]
 async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     let ask = async |method: &str, path: &str, body: &str| {
         call(running.admin, method, path, if body.is_empty() { "" } else { JSON }, body).await
     };

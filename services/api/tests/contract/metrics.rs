@@ -1,7 +1,6 @@
 //! These tests check that the metrics page is complete, well-formed and current.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::support::{Running, call, refused};
 
@@ -46,10 +45,7 @@ async fn page(running: &Running) -> (BTreeMap<String, String>, Samples) {
 
 #[actix_rt::test]
 async fn a_write_changes_only_its_own_metrics() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     running.define_pending("reg", r#"{"type":"register"}"#).await;
     let (kinds, before) = page(&running).await;
     assert!(kinds.len() >= 20, "{kinds:?}");
@@ -103,10 +99,7 @@ fn moved(before: &Samples, after: &Samples, series: &str) -> f64 {
 
 #[actix_rt::test]
 async fn unmet_guarantees_are_counted_and_a_retry_is_no_write() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     running.define_pending("reg", r#"{"type":"register"}"#).await;
     let path = "/v1/tables/reg/items/k";
     let put = async |path: &str, header: &str| {

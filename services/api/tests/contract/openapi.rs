@@ -4,9 +4,7 @@ use serde_json::Value;
 
 use crate::support::{Reply, Running, call, refused};
 
-/// The generic HTTP headers.
 const OF_HTTP: [&str; 4] = ["connection", "content-length", "content-type", "date"];
-/// The security headers of pages.
 const OF_PAGES: [&str; 4] =
     ["cache-control", "content-security-policy", "referrer-policy", "x-content-type-options"];
 

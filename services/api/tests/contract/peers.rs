@@ -8,10 +8,7 @@ use crate::support::{Running, absent, refused};
 
 #[actix_rt::test]
 async fn a_definition_names_the_regions_that_have_not_confirmed_it() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     let pending = running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;
     assert_eq!(pending.refusal(), refused(503, "definition_pending"));
     assert!(pending.header("retry-after").is_some());
@@ -30,10 +27,7 @@ async fn a_definition_names_the_regions_that_have_not_confirmed_it() {
 
 #[actix_rt::test]
 async fn a_repeated_alteration_names_the_unconfirmed_regions() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     running.define_pending("reg", r#"{"type":"register"}"#).await;
     for _ in 0..2 {
         let pending = running.patch("/v1/tables/reg", r#"{"consistency":"session"}"#).await;

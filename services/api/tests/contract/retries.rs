@@ -21,10 +21,7 @@ async fn value(running: &Running) -> i64 {
 
 /// Starts `us-east` without its peer, with the counter table `cnt`.
 async fn apart() -> Running {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = core::time::Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     running.define_pending("cnt", r#"{"type":"counter"}"#).await;
     running
 }

@@ -222,10 +222,7 @@ async fn waiting_requests_are_bounded() {
 
 #[actix_rt::test]
 async fn a_write_that_too_few_regions_hold_stays_and_says_so() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;
     let unmet = running.put(&format!("{ITEM}?w=2&timeout_ms=20"), "1").await;
     assert_eq!(unmet.refusal(), refused(504, "write_concern_unmet"));

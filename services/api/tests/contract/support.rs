@@ -27,7 +27,6 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The file that keeps a directory to one process.
 const LOCK: &str = ".lock";
 
-/// A running region.
 pub(crate) struct Running {
     pub(crate) api: SocketAddr,
     pub(crate) admin: SocketAddr,
@@ -71,7 +70,12 @@ impl Running {
         Self::start_in(directory, "us-east", None, set).await
     }
 
-    /// Starts the region `name`.
+    /// Like `start_partitioned`, but a definition soon stops waiting for the peer.
+    pub(crate) async fn start_partitioned_with_short_timeout() -> Self {
+        let timeout = Duration::from_millis(750);
+        Self::start_partitioned(|settings| settings.replication.definition_timeout = timeout).await
+    }
+
     pub(crate) async fn start_as(name: &str, set: impl FnOnce(&mut Settings)) -> Self {
         Self::start_where(name, None, set).await
     }
@@ -288,7 +292,6 @@ impl Reply {
         if self.status == 100 { Self::parse(&self.body) } else { self }
     }
 
-    /// The value of a header, by its lower-case name.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         self.head.lines().skip(1).find_map(|line| {
             let (key, value) = line.split_once(": ")?;
@@ -330,7 +333,6 @@ impl Reply {
     }
 }
 
-/// Shorthand for an expected refusal.
 pub(crate) fn refused(status: u16, code: &str) -> (u16, String) {
     (status, code.to_owned())
 }

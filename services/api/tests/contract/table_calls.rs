@@ -1,7 +1,5 @@
 //! These tests check conditions, idempotency keys and write concerns of calls on tables.
 
-use core::time::Duration;
-
 use serde_json::Value;
 
 use crate::support::{Reply, Running, refused};
@@ -89,10 +87,7 @@ async fn an_idempotent_call_without_effect_is_decided_again() {
 
 #[actix_rt::test]
 async fn an_unconfirmed_idempotent_call_only_waits_again() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     let mut vectors = Vec::new();
     for _ in 0..2 {
         let pending = idempotent(&running, "PUT", "one", REGISTER).await;
@@ -141,10 +136,7 @@ async fn a_table_condition_is_checked_globally() {
 
 #[actix_rt::test]
 async fn a_drop_waits_for_its_write_concern() {
-    let running = Running::start_partitioned(|settings| {
-        settings.replication.definition_timeout = Duration::from_millis(750);
-    })
-    .await;
+    let running = Running::start_partitioned_with_short_timeout().await;
     let end = |query: &str| format!("{USERS}?{query}");
     running.define_pending("users", REGISTER).await;
     let too_many = running.delete(&end("w=3")).await;

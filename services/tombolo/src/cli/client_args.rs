@@ -39,11 +39,9 @@ pub(crate) struct ClientArgs {
     pub(crate) output: Format,
 }
 
-/// The heading of these options in the help.
 const HEADING: &str = "Asking a region";
 
 impl ClientArgs {
-    /// Returns the address of the admin listener.
     pub(crate) fn admin(&self) -> Address {
         self.admin_url.clone().unwrap_or_else(|| self.url.next_port())
     }
@@ -76,7 +74,6 @@ pub(crate) struct ReadArgs {
 }
 
 impl ReadArgs {
-    /// Returns the query parameters.
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         let implied = self.max_staleness_ms.map(|_| "bounded").or(self.r.map(|_| "quorum"));
         present([
@@ -112,7 +109,6 @@ pub(crate) struct WriteArgs {
 }
 
 impl WriteArgs {
-    /// Returns the query parameters.
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         present([
             ("w", self.w.map(|number| number.to_string())),
@@ -121,7 +117,6 @@ impl WriteArgs {
         ])
     }
 
-    /// Returns the request headers.
     pub(crate) fn headers(&self) -> Vec<(&'static str, String)> {
         present([
             ("idempotency-key", self.idempotency_key.clone()),

@@ -60,11 +60,9 @@ pub(crate) struct LoadArgs {
     encoding: Option<&'static Encoding>,
 }
 
-/// The heading of these options in the help.
 const HEADING: &str = "Loading a file";
 
 impl LoadArgs {
-    /// Returns the options for the file reader.
     pub(crate) fn options(&self) -> ReadOptions {
         let cells = if self.all_strings { Cells::Texts } else { Cells::Inferred };
         ReadOptions { key: self.key_column.clone(), encoding: self.encoding, cells }

@@ -3,7 +3,6 @@
 use clap::Args;
 use serde_json::Value;
 
-/// The heading of these options in the help.
 const HEADING: &str = "Replication strategy";
 
 const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after_ms"];

@@ -5,25 +5,19 @@ use core::str::FromStr;
 
 use ureq::http::Uri;
 
-/// The host and port of a listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Address {
     host: String,
     port: u16,
 }
 
-/// The reason why an address is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AddressError {
-    /// The text is not a URL.
     #[error("not a URL; one such as http://127.0.0.1:7401 is taken")]
     Malformed,
     /// The scheme is not http.
     #[error("{scheme} is not spoken here, only http")]
-    Scheme {
-        /// The given scheme.
-        scheme: String,
-    },
+    Scheme { scheme: String },
     /// Something follows the port, or a user precedes the host.
     #[error("only a host and a port are taken")]
     ExtraParts,

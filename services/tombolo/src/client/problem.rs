@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-/// An error response.
 #[derive(Debug)]
 pub(crate) struct ProblemReply {
     pub(crate) status: u16,

@@ -28,7 +28,6 @@ impl Resource {
         }
     }
 
-    /// Appends a path segment.
     #[must_use]
     pub(crate) fn segment(mut self, name: &str) -> Self {
         self.path.push('/');
@@ -46,13 +45,11 @@ impl Resource {
         self
     }
 
-    /// Appends several query parameters.
     #[must_use]
     pub(crate) fn with_all(self, parameters: &[(&'static str, String)]) -> Self {
         parameters.iter().fold(self, |resource, (name, value)| resource.with(name, value))
     }
 
-    /// Returns the request target.
     pub(crate) fn target(&self) -> String {
         format!("{}{}", self.path, self.query)
     }

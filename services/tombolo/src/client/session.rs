@@ -32,7 +32,6 @@ impl FromStr for SessionSource {
     }
 }
 
-/// The current token and its file, if any.
 #[derive(Debug, Default)]
 pub(crate) struct CliSession {
     file: Option<PathBuf>,
@@ -53,7 +52,6 @@ impl CliSession {
         Ok(Self { file, token: Mutex::new(token) })
     }
 
-    /// The token to send.
     pub(crate) fn token(&self) -> Option<String> {
         self.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

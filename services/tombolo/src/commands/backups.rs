@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::{Map, json};
-use tombolo_actors::restore as make_anew;
 use tombolo_topology::Settings;
 
 use super::CommandContext;
@@ -46,7 +45,7 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let settings = settings.transpose().map_err(CliError::Settings)?;
     let of_settings = || settings.as_ref().map(|settings| settings.region.data_dir.clone());
     let to: PathBuf = to.clone().or_else(of_settings).unwrap_or_default();
-    let (manifest, identity) = make_anew(from, &to, settings.as_ref(), *foreign)?;
+    let (manifest, identity) = tombolo_actors::restore(from, &to, settings.as_ref(), *foreign)?;
     let replica = identity.replica;
     let taken_at = tombolo_api::rfc3339(manifest.taken_at_ms);
     if cx.printer.format == Format::Json {

@@ -30,13 +30,16 @@ struct Conflict<'a> {
 struct Side<'a> {
     #[serde(borrow)]
     value: Option<&'a RawValue>,
+    #[serde(default)]
+    deleted: bool,
     region: Option<String>,
 }
 
 impl Side<'_> {
-    /// Formats the value and its region. A deletion has no value.
+    /// Formats the value and its region. The parser reads both a deletion and a written null as `None`.
     fn cell(&self) -> String {
-        let value = self.value.map_or_else(|| "-".to_owned(), |value| brief(value.get()));
+        let value =
+            brief(if self.deleted { "-" } else { self.value.map_or("null", RawValue::get) });
         match &self.region {
             Some(region) => format!("{value} ({})", plain(region)),
             None => value,
@@ -111,6 +114,8 @@ mod tests {
             "resolver":"last_write_wins","reason":"later","state":"open"}"#;
         let conflict: &RawValue = serde_json::from_str(conflict).unwrap();
         let row = row(conflict).unwrap();
-        assert_eq!(row, ["users", "alice", "\"new\" (eu-west)", "- (us-east)", "open", "c1"]);
+        assert_eq!(row, ["users", "alice", "\"new\" (eu-west)", "null (us-east)", "open", "c1"]);
+        let deletion = r#"{"deleted":true,"region":"us-east"}"#;
+        assert_eq!(serde_json::from_str::<Side<'_>>(deletion).unwrap().cell(), "- (us-east)");
     }
 }

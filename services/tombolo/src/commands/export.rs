@@ -35,7 +35,6 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(),
     write_table(cx, &columns, kept, separator)
 }
 
-/// Passes every exported item to `take`.
 fn for_each_item(
     cx: &mut CommandContext<'_>,
     arguments: &Export,

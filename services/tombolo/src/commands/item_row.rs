@@ -17,10 +17,8 @@ pub(super) struct ListedItem<'a> {
     written_in: Option<String>,
 }
 
-/// The displayed length of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ValueLength {
-    /// The whole value.
     Whole,
     /// An excerpt that fits a list.
     Brief,

@@ -49,7 +49,6 @@ struct Transition {
     reason: Option<String>,
 }
 
-/// The columns in which a link is shown.
 pub(super) const COLUMNS: [&str; 7] =
     ["PEER", "STATE", "LAG MS", "RTT MS", "PENDING", "BREAKER", "REASON"];
 
@@ -95,12 +94,10 @@ impl ListedLink {
     }
 }
 
-/// Fetches the links from `admin`.
 pub(super) fn fetch(client: &CliClient, admin: &Address) -> Result<RestReply, CliError> {
     client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))
 }
 
-/// Parses the links in a response.
 pub(super) fn read(reply: &RestReply) -> Result<Vec<ListedLink>, CliError> {
     Ok(reply.read::<List>()?.links)
 }

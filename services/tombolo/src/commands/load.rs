@@ -90,7 +90,6 @@ fn check(source: &ItemFile, mode: WriteMode) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Prints a note to standard error.
 fn print_note(note: &str) {
     // A failed write to standard error cannot be reported.
     writeln!(io::stderr(), "tombolo: {note}").ok();
@@ -138,7 +137,6 @@ fn follow(
     }
 }
 
-/// The queue of the thread that writes this item's key.
 fn queue_for<'a>(queues: &'a [SyncSender<FileItem>], item: &FileItem) -> &'a SyncSender<FileItem> {
     let mut hasher = DefaultHasher::new();
     item.key.hash(&mut hasher);

@@ -6,7 +6,6 @@ use serde_json::value::RawValue;
 use crate::client::{Address, CliClient, Resource, RestCall};
 use crate::failure::CliError;
 
-/// A cursor over the pages of a list.
 #[derive(Debug)]
 pub(super) struct Paginator {
     resource: Resource,

@@ -28,7 +28,6 @@ pub(super) struct ListedRegion<'a> {
     started_at: String,
 }
 
-/// The columns in which a region is shown.
 pub(super) const COLUMNS: [&str; 8] =
     ["REGION", "MEMBERS", "CHANGES", "EXCEPTIONS", "CLOCK", "STARTED AT", "PID", "INCARNATION"];
 

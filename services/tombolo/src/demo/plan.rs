@@ -12,7 +12,6 @@ use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use crate::cli::{Demo, DemoLatency};
 
-/// The cluster id of every demo.
 const CLUSTER: &str = "demo";
 
 /// The fixed seed of the relay's jitter.
@@ -27,7 +26,6 @@ pub(super) struct DemoPlan {
     distance: DemoLatency,
 }
 
-/// One region of a demo.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DemoRegion {
     pub(super) name: RegionId,
@@ -117,7 +115,6 @@ impl DemoPlan {
         self.data_dir.join(format!("{region}.toml"))
     }
 
-    /// Returns the backup directory.
     pub(super) fn backups(&self) -> PathBuf {
         self.data_dir.join("backups")
     }

@@ -27,7 +27,6 @@ enum Event {
     Ended { nth: usize, how: String },
 }
 
-/// The processes and their events.
 #[derive(Debug)]
 pub(super) struct DemoProcesses<'a> {
     plan: &'a DemoPlan,
@@ -38,7 +37,6 @@ pub(super) struct DemoProcesses<'a> {
 }
 
 impl<'a> DemoProcesses<'a> {
-    /// Starts a process for each region.
     pub(super) fn start(plan: &'a DemoPlan) -> anyhow::Result<Self> {
         let (sender, events) = mpsc::channel(64);
         let pids = vec![None; plan.regions.len()];

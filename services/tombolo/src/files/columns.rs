@@ -74,7 +74,6 @@ impl Columns {
         self.members = known.and_then(|(named, members)| named.with(members));
     }
 
-    /// Returns the header row.
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names = vec![named("key", self.has_plain_keys)];
         if let Some(named) = self.rows() {

@@ -20,7 +20,6 @@ use super::seen_keys::SeenKeys;
 /// No item or answer of a region has more members, so a longer object holds keys and values.
 const ITEM_MEMBERS_MAX: usize = 16;
 
-/// A streaming reader of the items in a JSON file.
 #[derive(Debug)]
 pub(super) struct Document<R> {
     reader: JsonReader<R>,
@@ -73,7 +72,6 @@ impl<R: Read> Document<R> {
         self.is_truncated.then(|| cut.to_owned()).into_iter().chain(self.keys.note()).collect()
     }
 
-    /// Returns the next item, or `None` at the end.
     pub(super) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
         loop {
             if let Some(item) = self.ready.pop_front() {
@@ -263,7 +261,6 @@ fn cursor(next: &JsonText) -> Option<bool> {
     (json == "null" || json.starts_with('"')).then(|| json != "null")
 }
 
-/// Drops the members' positions.
 fn without_positions(read: Vec<(String, LocatedJson)>) -> JsonMembers {
     read.into_iter().map(|(name, piece)| (name, piece.json)).collect()
 }

@@ -11,16 +11,12 @@ use super::TextPosition;
 #[derive(Debug, thiserror::Error)]
 #[error("{at}: {fault}")]
 pub(crate) struct FileError {
-    /// The position of the fault.
     pub(crate) at: TextPosition,
-    /// The cause, in words.
     pub(crate) fault: FileFault,
 }
 
-/// The reason why a file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FileFault {
-    /// A read failed.
     #[error("it cannot be read further: {0}")]
     Unreadable(io::Error),
 
@@ -30,13 +26,11 @@ pub(crate) enum FileFault {
          windows-1252"
     )]
     Encoding { encoding: &'static str },
-    /// UTF-32.
     #[error("the file is UTF-32; save it as UTF-8")]
     Utf32,
     /// An archive or a compressed file.
     #[error("the file is {what}")]
     Packed { what: &'static str },
-    /// A NUL character.
     #[error("a NUL character: the file is not text, or its encoding is another")]
     Nul,
 
@@ -92,7 +86,6 @@ pub(crate) enum FileFault {
          member of that name the key"
     )]
     NoKey,
-    /// An item without a value.
     #[error("an item without `value`")]
     NoValue,
     /// An item with an unknown member.
@@ -100,7 +93,6 @@ pub(crate) enum FileFault {
         "an item has no member {name:?}; with --key key, all members but the key are the value"
     )]
     UnknownMember { name: String },
-    /// A row without its key member.
     #[error("the member {name:?}, which --key names, is missing")]
     NoKeyMember { name: String },
     /// `{"id":1,"value":5}` beside `{"id":2,"value":6,"unit":"kg"}`.
@@ -109,22 +101,17 @@ pub(crate) enum FileFault {
          a value alone, the others as objects"
     )]
     MixedRows,
-    /// A key that is neither text nor number.
     #[error("a key must be a text or a number")]
     KeyKind,
-    /// An empty key.
     #[error("the key is empty")]
     EmptyKey,
-    /// An invalid key.
     #[error("{0}")]
     Key(#[from] KeyError),
-    /// A duplicate key.
     #[error("the key {key:?} appears twice, first in line {first}")]
     KeyTwice { key: String, first: u64 },
     /// A malformed list of siblings.
     #[error("`siblings` must be a list of {{\"value\":…}}")]
     Siblings,
-    /// Siblings for a table that keeps one value per item.
     #[error("several values for one item; this table keeps one")]
     UnsupportedSiblings,
     /// An object of keys and values beside something else.
@@ -136,22 +123,17 @@ pub(crate) enum FileFault {
     /// A region's response that holds no items.
     #[error("this is {what}, which holds no items")]
     OtherAnswer { what: &'static str },
-    /// A page with an unknown member.
     #[error(
         "{name:?} next to `items`: this is neither a page of a scan nor an object of keys and values"
     )]
     UnknownPageMember { name: String },
 
-    /// A table without the column of keys.
     #[error("the first row has no column {name:?}; choose one with --key: {columns}")]
     NoKeyColumn { name: String, columns: String },
-    /// Two columns of one name.
     #[error("two columns are named {name:?}")]
     ColumnTwice { name: String },
-    /// A table with only the key column.
     #[error("there is no column beside the key")]
     OnlyKeys,
-    /// A value in an unnamed column.
     #[error("a value in column {nth}, which has no name")]
     NamelessColumn { nth: usize },
     /// A row that is longer or shorter than the first.
@@ -177,7 +159,6 @@ pub(crate) enum FileFault {
 }
 
 impl FileFault {
-    /// Attaches a position.
     pub(crate) fn at(self, at: TextPosition) -> FileError {
         FileError { at, fault: self }
     }

@@ -25,10 +25,8 @@ pub(crate) struct FileItem {
     pub(crate) content: ItemContent,
 }
 
-/// The content of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ItemContent {
-    /// One value.
     Value(JsonText),
     /// Siblings: values that regions wrote at the same time, in a table that keeps all of them.
     Siblings(Vec<JsonText>),
@@ -129,9 +127,7 @@ impl FileItem {
             ItemContent::from_members(row, at)?,
         )
     }
-}
 
-impl FileItem {
     /// The object that [`read`](Self::read) turns back into this item.
     pub(crate) fn to_json(&self) -> JsonText {
         let (name, value) = self.content.member();

@@ -24,7 +24,6 @@ pub(super) struct JsonReader<R> {
     value_bytes_max: usize,
 }
 
-/// A value and its start position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LocatedJson {
     pub(super) at: TextPosition,
@@ -116,7 +115,6 @@ impl<R: Read> JsonReader<R> {
         serde_json::from_str(json.as_str()).map_err(|_| FileFault::Json(JsonFault::Text).at(at))
     }
 
-    /// The next value.
     pub(super) fn value(&mut self) -> Result<LocatedJson, FileError> {
         self.peek()?;
         let at = self.at;

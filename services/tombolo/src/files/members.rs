@@ -6,7 +6,6 @@ use serde::de::{Deserializer as _, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 
-/// Names and values.
 pub(super) type JsonMembers = Vec<(String, JsonText)>;
 
 /// Answers of this store that hold no items: a name, members that identify it, and how the value of
@@ -32,7 +31,6 @@ pub(super) fn members(json: &JsonText) -> Option<JsonMembers> {
     deserializer.deserialize_map(InOrder).ok()
 }
 
-/// The object of these members.
 pub(super) fn object(members: &[(String, JsonText)]) -> JsonText {
     let mut text = String::from("{");
     for (name, value) in members {

@@ -11,7 +11,6 @@ pub(crate) struct TextPosition {
 }
 
 impl TextPosition {
-    /// The beginning of a text.
     pub(crate) const START: Self = Self { line: 1, column: 1 };
 
     /// A whole line.

@@ -18,7 +18,6 @@ const ROW_BYTES_MAX: usize = 64 << 20;
 /// NUL appears in no text, so no other row looks like it.
 const END: &str = "\n\0\n";
 
-/// A CSV reader that tracks line numbers.
 #[derive(Debug)]
 pub(super) struct CsvRows<R> {
     reader: csv::Reader<LineTracker<Chain<BufReader<R>, &'static [u8]>>>,

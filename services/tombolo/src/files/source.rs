@@ -40,7 +40,6 @@ pub(crate) struct ReadOptions {
     pub(crate) cells: Cells,
 }
 
-/// A file of items that can be read repeatedly.
 #[derive(Debug)]
 pub(crate) struct ItemFile {
     name: String,
@@ -89,7 +88,6 @@ impl ItemFile {
         Ok(Self { name, file, options, bar: progress(Some(bytes)), is_json, stream })
     }
 
-    /// Returns the progress bar.
     pub(crate) fn bar(&self) -> &ProgressBar {
         &self.bar
     }
@@ -133,7 +131,6 @@ impl ItemFile {
 }
 
 impl FileItems<'_> {
-    /// Returns the next item, or `None` at the end.
     pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, CliError> {
         let item = match &mut self.form {
             Form::Json(document) => document.next_item(),

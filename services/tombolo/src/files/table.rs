@@ -17,12 +17,10 @@ use super::position::TextPosition;
 use super::rows::{self, CsvRows};
 use super::seen_keys::SeenKeys;
 
-/// The separators of columns.
 const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The most columns that an error or a note names.
 const COLUMNS_REPORTED_MAX: usize = 20;
 
-/// A streaming reader of the items in a CSV file.
 #[derive(Debug)]
 pub(super) struct CsvTable<R> {
     rows: CsvRows<R>,
@@ -72,7 +70,6 @@ impl<R: Read> CsvTable<R> {
         Ok(Self { rows, columns, keys: SeenKeys::default(), form: RowForm::default(), cells })
     }
 
-    /// Returns the next item, or `None` at the end.
     pub(super) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
         while let Some(at) = self.rows.advance()? {
             if self.rows.cells().iter().any(|cell| !cell.trim().is_empty()) {

@@ -12,7 +12,6 @@ pub(crate) struct Grid<const N: usize> {
 }
 
 impl<const N: usize> Grid<N> {
-    /// A table with columns of these names.
     pub(crate) fn new(names: [&'static str; N]) -> Self {
         Self { names, widths: names.map(width), rows: Vec::new(), has_head: false }
     }

@@ -20,7 +20,7 @@ fn default_consistency(region: &Region) -> String {
 fn an_alteration_is_confirmed_by_all_regions_and_outlives_kill_and_stop() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
-    // `a` orders definitions; the others forward to it.
+    // Regions that do not lead the agreement forward the request.
     for (nth, (region, consistency)) in
         NAMES.into_iter().zip(["session", "monotonic_reads", "read_your_writes"]).enumerate()
     {
@@ -36,12 +36,7 @@ fn an_alteration_is_confirmed_by_all_regions_and_outlives_kill_and_stop() {
     for name in NAMES {
         cluster.at_mut(name).kill();
     }
-    for name in NAMES {
-        cluster.at_mut(name).spawn();
-    }
-    for name in NAMES {
-        cluster.at_mut(name).wait_ready();
-    }
+    cluster.start_together(&NAMES);
     assert_eq!(cluster.all().map(default_consistency), ["read_your_writes"; 3]);
     for name in NAMES {
         cluster.at_mut(name).stop();

@@ -113,12 +113,7 @@ fn a_cluster_is_restored_from_backups_of_different_ages() {
         lose(&mut cluster, name);
         restore(cluster.at(name), &path(name)).expect(0);
     }
-    for name in ["a", "b", "c"] {
-        cluster.at_mut(name).spawn();
-    }
-    for name in ["a", "b", "c"] {
-        cluster.at_mut(name).wait_ready();
-    }
+    cluster.start_together(&["a", "b", "c"]);
     // No journal has the changes, so regions use state transfer. Wait for it before reading.
     for region in cluster.all() {
         eventually("it is ready", || region.call("GET", "/readyz", None).status == 200);

@@ -23,7 +23,6 @@ fn read(region: &Region, parameters: &str) -> Reply {
     region.call("GET", &format!("{}?consistency=bounded&{parameters}", item("notes", "k")), None)
 }
 
-/// Returns true if region `name` served the read successfully.
 fn is_served_by(reply: &Reply, name: &str) -> bool {
     reply.status == 200 && reply.header("tombolo-served-by") == Some(name)
 }

@@ -1,13 +1,13 @@
 //! Tombstones are collected once every region has applied the removal, and deleted items never return.
 
 use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_simulation::Random;
 use tombolo_topology::Settings;
 
+use crate::identity::copy_directory;
 use crate::state_transfer::{cluster_of_short_logs, has_caught_up, write_many};
 use crate::support::{Cluster, Distance, Region, eventually, item, noise};
 
@@ -98,18 +98,6 @@ fn collection_waits_for_all_regions_and_keys_can_be_reused() {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let to = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), to).unwrap();
-        }
-    }
-}
-
 /// The copy holds an item that was deleted since, and no journal retains the deletion.
 #[test]
 fn an_old_copy_does_not_resurrect_collected_items() {
@@ -122,7 +110,7 @@ fn an_old_copy_does_not_resurrect_collected_items() {
     cluster.converge();
     let old = cluster.folder().join("old");
     cluster.at_mut("b").stop();
-    copy(&cluster.at("b").data_dir, &old);
+    copy_directory(&cluster.at("b").data_dir, &old);
     cluster.at_mut("b").start();
     let [a, b, c] = cluster.all();
     a.call("DELETE", &item("notes", "gone"), None).expect(204);
@@ -141,7 +129,7 @@ fn an_old_copy_does_not_resurrect_collected_items() {
     cluster.at_mut("b").kill();
     let data_dir = cluster.at("b").data_dir.clone();
     fs::remove_dir_all(&data_dir).unwrap();
-    copy(&old, &data_dir);
+    copy_directory(&old, &data_dir);
     cluster.at_mut("b").start();
     let b = cluster.at("b");
     // The region refuses writes until it has caught up.

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 
 use crate::support::{CliRun, Cluster, Region, eventually};
 
-/// Defines the tables `notes` and `hits`.
 fn with_tables(region: &Region) {
     region.define("notes", "register");
     region.define("hits", "counter");

@@ -27,7 +27,12 @@ fn settings_routes_and_metrics_of_every_release_remain() {
 
         let page = until(WAIT_TIMEOUT, "the link and clock metrics have samples", || {
             let page = region.call_admin("GET", "/metrics").text();
-            let late = ["wrong_clock_seconds", "link_rtt_seconds", "link_last_heard_seconds"];
+            let late = [
+                "wrong_clock_seconds",
+                "link_clock_skew_seconds",
+                "link_rtt_seconds",
+                "link_last_heard_seconds",
+            ];
             let is_empty = |name: &str| page.contains(name) && !page.contains(&format!("{name}{{"));
             if late.into_iter().any(is_empty) { Err(page) } else { Ok(page) }
         });

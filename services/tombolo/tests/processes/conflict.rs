@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::support::{Cluster, Distance, Region, eventually};
 
 /// Pauses or resumes (`action`) every link of `c`.
-fn control_links_of_c(cluster: &Cluster, action: &str) {
+pub(crate) fn control_links_of_c(cluster: &Cluster, action: &str) {
     for peer in ["a", "b"] {
         cluster.at("c").control_link(peer, action);
     }

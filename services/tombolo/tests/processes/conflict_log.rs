@@ -2,14 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::conflict::control_links_of_c;
 use crate::support::{Cluster, Region, eventually};
-
-/// Pauses or resumes (`action`) every link of `c`.
-fn control_links_of_c(cluster: &Cluster, action: &str) {
-    for peer in ["a", "b"] {
-        cluster.at("c").control_link(peer, action);
-    }
-}
 
 fn define(region: &Region, table: &str, data_type: &str, resolver: &str) {
     let definition = json!({"type": data_type, "resolver": resolver});

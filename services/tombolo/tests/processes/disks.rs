@@ -24,12 +24,7 @@ fn fill_up(disk: &SmallDisk, region: &Region) {
 fn fill_and_restart(mount: impl Fn(&Path) -> Option<SmallDisk>) {
     let mut cluster = Cluster::unstarted(Distance::None, &|_| {});
     let Some(disk) = mount(&cluster.at("b").data_dir) else { return };
-    for name in ["a", "b", "c"] {
-        cluster.at_mut(name).spawn();
-    }
-    for name in ["a", "b", "c"] {
-        cluster.at_mut(name).wait_ready();
-    }
+    cluster.start_together(&["a", "b", "c"]);
     cluster.at("a").define("notes", "register");
     cluster.at("b").put("notes", "before", 1);
     cluster.converge();
@@ -72,12 +67,7 @@ fn a_region_on_a_full_disk_serves_reads_and_stops_cleanly() {
         settings.overlay.recent_bytes_max = 0;
     });
     let Some(disk) = SmallDisk::mount(&cluster.at("b").data_dir) else { return };
-    for name in ["a", "b", "c"] {
-        cluster.at_mut(name).spawn();
-    }
-    for name in ["a", "b", "c"] {
-        cluster.at_mut(name).wait_ready();
-    }
+    cluster.start_together(&["a", "b", "c"]);
     cluster.at("a").define("notes", "register");
     let b = cluster.at("b");
     let keys: Vec<_> = (0..500).map(|key| key.to_string()).collect();

@@ -30,7 +30,7 @@ pub(crate) fn refused(output: &Output) -> &str {
 }
 
 /// Ports that no running region uses.
-const OTHER_PORTS: [(&str, &str); 3] = [
+pub(crate) const OTHER_PORTS: [(&str, &str); 3] = [
     ("TOMBOLO__LISTEN__API", "127.0.0.1:0"),
     ("TOMBOLO__LISTEN__ADMIN", "127.0.0.1:0"),
     ("TOMBOLO__LISTEN__REPLICATION", "127.0.0.1:0"),
@@ -235,12 +235,7 @@ fn regions_that_start_at_the_same_time_confirm_each_other() {
         for name in names {
             end(cluster.at_mut(name), nth);
         }
-        for name in names {
-            cluster.at_mut(name).spawn();
-        }
-        for name in names {
-            cluster.at_mut(name).wait_ready();
-        }
+        cluster.start_together(&names);
         assert_eq!(names.map(|name| incarnation(cluster.at(name))), before);
     }
 }

@@ -13,7 +13,7 @@ use self::clients::Clients;
 use crate::support::{Cluster, Distance, Region, Seed, eventually, item};
 
 const TABLE: &str = "accounts";
-/// The writes between two events of a test.
+/// The number of writes between two events of a test.
 const WRITES: usize = 20;
 /// The promised time from the death of a home to the next write.
 const WRITES_AGAIN_WITHIN: Duration = Duration::from_secs(5);

@@ -70,7 +70,6 @@ fn members(region: &Region) -> Value {
     region.call_admin("GET", "/v1/members").expect(200)
 }
 
-/// The names of the members, as `region` shows them.
 fn names(region: &Region) -> Vec<String> {
     let shown = members(region);
     let members = shown["members"].as_array().unwrap().iter();
@@ -86,7 +85,6 @@ fn short_timeout(settings: &mut Settings) {
     settings.replication.definition_timeout = Duration::from_secs(2);
 }
 
-/// Waits for 50 more writes in `region`.
 fn wait_for_writes(region: &Region) {
     advance(region, 50);
 }

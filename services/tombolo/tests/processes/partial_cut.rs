@@ -23,7 +23,7 @@ fn wait_paused(cluster: &Cluster) {
     });
 }
 
-fn eventually_up(cluster: &Cluster) {
+pub(crate) fn eventually_up(cluster: &Cluster) {
     for [one, other] in [["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]] {
         eventually("every link is up", || cluster.at(one).link(other)["state"] == "up");
     }

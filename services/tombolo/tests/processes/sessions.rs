@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
 
+use crate::partial_cut::eventually_up;
 use crate::support::{Cluster, Distance, Region, Reply, WAIT_TIMEOUT, eventually, item, until};
 
 const FAR: LinkShape = LinkShape::with_delay(Duration::from_millis(100));
@@ -27,12 +28,6 @@ fn get(region: &Region, key: &str, token: &str, parameter: &str) -> Reply {
     region.call("GET", &format!("{}?session={token}&{parameter}", item("notes", key)), None)
 }
 
-fn all_up(cluster: &Cluster) {
-    for [one, other] in [["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"], ["b", "c"], ["c", "b"]] {
-        eventually("every link is up", || cluster.at(one).link(other)["state"] == "up");
-    }
-}
-
 fn distant_cluster() -> Cluster {
     cluster_with_links(FAR)
 }
@@ -41,7 +36,7 @@ fn cluster_with_links(shape: LinkShape) -> Cluster {
     let cluster = Cluster::start_with(Distance::Relay(shape), &|_| {});
     cluster.at("a").define("notes", "register");
     cluster.at("a").define("hits", "counter");
-    all_up(&cluster);
+    eventually_up(&cluster);
     cluster
 }
 
@@ -135,7 +130,7 @@ fn a_lost_write_is_reported_once_and_blocks_no_session() {
     cluster.at_mut("b").kill();
     fs::remove_dir_all(&cluster.at("b").data_dir).unwrap();
     cluster.at_mut("b").start_and_catch_up();
-    all_up(&cluster);
+    eventually_up(&cluster);
     for region in cluster.all() {
         // The read waits until the write is known to be lost.
         eventually("it is known to be lost", || {

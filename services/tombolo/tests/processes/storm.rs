@@ -50,7 +50,6 @@ struct Loss {
     left: BTreeMap<String, u64>,
 }
 
-/// A cluster with its history and active faults.
 #[derive(Debug)]
 struct Storm {
     /// Declared first, so that it is unmounted before the cluster's folder is removed.
@@ -79,12 +78,7 @@ impl Storm {
             cluster.wan().slow(one, other, shape(one, other)).unwrap();
         }
         let small_disk = SmallDisk::mount(&cluster.at(ON_SMALL_DISK).data_dir);
-        for name in NAMES {
-            cluster.at_mut(name).spawn();
-        }
-        for name in NAMES {
-            cluster.at_mut(name).wait_ready();
-        }
+        cluster.start_together(&NAMES);
         for (table, data_type) in TABLES {
             let definition = json!({"type": data_type.name(), "resolver": table});
             let path = format!("/v1/tables/{table}");

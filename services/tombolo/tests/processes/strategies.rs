@@ -16,8 +16,8 @@ fn define(region: &Region, table: &str, data_type: &str, strategy: &Value) -> Va
 }
 
 /// A strategy whose home moves only when an operator says so.
-fn home_at(home: &str, acks: &str) -> Value {
-    json!({"mode": "leader_follower", "home": home, "acks": acks, "failover_after_ms": null})
+fn home_at(region: &str, acks: &str) -> Value {
+    json!({"mode": "leader_follower", "home": region, "acks": acks, "failover_after_ms": null})
 }
 
 /// Writes `target`, a key with an optional query.
@@ -38,8 +38,23 @@ fn assert_refused(reply: &Reply, status: u16, code: &str, outcome: &str) {
     assert_eq!(seen, (status, Some(code), Some(outcome)), "{}", reply.text());
 }
 
-fn isolate(cluster: &Cluster, name: &str) {
+fn home(region: &Region, table: &str) -> Value {
+    region.call_admin("GET", &format!("/v1/tables/{table}/home")).expect(200)
+}
+
+fn wait_serving(region: &Region, table: &str) {
+    eventually("the home serves", || home(region, table)["state"] == "serving");
+}
+
+/// Pauses the links of `name`, and waits for the others' election, which could outlast a request.
+pub(crate) fn isolate(cluster: &Cluster, name: &str) {
     control_links(cluster, name, "pause", "paused");
+    for other in cluster.all().into_iter().filter(|other| other.name != name) {
+        eventually("the majority has a leader", || {
+            let members = other.call_admin("GET", "/v1/members").expect(200);
+            members["agreement"]["leader"].as_str().is_some_and(|leader| leader != name)
+        });
+    }
 }
 
 fn reconnect(cluster: &Cluster, name: &str) {

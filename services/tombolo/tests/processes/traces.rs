@@ -12,6 +12,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
 use serde_json::json;
 
+use crate::strategies::isolate;
 use crate::support::{Cluster, Distance, NAMES, Region, WAIT_TIMEOUT, eventually, item, until};
 
 const TRACE: u128 = 0x0af7_6519_16cd_43dd_8448_eb21_1c80_319c;
@@ -128,8 +129,7 @@ fn a_write_is_traced_to_both_other_regions_once_its_links_resume() {
     let cluster = cluster(&collector);
     let a = cluster.at("a");
     a.define("t", "register");
-    a.control_link("b", "pause");
-    a.control_link("c", "pause");
+    isolate(&cluster, "a");
     put_traced(a);
     collector.find("a", PUT, |_| true);
     assert!(collector.received.iter().all(|received| received.span.name != "ship"));

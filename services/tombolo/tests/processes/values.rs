@@ -48,7 +48,6 @@ fn text_of(reply: &Reply) -> String {
     text[before + "\"value\":".len()..after].to_owned()
 }
 
-/// A running cluster with tables of these types.
 fn with_tables(tables: &[(&str, &str)]) -> Cluster {
     let cluster = Cluster::start();
     for (table, data_type) in tables {

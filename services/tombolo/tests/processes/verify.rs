@@ -163,7 +163,6 @@ fn a_corrupt_value_is_repaired_by_the_majority_or_the_author() {
     cluster.converge();
 }
 
-/// Returns the conflicts of `notes` in `region`.
 #[track_caller]
 fn conflicts(region: &Region) -> Value {
     let answer = region.call("GET", "/v1/conflicts?table=notes", None).expect(200);

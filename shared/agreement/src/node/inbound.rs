@@ -1,8 +1,7 @@
 //! A node handles incoming packets and detects peers that have lost state.
 //!
-//! A node that lost a vote or an entry could help elect a second leader. So each packet carries the revision
-//! from which its process started. A peer that has seen a later revision ignores that process and tells it to
-//! retire its id.
+//! A node that lost a vote or an entry could help elect a second leader. So each packet carries its process's
+//! first revision. A peer that has seen a later one ignores that process and tells it to retire its id.
 
 use tombolo_causality::RegionId;
 

@@ -6,7 +6,6 @@ use super::Node;
 use crate::packet::{NodeReport, PacketOrigin};
 use crate::state::VoterId;
 
-/// The last known state of another node.
 #[derive(Debug)]
 pub(super) struct PeerNode {
     pub(super) sender: PacketOrigin,

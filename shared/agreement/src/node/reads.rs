@@ -6,7 +6,6 @@
 use super::Node;
 use crate::status::{ConfirmedRead, Leadership};
 
-/// The progress of read confirmation.
 #[derive(Debug, Default)]
 pub(super) struct ReadTracker {
     wanted: u64,

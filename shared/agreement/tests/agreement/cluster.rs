@@ -42,7 +42,6 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the members, then the witnesses.
     pub(crate) fn new(members: usize, witnesses: usize) -> Self {
         let all = members + witnesses;
         let mut cluster = Self {

@@ -5,9 +5,8 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use crate::{Entry, ItemState, Outcome, Presence, TypeState, Write};
 
 impl ItemState {
-    /// Returns a form that is equal in converged regions, whether or not they have collected up to `cut`.
-    /// Returns `None` if nothing survives. Never join the result: its context omits entries within the
-    /// horizon.
+    /// Returns a form that converged regions share, whether or not they have collected up to `horizon`, or
+    /// `None` if nothing survives. Never join it: its context omits entries within the horizon.
     pub fn normalized(&self, horizon: &VersionVector) -> Option<Self> {
         let mut state = self.clone();
         if horizon.is_empty() {
@@ -28,8 +27,7 @@ impl ItemState {
                 let totals = &counter.totals;
                 counter.bases.retain(|replica, _| totals.contains_key(replica));
             }
-            // A region that dropped the conflict before it learned of the settlement has collected the
-            // covered tombstone.
+            // A region that dropped the conflict before seeing it settled has collected this tombstone.
             TypeState::Register(register) => {
                 let removes = |write: &Entry<Write>| write.value.value.is_none();
                 register.live.retain(|write| !(removes(write) && is_covered(write, horizon)));
@@ -44,8 +42,7 @@ impl ItemState {
         (!is_empty).then_some(state)
     }
 
-    /// True if `version` is the item's current version, given collection up to `cut`. All of `version` must
-    /// be applied here.
+    /// True if `version`, which must be fully applied here, is current given collection up to `horizon`.
     ///
     /// Two regions may have different versions of the same item. A register accepts any version that covers
     /// its live writes and differs only within the horizon. In other types a removal leaves no entry, so a
@@ -69,7 +66,7 @@ fn is_covered<T>(entry: &Entry<T>, horizon: &VersionVector) -> bool {
     entry.outcome() == Outcome::Covered && horizon.contains(&entry.dot)
 }
 
-/// Returns the entries of `vector` that exceed `cut`.
+/// Returns the entries of `vector` that exceed `horizon`.
 pub(crate) fn beyond(vector: &VersionVector, horizon: &VersionVector) -> VersionVector {
     vector.iter().filter(|(replica, seq)| *seq > horizon.get(replica)).collect()
 }

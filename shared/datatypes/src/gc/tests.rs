@@ -22,6 +22,12 @@ fn write(value: Option<i64>) -> DeltaBody {
     DeltaBody::Register(RegisterDelta(Some(value.map(JsonText::from).into())))
 }
 
+fn touch(element: i64, presence: Presence, replaced: &[Dot]) -> DeltaBody {
+    let element = Element::new(&JsonText::from(element)).unwrap();
+    let touch = ElementDelta { replaced: replaced.to_vec(), presence: Some(presence) };
+    DeltaBody::Set(SetDelta { touched: [(element, touch)].into(), exists: true })
+}
+
 /// Builds an item from changes, each with the dots that it replaces.
 fn item(data_type: DataType, changes: &[(Dot, &[Dot], DeltaBody)]) -> ItemState {
     let mut state = ItemState::new(data_type);
@@ -62,25 +68,18 @@ fn values_and_conflicts_are_never_collected() {
 
 #[test]
 fn a_live_set_drops_its_removed_elements() {
-    let touch = |text: &str, presence, replaced: &[Dot]| {
-        let element = Element::new(&JsonText::parse(text.as_bytes()).unwrap()).unwrap();
-        let touch = ElementDelta { replaced: replaced.to_vec(), presence: Some(presence) };
-        let touched = [(element, touch)].into_iter().collect();
-        DeltaBody::Set(SetDelta { touched, exists: true })
-    };
     let (one, two, three) = (dot("a", 1), dot("a", 2), dot("a", 3));
     let mut state = item(
         DataType::Set,
         &[
-            (one, &[], touch("1", Presence::Added, &[])),
-            (two, &[one], touch("2", Presence::Added, &[])),
-            (three, &[two], touch("1", Presence::Removed, &[one])),
+            (one, &[], touch(1, Presence::Added, &[])),
+            (two, &[one], touch(2, Presence::Added, &[])),
+            (three, &[two], touch(1, Presence::Removed, &[one])),
         ],
     );
     assert!(state.may_have_tombstones());
     assert!(state.collect_tombstones(&vector(&[("a", 2)])));
-    let TypeState::Set(set) = state.value() else { unreachable!("a set") };
-    assert_eq!(set.elements.len(), 2);
+    assert_eq!(elements(&state), 2);
     assert!(state.collect_tombstones(&vector(&[("a", 3)])) && !state.may_have_tombstones());
     let TypeState::Set(set) = state.value() else { unreachable!("a set") };
     assert_eq!(set.elements.keys().map(|e| e.text().as_str()).collect::<Vec<_>>(), ["2"]);
@@ -90,18 +89,13 @@ fn a_live_set_drops_its_removed_elements() {
 /// lists the decisions about it in order.
 fn removed_twice(decided: &[(Dot, Outcome)]) -> ItemState {
     let element = Element::new(&JsonText::from(1)).unwrap();
-    let touch = |presence, replaced: &[Dot]| {
-        let touch = ElementDelta { replaced: replaced.to_vec(), presence: Some(presence) };
-        let touched = [(element.clone(), touch)].into_iter().collect();
-        DeltaBody::Set(SetDelta { touched, exists: true })
-    };
     let (added, removed, again) = (dot("a", 1), dot("b", 1), dot("a", 2));
     let mut state = item(
         DataType::Set,
         &[
-            (added, &[], touch(Presence::Added, &[])),
-            (removed, &[], touch(Presence::Removed, &[])),
-            (again, &[added], touch(Presence::Removed, &[added])),
+            (added, &[], touch(1, Presence::Added, &[])),
+            (removed, &[], touch(1, Presence::Removed, &[])),
+            (again, &[added], touch(1, Presence::Removed, &[added])),
         ],
     );
     for (by, outcome) in decided {
@@ -114,8 +108,7 @@ fn removed_twice(decided: &[(Dot, Outcome)]) -> ItemState {
 }
 
 fn elements(state: &ItemState) -> usize {
-    let TypeState::Set(set) = state.value() else { unreachable!("a set") };
-    set.elements.len()
+    state.set().unwrap().elements.len()
 }
 
 /// A region that missed the undo still holds the removal as dismissed and keeps it. It alone would see a
@@ -174,8 +167,7 @@ fn a_stale_copy_drops_removed_writes_and_keeps_new_ones() {
     let copy = item(DataType::Register, &[(old, &[], write(Some(1))), (own, &[], write(Some(2)))]);
     let horizon = vector(&[("a", 5), ("b", 5)]);
     let lives = |state: &ItemState| {
-        let TypeState::Register(register) = state.value() else { unreachable!("a register") };
-        register.live.all().map(|entry| entry.dot).collect::<Vec<_>>()
+        state.register().unwrap().live.all().map(|entry| entry.dot).collect::<Vec<_>>()
     };
     let mut without = copy.clone();
     without.drop_removed_writes(None, &horizon);
@@ -205,14 +197,9 @@ fn a_stale_copy_drops_only_the_removed_element_of_a_write() {
 /// Otherwise a lagging region would collect the removal and then accept the concurrent add.
 #[test]
 fn a_tombstone_held_by_the_other_state_is_kept_for_the_join() {
-    let element = Element::new(&JsonText::from(1)).unwrap();
-    let touch = |presence| {
-        let touch = ElementDelta { replaced: vec![], presence: Some(presence) };
-        DeltaBody::Set(SetDelta { touched: [(element.clone(), touch)].into(), exists: true })
-    };
-    let (added, removed) = ((dot("a", 5), touch(Presence::Added)), touch(Presence::Removed));
+    let (added, removed) = (touch(1, Presence::Added, &[]), touch(1, Presence::Removed, &[]));
     let behind = item(DataType::Set, &[(dot("b", 7), &[], removed.clone())]);
-    let ahead = item(DataType::Set, &[(added.0, &[], added.1), (dot("b", 7), &[], removed)]);
+    let ahead = item(DataType::Set, &[(dot("a", 5), &[], added), (dot("b", 7), &[], removed)]);
     let horizon = vector(&[("b", 7)]);
     let mut kept = behind.clone();
     assert!(kept.collect_before_join(&ahead, &horizon));

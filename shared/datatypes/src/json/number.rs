@@ -5,7 +5,6 @@
 
 use core::cmp::Ordering;
 
-/// A number split into its lexical parts.
 struct Parts<'a> {
     negative: bool,
     whole: &'a [u8],
@@ -74,7 +73,6 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Compares the absolute values of two nonzero numbers.
     fn cmp_magnitude(&self, other: &Self) -> Ordering {
         let exponents = self.exponent_difference(other) + self.shift - other.shift;
         exponents.cmp(&0).then_with(|| {

@@ -28,7 +28,6 @@ pub(super) fn compare_values(one: &str, other: &str) -> Ordering {
     })
 }
 
-/// True if a validated text is a number.
 pub(super) fn is_number(text: &str) -> bool {
     kind(text) == NUMBER
 }
@@ -37,7 +36,6 @@ fn quoted(text: &str) -> Option<&str> {
     text.strip_prefix('"')?.strip_suffix('"')
 }
 
-/// The rank of numbers among the kinds.
 const NUMBER: u8 = 2;
 
 /// Returns the rank of a text's kind.

@@ -182,10 +182,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn word(&mut self, word: &[u8]) -> Result<(), JsonError> {
-        for byte in word {
-            self.consume(*byte)?;
-        }
-        Ok(())
+        word.iter().try_for_each(|byte| self.consume(*byte))
     }
 
     fn open(&mut self, depth: usize) -> Result<(), JsonError> {
@@ -196,7 +193,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Consumes `end` and returns true if the container just opened is empty.
+    /// Consumes `end` and returns true if it is the next token.
     fn closes(&mut self, end: u8) -> Result<bool, JsonError> {
         self.skip_space();
         let closes = self.peek()? == end;
@@ -206,18 +203,10 @@ impl<'a> Scanner<'a> {
 
     /// Consumes a comma (true) or `end` (false).
     fn has_next(&mut self, end: u8) -> Result<bool, JsonError> {
-        self.skip_space();
-        match self.peek()? {
-            b',' => {
-                self.at += 1;
-                Ok(true)
-            }
-            byte if byte == end => {
-                self.at += 1;
-                Ok(false)
-            }
-            _ => Err(self.fault(JsonFault::Unexpected)),
+        if self.closes(end)? {
+            return Ok(false);
         }
+        self.consume(b',').map(|()| true)
     }
 
     fn consume(&mut self, byte: u8) -> Result<(), JsonError> {
@@ -244,8 +233,7 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// The member names of one object. A short list saves allocations in small objects, and a tree avoids
-/// quadratic time in large ones.
+/// An object's member names. The list saves allocations for a few; the tree avoids quadratic time for many.
 #[derive(Default)]
 struct Names<'a> {
     few: Vec<Cow<'a, str>>,

@@ -12,8 +12,8 @@ use super::{Disputed, Side};
 use crate::{ItemState, Live, Presence, TypeState, Write};
 
 impl ItemState {
-    /// Makes both states agree on writes that one must have lost. Given the side that holds a write, `right`
-    /// returns the correct side, or `None` if neither can know.
+    /// Makes both states agree on writes that one must have lost. Given the side that holds a write,
+    /// `authority` returns the correct side, or `None` if neither can know.
     ///
     /// On error, the states may be partly repaired.
     pub fn repair_losses(
@@ -61,7 +61,6 @@ struct LossRepair<'a, F> {
 }
 
 impl<F: Fn(Side) -> Option<Side>> LossRepair<'_, F> {
-    /// Repairs the losses of one item or set element.
     fn repair<T: Clone>(
         &self,
         ours: &mut Live<T>,

@@ -103,7 +103,6 @@ impl SetDelta {
     }
 }
 
-/// Returns an element's size, including overhead.
 pub(crate) fn element_bytes(element: &Element) -> usize {
     element.text().as_str().len() + ELEMENT_BYTES
 }

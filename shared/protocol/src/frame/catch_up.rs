@@ -1,7 +1,6 @@
 //! This module encodes the requests and responses of a state transfer.
 //!
-//! Positions, catalogs, exceptions, rows and records use their storage formats, and are validated like all
-//! peer input.
+//! Positions, catalogs, exceptions, rows and records keep their storage formats and are validated on arrival.
 
 use std::sync::Arc;
 

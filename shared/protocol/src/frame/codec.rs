@@ -20,7 +20,6 @@ use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector
 use crate::wire::{BatchV1, HelloV1, HolderV1, WelcomeV1};
 use crate::{DecodeError, EncodeError};
 
-/// The only frame version that this program knows.
 const VERSION: u8 = 1;
 
 /// The size of the length and checksum before each frame.
@@ -194,7 +193,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
     Ok(out)
 }
 
-/// Picks the frame kind with a horizon, unless `cut` is empty.
+/// Picks the frame kind with a horizon, unless `horizon` is empty.
 fn kind_for(horizon: &VersionVector, [without, with]: [u8; 2]) -> u8 {
     if horizon.is_empty() { without } else { with }
 }

@@ -1,5 +1,4 @@
-//! These strategies generate encodable values, including extremes. They use few names, so that values
-//! collide.
+//! These strategies generate encodable values, including extremes, from so few names that values collide.
 
 use std::sync::Arc;
 
@@ -261,7 +260,6 @@ pub(crate) fn idempotent_request() -> impl Strategy<Value = IdempotentRequest> {
     })
 }
 
-/// Generates a table, possibly altered.
 fn defined() -> impl Strategy<Value = TableDefinition> {
     (table(), definition(), option::of(dot())).prop_map(|(id, (name, shape), altered)| {
         TableDefinition { altered, ..TableDefinition::new(id, name, shape) }
@@ -309,7 +307,6 @@ fn live<T: Clone + core::fmt::Debug>(
     })
 }
 
-/// Generates live entries, some with decisions.
 fn live_with_decisions<T: Clone + core::fmt::Debug>(
     value: impl Strategy<Value = T>,
 ) -> impl Strategy<Value = Live<T>> {
@@ -356,7 +353,7 @@ pub(crate) fn exceptions() -> impl Strategy<Value = Exceptions> {
 }
 
 pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
-    let collected = (horizon(), dot()).prop_map(|(cut, by)| AgreedHorizon { horizon: cut, by });
+    let collected = (horizon(), dot()).prop_map(|(horizon, by)| AgreedHorizon { horizon, by });
     let parts = (vec(defined(), 0..5), option::of(members()), option::of(collected));
     parts.prop_map(|(tables, members, collected)| {
         let mut catalog = Catalog::default();

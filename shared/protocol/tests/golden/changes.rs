@@ -172,7 +172,6 @@ fn restore() -> Change {
     change(17, Body::Items(vec![item]))
 }
 
-/// Restores through an idempotent request, with the conflict record as its response.
 fn idempotent_restore() -> Change {
     let item = ItemKey { table: TableId(Dot::new(eu(), 5)), key: Key::new("s").unwrap() };
     let write = |value, dot| RecordedWrite { value, written: WriteId { stamp: stamp(3), dot } };
@@ -194,10 +193,8 @@ fn idempotent_restore() -> Change {
 }
 
 fn idempotent_increment() -> Change {
-    Change {
-        idempotency: idempotent_put(RecordedBody::Clamped(-9_007_199_254_740_991)).idempotency,
-        ..adjust()
-    }
+    let clamped = RecordedBody::Clamped(-9_007_199_254_740_991);
+    Change { idempotency: idempotent_put(clamped).idempotency, ..adjust() }
 }
 
 fn idempotent_put(body: RecordedBody) -> Change {
@@ -273,7 +270,6 @@ pub(crate) fn members() -> Membership {
     Membership::from_parts(2, members, removed).unwrap()
 }
 
-/// Returns each fixture with its file name.
 pub(crate) fn all() -> Vec<(&'static str, Change)> {
     let define = |seq, name, data_type| {
         change(seq, Body::Define(Box::new(definition(Dot::new(us(), seq), name, data_type))))

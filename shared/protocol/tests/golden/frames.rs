@@ -7,7 +7,7 @@ use tombolo_protocol::{
     BatchFrame, Echo, Forward, Forwarded, Frame, Hello, MemberAction, MemberReply, Purpose,
     RefusalCode, RegionPosition, TableAction, TableReply, TableRequest, Welcome, seal,
 };
-use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord};
+use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::reconciler::{
     Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
@@ -44,13 +44,11 @@ fn welcome(horizon: VersionVector, knows_more_members: bool) -> Frame {
     })
 }
 
-/// Returns the changes in the golden batch.
 pub(crate) fn batched() -> Vec<SealedChange> {
     [put(1, "1"), put(2, r#"{"two":2}"#)].map(|change| seal(change).unwrap()).to_vec()
 }
 
-/// Builds an uncompressed zstd frame. Compressor output varies between releases, but the decompressor's input
-/// format is fixed (RFC 8878).
+/// Builds an uncompressed zstd frame: compressor output varies by release, but RFC 8878 fixes the format.
 pub(crate) fn batch() -> Frame {
     let mut plain = Vec::new();
     for sealed in batched() {
@@ -222,9 +220,7 @@ fn state_transfer() -> Vec<(&'static str, Frame)> {
     let (_, state) = rows.iter().find(|(name, _)| *name == "row-register").unwrap();
     let items = vec![(Key::new("b/é").unwrap(), Arc::new(state.clone()))];
     let of_items = |horizon| PartContent::Items { table, horizon, items: items.clone() };
-    let change = crate::changes::put_with_everything();
-    let (record, dot) = (change.idempotency.unwrap(), change.dot);
-    let kept = LedgerRecord { record, dot, stamp: change.stamp };
+    let record = crate::stored::ledger_record();
     vec![
         ("frame-pull-head", pull(PartSelector::StateHead)),
         ("frame-pull-items", pull(PartSelector::Items(span))),
@@ -234,12 +230,11 @@ fn state_transfer() -> Vec<(&'static str, Frame)> {
         ("frame-pulled-items", pulled(of_items(VersionVector::new()), false)),
         ("frame-pulled-items-with-cut", pulled(of_items(crate::changes::horizon()), false)),
         ("frame-pulled-no-such-table", pulled(PartContent::NoSuchTable, true)),
-        ("frame-pulled-requests", pulled(PartContent::Requests(vec![kept]), true)),
+        ("frame-pulled-requests", pulled(PartContent::Requests(vec![record]), true)),
         ("frame-out-of-log", Frame::OutOfLog { origin: eu(), after: 300 }),
     ]
 }
 
-/// Returns each fixture with its file name.
 pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     let echo = Echo { sent_us: 1_000_000, wall_us: 1_764_000_000_000_000 };
     let mut all = vec![

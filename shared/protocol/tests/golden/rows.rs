@@ -101,7 +101,6 @@ fn counter(
     ItemState::from_parts(context(seen), TypeState::Counter(state))
 }
 
-/// Returns each fixture with its file name.
 pub(crate) fn all() -> Vec<(&'static str, ItemState)> {
     let value = |text| Some(json(text));
     let both = [

@@ -64,13 +64,16 @@ pub(crate) fn joined_item() -> JoinedItem {
     JoinedItem { item, state }
 }
 
+pub(crate) fn ledger_record() -> LedgerRecord {
+    let change = crate::changes::put_with_everything();
+    LedgerRecord { record: change.idempotency.unwrap(), dot: change.dot, stamp: change.stamp }
+}
+
 /// Builds the frame and records that the recipient of a state transfer journals.
 pub(crate) fn state_transfer() -> (Vec<u8>, [Vec<u8>; 4]) {
-    let change = crate::changes::put_with_everything();
-    let (record, dot, stamp) = (change.idempotency.unwrap(), change.dot, change.stamp);
     let records = [
         encode_catalog(&catalog()).unwrap(),
-        encode_ledger_record(&LedgerRecord { record, dot, stamp }).unwrap(),
+        encode_ledger_record(&ledger_record()).unwrap(),
         encode_position(&position()).unwrap(),
         encode_exceptions(&exceptions()).unwrap(),
     ];

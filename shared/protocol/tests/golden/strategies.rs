@@ -40,7 +40,6 @@ fn failing_over() -> TableDefinition {
     table(leader_follower(Acks::SemiSync(SemiSync { followers: 1 }), Some(1_500)), reign)
 }
 
-/// Returns each fixture with its file name.
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let define = |table| change(7, Body::Define(Box::new(table)));
     let altered = Some(Dot::new(us(), 30));
@@ -89,7 +88,6 @@ pub(crate) fn probe_reply() -> ProbeReply {
     ProbeReply { replica: eu(), vector: vector(), silence_ms: 1_500 }
 }
 
-/// Returns each fixture with its file name.
 pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
     let ask = |method: &str, target: &str, body| {
         let (method, target, headers) = (method.to_owned(), target.to_owned(), Vec::new());

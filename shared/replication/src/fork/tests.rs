@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     CounterDelta, DataType, Delta, DeltaBody, ItemState, JsonText, Operation, RegisterDelta, Tally,
     Write,
@@ -10,31 +10,27 @@ use tombolo_datatypes::{
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use super::*;
+use crate::fixtures::replica_id;
 use crate::leader::{Applier, ItemCommand, Leader};
 use crate::{
     Body, Catalog, Change, Consistency, ItemDelta, ItemKey, Key, RunningHash, Strategy, TableId,
     TableName, TableShape,
 };
 
-fn replica(name: &str, incarnation: u64) -> ReplicaId {
-    ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(incarnation))
-}
-
 fn from() -> ReplicaId {
-    replica("b", 1)
+    replica_id("b", 1)
 }
 
 fn successor() -> ReplicaId {
-    replica("b", 2)
+    replica_id("b", 2)
 }
 
-/// Moves the changes of `from` after `common` to `heir`.
 fn reauthorer(common: u64, has_full_history: bool) -> Reauthorer {
     Reauthorer::new([(from(), ForkedReplica { common, successor: successor(), has_full_history })])
 }
 
 fn table() -> TableId {
-    TableId(Dot::new(replica("a", 1), 1))
+    TableId(Dot::new(replica_id("a", 1), 1))
 }
 
 fn item() -> ItemKey {
@@ -115,7 +111,7 @@ fn a_common_point_in_a_truncated_log_is_not_guessed() {
 #[test]
 fn a_reauthored_write_keeps_its_stamp_value_and_context() {
     let mut reauthoring = reauthorer(3, true);
-    let a = replica("a", 1);
+    let a = replica_id("a", 1);
     assert_eq!(reauthoring.reauthor(&change(3, &[(a, 1)], written(vec![], register(1)))), None);
     let ctx = vec![Dot::new(a, 7), Dot::new(from(), 3), Dot::new(from(), 4)];
     let taken = reauthoring.reauthor(&change(5, &[(a, 7)], written(ctx, register(2))));
@@ -144,7 +140,7 @@ fn a_counter_counts_what_was_added_since() {
         let seen = seen.iter().map(|(replica, up)| (*replica, total(*up)));
         DeltaBody::Counter(CounterDelta::Reset(seen.collect()))
     };
-    let a = replica("a", 1);
+    let a = replica_id("a", 1);
     let renamed = reset(&[(a, 9), (from(), 40), (successor(), 7)]);
     let taken = body(5, reset(&[(a, 9), (from(), 47)]));
     assert_eq!(taken, Some((written(vec![], renamed), vec![])));
@@ -177,7 +173,7 @@ fn leftovers_are_reported_and_keep_their_sequence() {
 
 #[test]
 fn later_incarnations_are_reauthored_too() {
-    let (later, of_later) = (replica("b", 3), replica("b", 4));
+    let (later, of_later) = (replica_id("b", 3), replica_id("b", 4));
     let parted = |common, heir| ForkedReplica { common, successor: heir, has_full_history: true };
     let incarnations = [(from(), parted(3, successor())), (later, parted(1, of_later))];
     let mut reauthorer = Reauthorer::new(incarnations);
@@ -207,7 +203,7 @@ fn later_incarnations_are_reauthored_too() {
 #[test]
 fn reauthored_vectors_cover_both_incarnations() {
     let mut reauthoring = reauthorer(3, true);
-    let a = replica("a", 1);
+    let a = replica_id("a", 1);
     let mut before = change(6, &[(a, 2)], written(vec![], register(1)));
     before.horizon = vector(&[(a, 1), (from(), 5)]);
     let after = reauthoring.reauthor(&before).unwrap().change;
@@ -219,7 +215,7 @@ fn reauthored_vectors_cover_both_incarnations() {
 /// A region that has applied nothing but the definition of one table.
 fn region(replica: ReplicaId, data_type: DataType) -> Leader {
     let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
-    let mut sequencer = Leader::resume(self::replica("a", 1), nothing.clone());
+    let mut sequencer = Leader::resume(replica_id("a", 1), nothing.clone());
     let resolver = ResolverKind::for_type(data_type)[0];
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
     let shape = TableShape { data_type, resolver, strategy, consistency };
@@ -265,11 +261,11 @@ fn merged(data_type: DataType, common: u64, [theirs, ours]: &[Vec<Change>; 2]) -
         ours.iter().filter_map(|change| reauthoring.reauthor(change)).collect();
     assert!(reauthored.iter().all(|reauthored| reauthored.left_over.is_empty()));
     let reauthored = || reauthored.iter().map(|reauthored| &reauthored.change);
-    let (mut leader, mut state) = (region(replica("c", 1), data_type), None);
+    let (mut leader, mut state) = (region(replica_id("c", 1), data_type), None);
     theirs.iter().chain(reauthored()).for_each(|change| apply(&mut leader, &mut state, change));
     // The order of arrival does not matter.
     let (common, theirs) = theirs.split_at(usize::try_from(common).unwrap());
-    let (mut leader, mut other) = (region(replica("d", 1), data_type), None);
+    let (mut leader, mut other) = (region(replica_id("d", 1), data_type), None);
     let order = common.iter().chain(reauthored()).chain(theirs);
     order.for_each(|change| apply(&mut leader, &mut other, change));
     assert_eq!(state, other);

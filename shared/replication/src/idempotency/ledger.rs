@@ -52,7 +52,7 @@ pub struct Ledger {
     by_key: BTreeMap<IdempotencyKeyHash, LedgerEntry>,
     /// The records that came from peers or from storage.
     by_stamp: BTreeSet<(HybridTimestamp, IdempotencyKeyHash)>,
-    /// The records created here since startup, by `passed_ms` at their creation.
+    /// The records created here since startup, by `elapsed_ms` at their creation.
     by_age: BTreeSet<(u64, IdempotencyKeyHash)>,
     by_change: BTreeMap<Dot, IdempotencyKeyHash>,
     bytes: usize,
@@ -67,7 +67,7 @@ pub struct Ledger {
 #[derive(Clone, Debug)]
 struct LedgerEntry {
     kept: Arc<LedgerRecord>,
-    /// The value of `passed_ms` at creation, if this region created the record since startup.
+    /// The value of `elapsed_ms` at creation, if this region created the record since startup.
     created_ms: Option<u64>,
 }
 
@@ -179,7 +179,7 @@ impl Ledger {
         self.evict_expired();
     }
 
-    /// Removes the records of the changes in `over`, which have been here for a full lifetime. `now_ms` is
+    /// Removes the records of the changes in `expired`, which have been here for a full lifetime. `now_ms` is
     /// the confirmed time.
     pub fn expire(&mut self, now_ms: u64, expired: &VersionVector) {
         let step_ms = now_ms.saturating_sub(self.now_ms);
@@ -224,9 +224,9 @@ impl Ledger {
         let of_others = self.by_stamp.first();
         let of_others =
             of_others.map(|(stamp, key)| (self.now_ms.saturating_sub(stamp.millis()), *key));
-        let given =
+        let local =
             self.by_age.first().map(|(created_ms, key)| (self.elapsed_ms - created_ms, *key));
-        of_others.max(given)
+        of_others.max(local)
     }
 
     /// Returns the approximate memory use.
@@ -269,7 +269,7 @@ fn bytes_of(kept: &LedgerRecord) -> usize {
             let values = register.live.iter().filter_map(|write| write.value.value.as_ref());
             values.map(|value| SIBLING_BYTES + value.as_str().len()).sum()
         }
-        RecordedBody::Settled(given) => given.bytes(),
+        RecordedBody::Settled(conflict) => conflict.bytes(),
         RecordedBody::Table(_) => TABLE_BYTES,
     };
     RECORD_BYTES + 48 * answer.context.len() + body_bytes
@@ -289,6 +289,7 @@ mod tests {
     use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
 
     use super::*;
+    use crate::fixtures::upto;
     use crate::idempotency::{IdempotencyRecord, RecordedResponse, RequestHash};
 
     const LIMITS: LedgerLimits = LedgerLimits { ttl_ms: 100, bytes_max: 1_000 };
@@ -307,11 +308,6 @@ mod tests {
         LedgerRecord { record, dot: Dot::new(replica, seq), stamp }
     }
 
-    /// Returns a vector of the replica's changes up to `seq`.
-    fn up_to(seq: u64) -> VersionVector {
-        [(kept(1, 1, 1, 0).dot.replica, seq)].into_iter().collect()
-    }
-
     #[test]
     fn a_repetition_is_distinguished_from_key_reuse() {
         let mut ledger = Ledger::new(LIMITS);
@@ -328,12 +324,12 @@ mod tests {
         for seq in 1..=3 {
             ledger.insert(kept(u8::try_from(seq).unwrap(), 1, seq, 10));
         }
-        ledger.expire(500, &up_to(2));
+        ledger.expire(500, &upto(2));
         assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
         assert!(matches!(ledger.look_up(&request(3, 1)), LedgerLookup::Done(_)));
         let removed = ledger.take_removed();
         assert_eq!(removed, [1, 2].map(|n| RecordPosition::of(&kept(n, 1, n.into(), 10))));
-        ledger.expire(500, &up_to(3));
+        ledger.expire(500, &upto(3));
         assert_eq!((ledger.bytes(), ledger.take_removed().len()), (0, 1));
     }
 

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-/// The peers' vectors and the known limits of their logs.
 #[derive(Debug, Default)]
 pub(super) struct Holders {
     /// The last vector that each peer reported.
@@ -18,7 +17,6 @@ pub(super) struct Holders {
 }
 
 impl Holders {
-    /// Records that `peer` has applied `vector`.
     pub(super) fn record_vector(&mut self, peer: RegionId, vector: &VersionVector) {
         self.visible.insert(peer, vector.clone());
     }
@@ -28,7 +26,6 @@ impl Holders {
         self.not_held.entry(origin).or_default().insert(peer, after);
     }
 
-    /// Discards the reports of a disconnected peer.
     pub(super) fn remove_peer(&mut self, peer: RegionId) {
         self.visible.remove(&peer);
         for peers in self.not_held.values_mut() {

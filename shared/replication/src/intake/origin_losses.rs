@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
-/// A detector of streams in which a peer stays ahead of the origin.
 #[derive(Debug, Default)]
 pub(super) struct OriginLosses {
     /// Each region's last reported position in its own streams.
@@ -18,7 +17,6 @@ pub(super) struct OriginLosses {
 }
 
 impl OriginLosses {
-    /// Records that `region` has `vector`.
     pub(super) fn record(&mut self, region: RegionId, vector: &VersionVector) {
         let own = vector.iter().filter(|(replica, _)| replica.region == region);
         self.reported.insert(region, own.collect());

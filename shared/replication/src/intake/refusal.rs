@@ -60,7 +60,6 @@ impl Intake {
         self.refused.get(origin).is_some_and(|until_ms| *until_ms > now_ms)
     }
 
-    /// Validates the whole batch.
     pub(super) fn check(&self, batch: &Batch) -> Result<(), BatchRefusal> {
         let origin = batch.origin;
         let Some(first) = batch.changes.first() else {

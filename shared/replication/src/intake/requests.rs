@@ -10,7 +10,7 @@ use crate::state_transfer::EndOfLog;
 
 impl Intake {
     /// Requests the rest of a range if a response advanced the stream beyond `before`. A response is one
-    /// batch, so a long range would otherwise take `ask_again_ms` per batch.
+    /// batch, so a long range would otherwise take `retry_ms` per batch.
     pub(super) fn continue_request(
         &mut self,
         now_ms: u64,
@@ -30,7 +30,6 @@ impl Intake {
         }
     }
 
-    /// Records that changes from `peer` were dropped, through `up_to`.
     pub(super) fn drop_up_to(&mut self, peer: RegionId, origin: ReplicaId, up_to: u64) {
         let dropped = self.dropped.entry(origin).or_insert((peer, up_to));
         *dropped = (peer, up_to.max(dropped.1));
@@ -42,7 +41,6 @@ impl Intake {
         self.dropped.retain(|origin, (_, up_to)| here(origin) < *up_to);
     }
 
-    /// Requests all dropped changes from their senders at once.
     pub(super) fn request_all_dropped(&mut self, now_ms: u64, out: &mut Vec<Output>) {
         self.prune_dropped();
         for (origin, (peer, up_to)) in self.dropped.clone() {

@@ -93,7 +93,6 @@ impl Stream {
         self.held.front().map(|held| (held.sender, &held.sealed))
     }
 
-    /// Removes the head for delivery.
     pub(super) fn pop(&mut self) -> Option<DeliveredChange> {
         let HeldChange { sender, sealed, position, bytes, .. } = self.held.pop_front()?;
         self.held_bytes -= bytes;
@@ -114,7 +113,6 @@ impl Stream {
         self.held_bytes -= self.held.drain(..dropped).map(|held| held.bytes).sum::<usize>();
     }
 
-    /// Drops the last held-back change and returns it with its sender.
     pub(super) fn drop_furthest(&mut self) -> Option<(RegionId, SealedChange)> {
         let HeldChange { sender, sealed, bytes, .. } = self.held.pop_back()?;
         self.held_bytes -= bytes;

@@ -2,10 +2,11 @@
 
 mod requests;
 
-use tombolo_causality::{Dot, HybridTimestamp, Incarnation};
+use tombolo_causality::{Dot, HybridTimestamp};
 
 use super::stream::weight;
 use super::*;
+use crate::fixtures::{region, replica};
 use crate::{Body, Change, StreamPosition};
 
 const LIMITS: Limits = Limits {
@@ -15,14 +16,6 @@ const LIMITS: Limits = Limits {
     refused_ms: 1_000,
     streams_max: 3,
 };
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn replica(name: &str) -> ReplicaId {
-    ReplicaId::new(region(name), Incarnation(1))
-}
 
 fn change(name: &str, seq: u64, deps: &[(&str, u64)]) -> SealedChange {
     let change = Change {
@@ -62,7 +55,6 @@ fn intake(own: &str) -> Intake {
     Intake::new(replica(own), &Streams::default(), LIMITS)
 }
 
-/// Returns a stream's position after `seq` changes.
 fn at(name: &str, seq: u64) -> StreamPosition {
     let bytes = |seq| format!("{name}{seq}").into_bytes();
     (1..=seq).fold(StreamPosition::default(), |at, seq| at.after(&bytes(seq)))
@@ -78,7 +70,6 @@ fn apply(sender: &str, changes: &[SealedChange]) -> Output {
     Output::Apply(delivered(sender, changes))
 }
 
-/// Changes of several senders.
 fn apply_all(changes: &[Vec<DeliveredChange>; 2]) -> Output {
     Output::Apply(changes.concat())
 }

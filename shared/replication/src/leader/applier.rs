@@ -54,18 +54,16 @@ impl Applier {
         Self { ledger, ..self }
     }
 
-    /// Sets how far the hybrid clock may run ahead of the wall clock.
     #[must_use]
     pub(super) fn with_clock_ahead_max(self, ahead_ms_max: u64) -> Self {
         Self { clock: self.clock.with_ahead_max(ahead_ms_max), ..self }
     }
 
-    /// Looks an idempotent request up.
     pub(super) fn recognize(&mut self, request: &RequestIdentity) -> LedgerLookup {
         self.ledger.recognize(request)
     }
 
-    /// Expires the idempotency records of the changes in `over`; see [`Ledger::expire`].
+    /// Expires the idempotency records of the changes in `expired`; see [`Ledger::expire`].
     pub(super) fn expire_requests(
         &mut self,
         now_ms: u64,
@@ -85,7 +83,6 @@ impl Applier {
         &self.applied
     }
 
-    /// The largest stamp applied or issued.
     pub(super) fn latest_stamp(&self) -> HybridTimestamp {
         self.latest_stamp
     }
@@ -152,7 +149,6 @@ impl Applier {
         Ok(applied)
     }
 
-    /// Returns the reason to quarantine `change`, if there is one.
     fn quarantine_reason(&self, change: &Change) -> Option<QuarantineReason> {
         match &change.body {
             Body::Items(items) => {
@@ -288,14 +284,14 @@ impl Applier {
     }
 }
 
-/// Returns true if the author of `change` had applied `named`.
+/// Returns true if the author of `change` had applied `other`.
 fn has_seen(change: &Change, named: &Dot) -> bool {
     let Change { dot, deps, .. } = change;
     let is_own = named.replica == dot.replica && named.seq < dot.seq;
     is_own || deps.contains(named)
 }
 
-/// Returns true if the author of `change` had applied all of `cut`.
+/// Returns true if the author of `change` had applied all of `horizon`.
 fn has_seen_all(change: &Change, horizon: &VersionVector) -> bool {
     horizon.iter().all(|(replica, seq)| has_seen(change, &Dot::new(replica, seq)))
 }

@@ -39,17 +39,12 @@ pub(super) fn check(
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 
     use super::*;
-
-    fn version(seq: u64) -> VersionVector {
-        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        [(replica, seq)].into_iter().collect()
-    }
+    use crate::fixtures::upto;
 
     fn checked(condition: Condition, resolver: ResolverKind, existed: bool) -> Option<u64> {
-        let present = version(5);
+        let present = upto(5);
         let is_present = |version: &VersionVector| *version == present;
         let present = (&present, &is_present as IsPresent<'_>);
         let named = check(Some(condition), resolver, present, existed).ok()?;
@@ -67,9 +62,8 @@ mod tests {
 
     #[test]
     fn one_of_the_versions_must_be_the_present_one() {
-        let of = |versions: &[u64]| {
-            Condition::Versions(versions.iter().map(|seq| version(*seq)).collect())
-        };
+        let of =
+            |versions: &[u64]| Condition::Versions(versions.iter().map(|seq| upto(*seq)).collect());
         let lww = ResolverKind::LastWriteWins;
         assert_eq!(checked(of(&[5]), lww, true), Some(5));
         assert_eq!(checked(of(&[4, 5]), lww, true), Some(5));
@@ -80,7 +74,7 @@ mod tests {
 
     #[test]
     fn a_stale_version_selects_the_siblings_to_replace() {
-        let stale = Condition::Versions(vec![version(3), version(4)]);
+        let stale = Condition::Versions(vec![upto(3), upto(4)]);
         assert_eq!(checked(stale.clone(), ResolverKind::Siblings, true), Some(4));
         assert_eq!(checked(stale, ResolverKind::Siblings, false), Some(4));
         // An empty list matches no version.

@@ -76,7 +76,6 @@ impl Decided {
         self.resolver.resolver().visible(&self.state)
     }
 
-    /// Builds the response to record for an idempotent request.
     pub(super) fn recorded_response(&self) -> RecordedResponse {
         let context = self.state.context().clone();
         RecordedResponse { existed: self.existed, context, body: self.recorded_body() }

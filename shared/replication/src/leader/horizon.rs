@@ -6,9 +6,9 @@ use super::{Leader, WriteRefusal};
 use crate::{AgreedHorizon, Body, Change};
 
 impl Leader {
-    /// Advances the collection horizon to `cut`.
+    /// Advances the collection horizon to `horizon`.
     ///
-    /// Returns `Ok(None)` if `cut` is empty or adds only the announcement of the previous horizon.
+    /// Returns `Ok(None)` if `horizon` is empty or adds only the announcement of the previous horizon.
     pub fn decide_horizon(
         &mut self,
         now_ms: u64,

@@ -3,7 +3,7 @@
 use tombolo_causality::{Dot, RegionId};
 
 use super::{Leader, WriteRefusal};
-use crate::membership::Plan;
+use crate::membership::MemberPlan;
 use crate::{Body, Change, MemberCommand, Membership};
 
 /// The result of a membership command.
@@ -42,8 +42,8 @@ impl Leader {
         }
         let present = self.catalog().members().map_or(founding, |members| &**members);
         match present.plan(&command)? {
-            Plan::Unchanged(by) => Ok(MemberDecision::Unchanged(by)),
-            Plan::Change => {
+            MemberPlan::Unchanged(by) => Ok(MemberDecision::Unchanged(by)),
+            MemberPlan::Change => {
                 let present = present.clone();
                 let written = self.allocate_dot(now_ms, None)?;
                 let members = present.after(command, written.dot);

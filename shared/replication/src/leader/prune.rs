@@ -30,7 +30,7 @@ const PRUNED_WRITES_MAX: usize = 1_000;
 /// The amount by which pruning may grow a delta beyond the value size limit.
 const MARGIN_BYTES: usize = 16 << 10;
 
-/// Extends `delta` to prune the conflicts of `state` that exceed `limits` or lie in `old`.
+/// Extends `delta` to prune the conflicts of `state` that exceed `limits` or lie in `expired`.
 pub(super) fn prune_conflicts(
     resolver: &dyn Resolver,
     state: &ItemState,
@@ -99,7 +99,6 @@ fn restores(restoration: &Restoration<'_>, lost: &LostWrite<'_>) -> bool {
     restoration.element == lost.element && restoration.lost == lost.lost.written
 }
 
-/// The remaining pruning budget of a delta.
 struct PruneBudget {
     bytes: usize,
     writes: usize,

@@ -7,7 +7,7 @@
 use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{Disputed, ItemState, Side};
 
-use super::{Applier, Leader};
+use super::Leader;
 use crate::ItemKey;
 
 /// The merge authority decides which side is right when two regions disagree about a write.
@@ -69,8 +69,7 @@ impl StateJoinError {
 }
 
 impl MergeAuthority {
-    /// Returns the authority at the responder `own` of a comparison whose initiator is backed by
-    /// `speaks_for`.
+    /// Returns the authority at the responder `own` of a comparison whose initiator is backed by `authority`.
     pub fn for_responder(own: RegionId, authority: &[RegionId], quarantined: Vec<Dot>) -> Self {
         Self { ours: vec![own], theirs: authority.to_vec(), quarantined, ..Self::default() }
     }
@@ -122,19 +121,6 @@ impl Leader {
         authority: &MergeAuthority,
         scope: JoinScope,
     ) -> Result<Option<ItemState>, StateJoinError> {
-        self.applier.join_states(item, ours, theirs, authority, scope)
-    }
-}
-
-impl Applier {
-    pub(super) fn join_states(
-        &self,
-        item: &ItemKey,
-        ours: Option<&ItemState>,
-        theirs: &ItemState,
-        authority: &MergeAuthority,
-        scope: JoinScope,
-    ) -> Result<Option<ItemState>, StateJoinError> {
         let definition = self.catalog().by_id(&item.table).ok_or(StateJoinError::NoSuchTable)?;
         let shape = &definition.shape;
         if shape.data_type != theirs.data_type() {
@@ -167,7 +153,7 @@ impl Applier {
         if self.exceptions().dots().any(|dot| shows_exception(&dot)) {
             return Err(StateJoinError::Quarantined);
         }
-        let is_unknown = |stamp: HybridTimestamp| stamp.time() > self.latest_stamp();
+        let is_unknown = |stamp: HybridTimestamp| stamp.time() > self.applier.latest_stamp();
         if scope == JoinScope::Applied && theirs.latest_stamp().is_some_and(is_unknown) {
             return Err(StateJoinError::UnknownStamp);
         }

@@ -6,11 +6,12 @@ mod tables;
 
 use core::convert::Infallible;
 
-use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId};
+use tombolo_causality::{Dot, HybridTimestamp, Incarnation};
 use tombolo_datatypes::{DataType, DeltaBody, JsonText, OperationError, RegisterDelta};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use super::*;
+use crate::fixtures::replica;
 use crate::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLimits, RecordedBody, RequestHash,
 };
@@ -18,10 +19,6 @@ use crate::{
     Consistency, Exceptions, Key, QuarantineReason, Strategy, TableDefinition, TableId, TableName,
     TableShape,
 };
-
-fn replica(region: &str) -> ReplicaId {
-    ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(1))
-}
 
 fn leader(region: &str) -> Leader {
     let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());

@@ -6,7 +6,7 @@
 
 use tombolo_causality::{Dot, RegionId};
 
-use super::{MemberCommand, Membership, Plan};
+use super::{MemberCommand, MemberPlan, Membership};
 
 /// An unmet prerequisite of a decision, with the members that block it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,8 +48,8 @@ impl Membership {
     pub fn removal_before(&self, command: &MemberCommand) -> Option<Dot> {
         let MemberCommand::Add { region, .. } = command else { return None };
         match self.plan(&MemberCommand::Remove { region: *region, is_lost: false }) {
-            Ok(Plan::Unchanged(by)) => by,
-            Ok(Plan::Change) | Err(_) => None,
+            Ok(MemberPlan::Unchanged(by)) => by,
+            Ok(MemberPlan::Change) | Err(_) => None,
         }
     }
 
@@ -65,27 +65,10 @@ mod tests {
     use tombolo_causality::{Incarnation, ReplicaId};
 
     use super::*;
-    use crate::MemberAddress;
-
-    fn region(name: &str) -> RegionId {
-        RegionId::new(name).unwrap()
-    }
+    use crate::fixtures::{add, founding, region, remove};
 
     fn by(seq: u64) -> Dot {
         Dot::new(ReplicaId::new(region("a"), Incarnation(1)), seq)
-    }
-
-    fn add(name: &str) -> MemberCommand {
-        MemberCommand::Add { region: region(name), address: MemberAddress::new("x:1").unwrap() }
-    }
-
-    fn remove(name: &str) -> MemberCommand {
-        MemberCommand::Remove { region: region(name), is_lost: false }
-    }
-
-    fn founding() -> Membership {
-        let address = || MemberAddress::new("x:1").unwrap();
-        Membership::founding(["a", "b", "c"].map(|name| (region(name), address())))
     }
 
     const NO_NEED: Option<fn(RegionId) -> bool> = None;
@@ -93,7 +76,7 @@ mod tests {
     /// The member to be removed may hold the only copy of a catalog change.
     #[test]
     fn a_new_sequencer_waits_even_for_the_member_it_removes() {
-        let list = founding();
+        let list = founding(&["a", "b", "c"]);
         let prerequisite = |command: Option<&MemberCommand>, heard: &[&str]| {
             let has_no_more = |peer| heard.iter().any(|name| region(name) == peer);
             list.prerequisite(region("a"), command, Some(has_no_more), |_, _| true)
@@ -111,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_region_is_added_again_only_after_its_removal_is_agreed() {
-        let list = founding().after(remove("c"), by(4));
+        let list = founding(&["a", "b", "c"]).after(remove("c"), by(4));
         let prerequisite = |command, knows: &str| {
             let has = |peer: RegionId, dot: &Dot| peer == region(knows) && *dot == by(4);
             list.prerequisite(region("a"), Some(&command), NO_NEED, has)
@@ -127,7 +110,7 @@ mod tests {
 
     #[test]
     fn an_addition_does_not_wait_for_the_added_region() {
-        let list = founding().after(add("d"), by(4));
+        let list = founding(&["a", "b", "c"]).after(add("d"), by(4));
         assert_eq!(list.lacking(&by(4), |_, _| false), ["a", "b", "c"].map(region));
         assert_eq!(list.lacking(&by(5), |peer, _| peer < region("d")), [region("d")]);
     }

@@ -33,26 +33,18 @@ impl RemovalConvergence {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::Incarnation;
 
     use super::*;
-
-    fn region(name: &str) -> RegionId {
-        RegionId::new(name).unwrap()
-    }
-
-    fn replica(name: &str, incarnation: u64) -> ReplicaId {
-        ReplicaId::new(region(name), Incarnation(incarnation))
-    }
+    use crate::fixtures::{region, replica_id};
 
     #[test]
     fn a_removed_stream_ends_at_the_furthest_member() {
-        let a = [(replica("x", 1), 7), (replica("a", 1), 99)].into_iter().collect();
-        let b = [(replica("x", 1), 9), (replica("x", 2), 1)].into_iter().collect();
-        let c = [(replica("x", 1), 9), (replica("x", 2), 1)].into_iter().collect();
+        let a = [(replica_id("x", 1), 7), (replica_id("a", 1), 99)].into_iter().collect();
+        let b = [(replica_id("x", 1), 9), (replica_id("x", 2), 1)].into_iter().collect();
+        let c = [(replica_id("x", 1), 9), (replica_id("x", 2), 1)].into_iter().collect();
         let vectors = [(region("a"), a), (region("b"), b), (region("c"), c)];
         let convergence = RemovalConvergence::of(region("x"), &vectors);
-        let ends = [(replica("x", 1), 9), (replica("x", 2), 1)].into();
+        let ends = [(replica_id("x", 1), 9), (replica_id("x", 2), 1)].into();
         assert_eq!(convergence, RemovalConvergence { ends, behind: vec![region("a")] });
         let converged = RemovalConvergence::of(region("x"), &vectors[1..]);
         assert!(converged.behind.is_empty() && converged.ends.len() == 2);

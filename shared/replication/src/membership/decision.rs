@@ -26,7 +26,7 @@ pub enum MemberCommand {
 
 /// The effect that a command would have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Plan {
+pub enum MemberPlan {
     /// The command has no effect. The dot is the change that performed it, or `None` for a founding member.
     Unchanged(Option<Dot>),
     /// The command changes the list.
@@ -35,26 +35,28 @@ pub enum Plan {
 
 impl Membership {
     /// Validates `command` and returns its effect.
-    pub fn plan(&self, command: &MemberCommand) -> Result<Plan, WriteRefusal> {
+    pub fn plan(&self, command: &MemberCommand) -> Result<MemberPlan, WriteRefusal> {
         match command {
             MemberCommand::Add { region, address } => match self.member(*region) {
-                Some(member) if member.address == *address => Ok(Plan::Unchanged(member.since)),
+                Some(member) if member.address == *address => {
+                    Ok(MemberPlan::Unchanged(member.since))
+                }
                 Some(_) => Err(WriteRefusal::MemberExists),
                 None if self.members.len() >= Self::MEMBERS_MAX => {
                     Err(WriteRefusal::TooManyMembers)
                 }
-                None => Ok(Plan::Change),
+                None => Ok(MemberPlan::Change),
             },
             MemberCommand::Remove { region, .. } if self.contains(*region) => {
                 if self.members.len() == 1 {
                     return Err(WriteRefusal::LastMember);
                 }
-                Ok(Plan::Change)
+                Ok(MemberPlan::Change)
             }
             MemberCommand::Remove { region, .. } => {
                 let removed = self.removed.iter().find(|removed| removed.region == *region);
                 removed
-                    .map(|removed| Plan::Unchanged(Some(removed.by)))
+                    .map(|removed| MemberPlan::Unchanged(Some(removed.by)))
                     .ok_or(WriteRefusal::NoSuchMember)
             }
         }

@@ -39,19 +39,12 @@ mod tests {
     use tombolo_causality::{Incarnation, ReplicaId};
 
     use super::*;
-    use crate::{MemberAddress, MemberCommand};
-
-    fn region(name: &str) -> RegionId {
-        RegionId::new(name).unwrap()
-    }
+    use crate::fixtures::{add, founding, region, remove};
 
     #[test]
     fn links_follow_additions_and_removals() {
-        let address = || MemberAddress::new("x:1").unwrap();
         let by = |seq| Dot::new(ReplicaId::new(region("a"), Incarnation(1)), seq);
-        let remove = |name| MemberCommand::Remove { region: region(name), is_lost: false };
-        let add = |name| MemberCommand::Add { region: region(name), address: address() };
-        let founding = Membership::founding(["a", "b", "c"].map(|name| (region(name), address())));
+        let founding = founding(&["a", "b", "c"]);
         let links = [(region("b"), None), (region("c"), None)];
         assert_eq!(founding.link_changes(region("a"), &links), LinkChanges::default());
 

@@ -3,30 +3,11 @@
 use tombolo_causality::{Incarnation, ReplicaId};
 
 use super::*;
+use crate::fixtures::{add, address, founding, region, remove};
 use crate::leader::WriteRefusal;
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn address(host: &str) -> MemberAddress {
-    MemberAddress::new(&format!("{host}:1")).unwrap()
-}
 
 fn dot(sequencer: &str, seq: u64) -> Dot {
     Dot::new(ReplicaId::new(region(sequencer), Incarnation(1)), seq)
-}
-
-fn founding(names: &[&str]) -> Membership {
-    Membership::founding(names.iter().map(|name| (region(name), address(name))))
-}
-
-fn add(name: &str) -> MemberCommand {
-    MemberCommand::Add { region: region(name), address: address(name) }
-}
-
-fn remove(name: &str) -> MemberCommand {
-    MemberCommand::Remove { region: region(name), is_lost: false }
 }
 
 fn names(membership: &Membership) -> Vec<&str> {
@@ -41,7 +22,7 @@ fn has(dots: &[Dot]) -> VersionVector {
 fn each_change_raises_the_epoch_by_one_and_keeps_the_order() {
     let first = founding(&["a", "b", "c"]);
     assert_eq!((first.epoch(), names(&first)), (0, vec!["a", "b", "c"]));
-    assert_eq!(first.plan(&add("d")), Ok(Plan::Change));
+    assert_eq!(first.plan(&add("d")), Ok(MemberPlan::Change));
     let second = first.after(add("d"), dot("a", 7));
     assert_eq!((second.epoch(), names(&second)), (1, vec!["a", "b", "c", "d"]));
     assert_eq!(second.member(region("d")).unwrap().since, Some(dot("a", 7)));
@@ -53,9 +34,9 @@ fn each_change_raises_the_epoch_by_one_and_keeps_the_order() {
 #[test]
 fn a_redundant_command_returns_the_original_change() {
     let list = founding(&["a", "b"]).after(add("c"), dot("a", 3)).after(remove("b"), dot("a", 5));
-    assert_eq!(list.plan(&add("c")), Ok(Plan::Unchanged(Some(dot("a", 3)))));
-    assert_eq!(list.plan(&add("a")), Ok(Plan::Unchanged(None)));
-    assert_eq!(list.plan(&remove("b")), Ok(Plan::Unchanged(Some(dot("a", 5)))));
+    assert_eq!(list.plan(&add("c")), Ok(MemberPlan::Unchanged(Some(dot("a", 3)))));
+    assert_eq!(list.plan(&add("a")), Ok(MemberPlan::Unchanged(None)));
+    assert_eq!(list.plan(&remove("b")), Ok(MemberPlan::Unchanged(Some(dot("a", 5)))));
     assert_eq!(list.plan(&remove("x")), Err(WriteRefusal::NoSuchMember));
     let elsewhere = MemberCommand::Add { region: region("c"), address: address("other") };
     assert_eq!(list.plan(&elsewhere), Err(WriteRefusal::MemberExists));
@@ -67,7 +48,7 @@ fn the_last_member_stays_and_there_are_not_too_many() {
     let many: Vec<_> = (0..Membership::MEMBERS_MAX).map(|n| format!("r{n}")).collect();
     let many: Vec<_> = many.iter().map(String::as_str).collect();
     assert_eq!(founding(&many).plan(&add("x")), Err(WriteRefusal::TooManyMembers));
-    assert_eq!(founding(&many[1..]).plan(&add("x")), Ok(Plan::Change));
+    assert_eq!(founding(&many[1..]).plan(&add("x")), Ok(MemberPlan::Change));
 }
 
 #[test]
@@ -93,7 +74,7 @@ fn the_earliest_of_too_many_removed_regions_is_forgotten() {
     }
     assert_eq!(list.removed().len(), Membership::REMOVED_MAX);
     assert_eq!(list.plan(&remove("r0")), Err(WriteRefusal::NoSuchMember));
-    assert_eq!(list.plan(&remove("r1")), Ok(Plan::Unchanged(Some(dot("a", 4)))));
+    assert_eq!(list.plan(&remove("r1")), Ok(MemberPlan::Unchanged(Some(dot("a", 4)))));
 }
 
 #[test]

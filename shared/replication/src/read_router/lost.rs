@@ -84,30 +84,26 @@ impl RoutingContext<'_> {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Dot, Incarnation};
+    use tombolo_causality::Dot;
 
     use super::*;
+    use crate::fixtures::replica_id;
     use crate::read_router::{Hop, LocalView, RoutingDecision};
     use crate::{MemberAddress, MemberCommand};
-
-    fn replica(name: &str, incarnation: u64) -> ReplicaId {
-        ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(incarnation))
-    }
 
     fn vector(entries: &[(ReplicaId, u64)]) -> VersionVector {
         entries.iter().copied().collect()
     }
 
-    /// Returns a peer in the given incarnation that has applied `has`.
     fn peer(name: &str, incarnation: u64, has: &[(ReplicaId, u64)]) -> ReadCandidate {
-        let replica = replica(name, incarnation);
+        let replica = replica_id(name, incarnation);
         let (region, vector) = (replica.region, vector(has));
         ReadCandidate { region, replica: Some(replica), vector, is_usable: true, rtt_us: None }
     }
 
     fn members() -> Membership {
         let address = || MemberAddress::new("x:1").unwrap();
-        Membership::founding(["a", "b", "c"].map(|name| (replica(name, 1).region, address())))
+        Membership::founding(["a", "b", "c"].map(|name| (replica_id(name, 1).region, address())))
     }
 
     fn router(required: &[(ReplicaId, u64)]) -> ReadRouter {
@@ -116,7 +112,7 @@ mod tests {
 
     #[test]
     fn lost_changes_of_an_earlier_incarnation_are_waived() {
-        let (lost, current) = (replica("a", 1), replica("a", 2));
+        let (lost, current) = (replica_id("a", 1), replica_id("a", 2));
         let (visible, members) = (vector(&[(lost, 3), (current, 1)]), members());
         let peers = vec![peer("b", 1, &[(lost, 5)]), peer("c", 1, &[(lost, 4)])];
         let context = RoutingContext {
@@ -135,18 +131,18 @@ mod tests {
         // The surviving changes have not arrived here yet.
         assert_eq!(
             router.route(0, LocalView { vector: &visible, staleness_ms: 0 }, peers),
-            RoutingDecision::Forward { to: replica("b", 1).region }
+            RoutingDecision::Forward { to: replica_id("b", 1).region }
         );
     }
 
     #[test]
     fn a_peer_waives_lost_changes_after_meeting_the_new_incarnation() {
-        let lost = replica("a", 1);
+        let lost = replica_id("a", 1);
         let (visible, members) = (vector(&[]), members());
         let waives = |a: ReadCandidate| {
             let peers = vec![a, peer("c", 1, &[])];
             let context = RoutingContext {
-                own: replica("b", 1),
+                own: replica_id("b", 1),
                 visible: &visible,
                 members: &members,
                 peers,
@@ -163,7 +159,7 @@ mod tests {
         let (visible, members) = (vector(&[]), members());
         let waives = |required: ReplicaId, peers: Vec<ReadCandidate>| {
             let context = RoutingContext {
-                own: replica("a", 2),
+                own: replica_id("a", 2),
                 visible: &visible,
                 members: &members,
                 peers,
@@ -172,16 +168,16 @@ mod tests {
         };
         let (b, c) = (peer("b", 1, &[]), peer("c", 1, &[]));
         let silent = ReadCandidate { is_usable: false, ..c.clone() };
-        assert!(waives(replica("a", 1), vec![b.clone(), c.clone()]));
-        assert!(!waives(replica("a", 1), vec![b.clone(), silent]));
-        assert!(!waives(replica("a", 1), vec![b.clone()]));
+        assert!(waives(replica_id("a", 1), vec![b.clone(), c.clone()]));
+        assert!(!waives(replica_id("a", 1), vec![b.clone(), silent]));
+        assert!(!waives(replica_id("a", 1), vec![b.clone()]));
         // Its addition may not have arrived here.
-        assert!(!waives(replica("d", 1), vec![b, c]));
+        assert!(!waives(replica_id("d", 1), vec![b, c]));
     }
 
     #[test]
     fn stranded_changes_are_waived_once_all_apply_the_removal() {
-        let (gone, by) = (replica("c", 1), Dot::new(replica("a", 1), 8));
+        let (gone, by) = (replica_id("c", 1), Dot::new(replica_id("a", 1), 8));
         let members =
             members().after(MemberCommand::Remove { region: gone.region, is_lost: false }, by);
         let visible = vector(&[(by.replica, 8), (gone, 2)]);

@@ -1,17 +1,7 @@
 //! These tests check the exact outputs of the router.
 
-use tombolo_causality::{Incarnation, ReplicaId};
-
 use super::*;
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn vector(entries: &[(&str, u64)]) -> VersionVector {
-    let replica = |name| ReplicaId::new(region(name), Incarnation(1));
-    entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
-}
+use crate::fixtures::{region, vector};
 
 fn peer(name: &str, rtt_us: Option<u64>, visible: &[(&str, u64)]) -> ReadCandidate {
     ReadCandidate {

@@ -16,7 +16,6 @@ pub struct ComparisonContext {
     exceptions: Arc<Exceptions>,
     /// The peer's quarantined changes at the start. Its quarantine only grows.
     peer_quarantined: Vec<Dot>,
-    /// The changes that the peer has reported as visible.
     peer_visible: VersionVector,
 }
 
@@ -58,8 +57,8 @@ impl ComparisonContext {
         self.peer_visible.join(vector);
     }
 
-    /// Ends the comparison. The peer's `set_aside` must be requested last, so that it covers every vector
-    /// reported meanwhile.
+    /// Ends the comparison. The peer's `peer_quarantined` must be requested last, so that it covers every
+    /// vector reported meanwhile.
     pub fn conclude(self, findings: Findings, peer_quarantined: &[Dot]) -> Conclusion {
         let Self { vector, exceptions, peer_visible, .. } = self;
         let of_both =

@@ -20,7 +20,6 @@ pub(super) struct SuspectItems {
     pub(super) rounds: u32,
 }
 
-/// One pass over a group of suspect items.
 #[derive(Debug)]
 pub(super) struct RepairRound {
     suspects: SuspectItems,
@@ -39,7 +38,6 @@ enum Stage {
     Joining(u64),
 }
 
-/// The next step of a round.
 #[derive(Debug)]
 pub(super) enum RepairStep {
     Load(Output),
@@ -84,7 +82,8 @@ impl RepairRound {
         Ok(Output::Offer(offer))
     }
 
-    /// Handles the peer's states. The peer has joined no state that may include a change in `unwelcome`.
+    /// Handles the peer's states. The peer has joined no state that may include a change in
+    /// `peer_only_quarantined`.
     pub(super) fn offered(
         &mut self,
         offered: Offered,

@@ -31,7 +31,7 @@ pub struct Survey {
     own: RegionId,
     peers: Vec<RegionId>,
     /// The outcome of each peer's first round.
-    ended: Vec<ComparisonOutcome>,
+    outcomes: Vec<ComparisonOutcome>,
     /// The number of peers that have had a second round or need none.
     revisited: usize,
 }
@@ -39,12 +39,12 @@ pub struct Survey {
 impl Survey {
     /// Creates a survey in which `own` visits `peers` in order.
     pub fn new(own: RegionId, peers: Vec<RegionId>) -> Self {
-        Self { own, peers, ended: Vec::new(), revisited: 0 }
+        Self { own, peers, outcomes: Vec::new(), revisited: 0 }
     }
 
     /// Returns the next peer and the regions that back this one against it.
     pub fn next_peer(&mut self) -> Option<(RegionId, Vec<RegionId>)> {
-        if let Some(peer) = self.peers.get(self.ended.len()) {
+        if let Some(peer) = self.peers.get(self.outcomes.len()) {
             let agree = self.agreeing_regions();
             // Claiming the peer's own authority leaves every dispute open.
             let alone = if self.peers.len() == 1 { self.own } else { *peer };
@@ -53,32 +53,35 @@ impl Survey {
         if self.peers.len() == 1 {
             return None;
         }
-        let left = self.ended.iter().skip(self.revisited);
-        self.revisited += left.take_while(|ended| **ended != ComparisonOutcome::Different).count();
+        let left = self.outcomes.iter().skip(self.revisited);
+        self.revisited +=
+            left.take_while(|outcome| **outcome != ComparisonOutcome::Different).count();
         let peer = *self.peers.get(self.revisited)?;
-        let different =
-            self.ended.iter().filter(|ended| **ended == ComparisonOutcome::Different).count();
+        let different = self
+            .outcomes
+            .iter()
+            .filter(|outcome| **outcome == ComparisonOutcome::Different)
+            .count();
         let agree = self.agreeing_regions();
         let is_alone = agree.len() == 1 && different > 1;
         Some((peer, if is_alone { Vec::new() } else { agree }))
     }
 
     /// Records the outcome for the peer that [`Self::next_peer`] returned.
-    pub fn ended(&mut self, ended: ComparisonOutcome) {
-        if self.ended.len() < self.peers.len() {
-            self.ended.push(ended);
+    pub fn ended(&mut self, outcome: ComparisonOutcome) {
+        if self.outcomes.len() < self.peers.len() {
+            self.outcomes.push(outcome);
         } else {
             self.revisited += 1;
         }
     }
 
-    /// Returns this region and the peers that hold the same data.
     fn agreeing_regions(&self) -> Vec<RegionId> {
         let converged = self
             .peers
             .iter()
-            .zip(&self.ended)
-            .filter(|(_, ended)| **ended == ComparisonOutcome::Converged);
+            .zip(&self.outcomes)
+            .filter(|(_, outcome)| **outcome == ComparisonOutcome::Converged);
         core::iter::once(self.own).chain(converged.map(|(peer, _)| *peer)).collect()
     }
 }
@@ -86,10 +89,7 @@ impl Survey {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn region(name: &str) -> RegionId {
-        RegionId::new(name).unwrap()
-    }
+    use crate::fixtures::region;
 
     /// Returns the peer and authority of each round of `a`, given the first-round outcomes.
     fn rounds(ends: &[(&str, ComparisonOutcome)]) -> Vec<String> {
@@ -101,7 +101,7 @@ mod tests {
             rounds.push(format!("{peer} for {}", names.join("")));
             survey.ended(
                 ends.get(rounds.len() - 1)
-                    .map_or(ComparisonOutcome::Different, |(_, ended)| *ended),
+                    .map_or(ComparisonOutcome::Different, |(_, outcome)| *outcome),
             );
         }
         rounds

@@ -2,28 +2,16 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, Incarnation, ReplicaId};
+use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::{DataType, Delta, DeltaBody, ItemState, JsonText, RegisterDelta};
 
 use super::*;
 use crate::Key;
+use crate::fixtures::{region, replica, vector};
 
 const LIMITS: Limits = Limits { spans_max: 2, rounds_max: 2 };
 
-/// The horizon before any garbage collection.
 static EMPTY_HORIZON: VersionVector = VersionVector::new();
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn replica(name: &str) -> ReplicaId {
-    ReplicaId::new(region(name), Incarnation(1))
-}
-
-fn vector(entries: &[(&str, u64)]) -> VersionVector {
-    entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
-}
 
 fn table(seq: u64) -> TableId {
     TableId(Dot::new(replica("a"), seq))
@@ -116,7 +104,6 @@ fn loaded(vector: &VersionVector, items: &[&ItemCopy]) -> Input {
     Input::Loaded { vector: vector.clone(), horizon: VersionVector::new(), items }
 }
 
-/// Returns a reconciler of one table after the peer has reported a difference.
 fn after_mismatch(
     ours: &[(&str, u8)],
     theirs: &[(&str, u8)],

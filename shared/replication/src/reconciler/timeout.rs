@@ -24,7 +24,7 @@ impl LogTimeout {
         if self.should_wait { WAIT_MS_MAX } else { 0 }
     }
 
-    /// Returns the timeout after a wait. `is_shown` is true if the log had delivered everything.
+    /// Returns the timeout after a wait. `is_visible` is true if the log had delivered everything.
     #[must_use]
     pub fn after(self, is_visible: bool) -> Self {
         Self { should_wait: is_visible }

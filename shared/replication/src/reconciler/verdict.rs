@@ -100,7 +100,7 @@ enum Lack {
     Applied,
 }
 
-/// Classifies the changes in `theirs` that the context `ours` lacks, in a region that has applied `shows`.
+/// Classifies the changes in `theirs` that the context `ours` lacks, in a region that has applied `visible`.
 fn lack(ours: &VersionVector, theirs: &VersionVector, visible: &VersionVector) -> Lack {
     let missing = theirs.iter().filter(|(replica, seq)| *seq > ours.get(replica));
     missing.fold(Lack::None, |lack, (replica, seq)| {

@@ -5,6 +5,7 @@ use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
 use super::*;
+use crate::fixtures::{region, replica};
 use crate::leader::WriteRefusal;
 use crate::{
     Consistency, LeaderFollower, MemberAddress, Preset, Quorum, SemiSync, Strategy,
@@ -12,14 +13,6 @@ use crate::{
 };
 
 const SEMI_SYNC: Acks = Acks::SemiSync(SemiSync { followers: 1 });
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn replica(name: &str) -> ReplicaId {
-    ReplicaId::new(region(name), Incarnation(1))
-}
 
 fn members() -> Membership {
     Membership::founding(

@@ -24,23 +24,15 @@ pub fn furthest_ahead<'a>(
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Incarnation, ReplicaId};
 
     use super::*;
-
-    fn region(name: &str) -> RegionId {
-        RegionId::new(name).unwrap()
-    }
-
-    fn up_to<const N: usize>(streams: [(&str, u64); N]) -> VersionVector {
-        let replica = |name| ReplicaId::new(region(name), Incarnation(1));
-        streams.into_iter().map(|(name, seq)| (replica(name), seq)).collect()
-    }
+    use crate::fixtures::{region, vector};
 
     #[test]
     fn the_peer_furthest_ahead_is_the_donor() {
         let [a, b, c] = ["a", "b", "c"].map(region);
-        let (nothing, some, most) = (up_to([]), up_to([("a", 3)]), up_to([("a", 3), ("b", 1)]));
+        let (nothing, some, most) =
+            (vector(&[]), vector(&[("a", 3)]), vector(&[("a", 3), ("b", 1)]));
         let peers = [(a, &some), (b, &most), (c, &nothing)];
         assert_eq!(furthest_ahead(peers, &nothing), Some(b));
         assert_eq!(furthest_ahead(peers, &some), Some(b));
@@ -50,7 +42,7 @@ mod tests {
 
     #[test]
     fn a_peer_with_nothing_new_does_not_hide_a_donor() {
-        let (old, new, here) = (up_to([("a", 1)]), up_to([("b", 1)]), up_to([("a", 1)]));
+        let (old, new, here) = (vector(&[("a", 1)]), vector(&[("b", 1)]), vector(&[("a", 1)]));
         let [a, b] = ["a", "b"].map(region);
         assert_eq!(furthest_ahead([(b, &new), (a, &old)], &here), Some(b));
         assert_eq!(furthest_ahead([(a, &old), (b, &new)], &here), Some(b));

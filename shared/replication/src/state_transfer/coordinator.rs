@@ -2,9 +2,9 @@
 //! again. It picks donors, schedules retries and detects completion.
 //!
 //! ```text
-//!  out of log ─▶ ask a peer ─▶ does the log bring it after all? ─▶ silent ─▶ take, adopt ─▶ shown
-//!                   ▲                                                │
-//!                   └──────────────── lost, refused ◀────────────────┘
+//!  OutOfLog ─▶ pull the head ─▶ wait for the log ─▶ Suspend ─▶ Merge, Adopt ─▶ goal visible ─▶ End
+//!                   ▲                                            │
+//!                   └────────── Disconnected, Refused ◀──────────┘
 //! ```
 //!
 //! The region serves normally until it merges the first part. From then on it cannot return to its earlier
@@ -188,7 +188,7 @@ impl TransferCoordinator {
         }
     }
 
-    /// Returns true if a peer that has applied `shown` can replace earlier donors.
+    /// Returns true if a peer that has applied `visible` can replace earlier donors.
     ///
     /// A peer that lags behind them may still hold tombstones that they have collected, and those would
     /// conflict with later writes. Their horizon is known here only after adoption. If no peer is that far

@@ -24,13 +24,11 @@ impl Donor {
         Self { region, visible: VersionVector::new(), quarantined: Vec::new(), span: None }
     }
 
-    /// Records the position that `head` reports.
     pub(super) fn record_head(&mut self, head: &StateHead) {
         self.visible = head.streams.vector();
         self.quarantined = head.exceptions.dots().collect();
     }
 
-    /// Returns a copy for a part that covers `span`.
     pub(super) fn with_span(&self, span: Option<Span>) -> Self {
         Self { span, ..self.clone() }
     }

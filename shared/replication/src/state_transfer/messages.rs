@@ -70,7 +70,7 @@ impl CausalBound {
         self.stamp_floor = self.stamp_floor.max(other.stamp_floor);
     }
 
-    /// Returns the furthest known position of `replica`: `shown`, or a later one that only items have seen.
+    /// Returns the furthest known position of `replica`: `visible`, or a later one that only items have seen.
     /// Reporting less could let its region reuse dots that those items contain.
     pub fn known(&self, replica: &ReplicaId, visible: StreamPosition) -> StreamPosition {
         visible.or_further(self.streams.get(replica))

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, HybridTimestamp, Incarnation};
+use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::{DataType, ItemState};
 use tombolo_resolvers::ResolverKind;
 
 use super::*;
+use crate::fixtures::{region, replica, vector};
 use crate::idempotency::{
     IdempotencyKeyHash, IdempotencyRecord, IdempotentRequest, LedgerRecord, RecordedResponse,
     RequestHash,
@@ -16,18 +17,6 @@ use crate::{
     QuarantineReason, RunningHash, Strategy, StreamPosition, TableDefinition, TableId, TableName,
     TableShape,
 };
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn replica(name: &str) -> ReplicaId {
-    ReplicaId::new(region(name), Incarnation(1))
-}
-
-fn vector(entries: &[(&str, u64)]) -> VersionVector {
-    entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
-}
 
 /// Streams whose hash is their sequence.
 fn streams(entries: &[(&str, u64)]) -> Streams {

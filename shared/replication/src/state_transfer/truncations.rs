@@ -69,7 +69,6 @@ impl LogTruncations {
         });
     }
 
-    /// Returns true if no report is outstanding.
     pub(super) fn is_empty(&self) -> bool {
         self.not_held.is_empty()
     }

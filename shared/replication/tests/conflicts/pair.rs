@@ -18,7 +18,6 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
-/// A region with its items.
 pub(crate) struct Region {
     pub(crate) leader: Leader,
     pub(crate) states: BTreeMap<ItemKey, Arc<ItemState>>,
@@ -61,7 +60,6 @@ impl Region {
         self.decide(ItemCommand::new(item.clone(), operation))
     }
 
-    /// Writes on the condition of the item's current version.
     fn write_conditionally(&mut self, item: &ItemKey, operation: Operation) -> Change {
         let version = self.states[item].context().clone();
         let condition = Some(Condition::Versions(vec![version]));
@@ -85,7 +83,6 @@ impl Region {
         }
     }
 
-    /// Expires the conflicts of all applied changes.
     pub(crate) fn expire_conflicts(&mut self) {
         let conflicts = self.leader.applied().clone();
         self.leader.expire(ExpiredChanges { conflicts, ..ExpiredChanges::default() });
@@ -114,7 +111,6 @@ impl Pair {
         self.b.apply(&change);
     }
 
-    /// Writes at `a` on the condition of the item's current version.
     pub(crate) fn at_a_conditionally(&mut self, operation: Operation) {
         let change = self.a.write_conditionally(&self.item, operation);
         self.b.apply(&change);
@@ -150,7 +146,6 @@ impl Pair {
         summary.map(|r| (text(r.lost.value), text(r.kept.value), r.outcome.name())).collect()
     }
 
-    /// Settles the first conflict in both regions.
     #[track_caller]
     pub(crate) fn settle_first(&mut self, verdict: SettleAction) {
         let record = self.records().remove(0);

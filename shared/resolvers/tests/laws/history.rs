@@ -14,7 +14,6 @@ const REGIONS: usize = 3;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    /// A region writes.
     Operate(usize, u8),
     /// A region writes with a version of the item, possibly an old one.
     OperateOn(usize, u8, u8),
@@ -52,7 +51,7 @@ pub(crate) fn steps_with_gc() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..60)
 }
 
-/// A region that has applied `deps` may collect up to `cut`.
+/// A region that has applied `deps` may collect up to `horizon`.
 #[derive(Clone, Debug)]
 pub(crate) struct HorizonChange {
     pub(crate) horizon: VersionVector,
@@ -70,7 +69,7 @@ pub(crate) struct Change {
     pub(crate) horizon: VersionVector,
 }
 
-/// Collects up to `cut`, then joins the change.
+/// Collects up to `horizon`, then joins the change.
 pub(crate) fn join(
     kind: ResolverKind,
     state: &mut ItemState,
@@ -88,7 +87,6 @@ pub(crate) struct Region {
     pub(crate) applied: VersionVector,
     /// Every vector that the region has acknowledged.
     acknowledged: Vec<VersionVector>,
-    /// The collection horizon.
     pub(crate) horizon: VersionVector,
     pub(crate) log: Vec<Change>,
     pub(crate) state: ItemState,
@@ -228,7 +226,6 @@ pub(crate) fn run(data_type: DataType, kind: ResolverKind, steps: &[Step]) -> Ve
     run_with_gc(data_type, kind, steps).0
 }
 
-/// Runs `steps` and returns the regions and the agreed horizons.
 pub(crate) fn run_with_gc(
     data_type: DataType,
     kind: ResolverKind,

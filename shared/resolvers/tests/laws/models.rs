@@ -41,10 +41,7 @@ fn sees(later: &Change, earlier: &Change) -> bool {
 }
 
 fn visible_number(kind: ResolverKind, state: &ItemState) -> Option<i64> {
-    match kind.resolver().visible(state) {
-        VisibleItem::Value(VisibleValue::Json(value), _) => Some(value.as_str().parse().unwrap()),
-        _ => None,
-    }
+    crate::bugs::number(kind, state).map(|text| text.parse().unwrap())
 }
 
 fn is_dismissal(change: &Change) -> bool {
@@ -160,8 +157,7 @@ fn model_set(changes: &[Change], wins: Presence) -> Option<Vec<Element>> {
     exists.then(|| Element::distinct(present.cloned()).into_iter().collect())
 }
 
-/// Models `add_wins` from the operations alone, ignoring spellings: an element is present if it has an add
-/// that no removal observed.
+/// Models `add_wins` from operations alone, ignoring spellings: an add counts unless a removal observed it.
 fn model_numbers(changes: &[Change]) -> BTreeSet<Element> {
     let says = |change: &Change, element: &Element, presence: Presence| {
         let is_among = |elements: &[Element]| elements.iter().any(|other| other.is_same(element));

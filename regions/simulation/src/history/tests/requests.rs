@@ -35,7 +35,7 @@ fn a_known_request_that_applies_twice_is_found() {
     let twice =
         |seen| script().but(idempotent).write(1, put("1"), ("b", 1), seen).but(idempotent).found();
     assert_eq!(twice(&[("a", 1)]), [Promise::Once]);
-    // A region that lacks the first attempt may apply the request again. Only the session is wrong here.
+    // A region that lacks the first attempt may apply the request again.
     assert_eq!(twice(&[]), []);
     let repeated = script().but(idempotent).write(1, put("1"), ("a", 1), &[]).but(idempotent);
     assert_eq!(repeated.found(), []);

@@ -6,7 +6,6 @@ use tombolo_replication::{ItemKey, TableId};
 use super::{materialize, rows};
 use crate::test_store::{NEVER_SEALS, TestStore, item, visible};
 
-/// Returns a region whose state holds `count` deleted items.
 fn deleted(count: usize) -> (TestStore, TableId, Vec<ItemKey>) {
     let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);

@@ -34,8 +34,7 @@ fn a_quarantine_survives_restarts_and_its_stream_continues() {
 
     let mut region = region.reopen(NEVER_SEALS);
     assert_eq!(**region.view().exceptions(), expected);
-    let rest = region.overlay.seal_active().unwrap();
-    region.install(&rest);
+    region.install_active();
     region.relay_blind(&mut other, &item(table, "l"), Operation::Put(JsonText::from(2)));
     region.commit();
 

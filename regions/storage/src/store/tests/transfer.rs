@@ -10,12 +10,21 @@ use tombolo_replication::state_transfer::{Donor, PartContent, PartSelector, Pull
 use super::quarantine::forged;
 use super::*;
 use crate::test_store::number;
-use crate::{ListingLimits, PendingTransfer, StateImporter};
+use crate::{ListingLimits, PendingTransfer, StateImporter, View};
 
-fn commit(region: &mut TestStore) {
-    if let Some(sealed) = region.commit() {
-        region.install(&sealed);
+/// Returns a new store that has staged the catalog and `items` of `view`.
+fn staged_copy<'a>(
+    options: OverlayOptions,
+    view: &View,
+    items: impl IntoIterator<Item = &'a ItemKey>,
+) -> TestStore {
+    let mut copy = TestStore::new(options);
+    copy.overlay.stage_catalog(view.catalog()).unwrap();
+    copy.leader.replace_catalog(Arc::clone(view.catalog()));
+    for item in items {
+        copy.overlay.stage_joined(item, view.get(item).unwrap().unwrap()).unwrap();
     }
+    copy
 }
 
 /// A joined state has no sequence number and is replayed in journal order.
@@ -26,10 +35,10 @@ fn a_joined_state_is_replayed_without_a_sequence_number() {
         let joined = region.overlay.latest(&k).unwrap().unwrap();
         let before = region.view();
         region.operate(&k, Operation::Increment(1));
-        commit(&mut region);
+        region.commit_and_install();
         // Stage the state from before the last increment.
         region.overlay.stage_joined(&k, joined).unwrap();
-        commit(&mut region);
+        region.commit_and_install();
         let view = region.view();
         assert_eq!((visible(&before, &k), visible(&view, &k)), (Some(3), Some(3)));
         assert_eq!(view.vector().get(&region.leader.replica()), 5);
@@ -38,7 +47,7 @@ fn a_joined_state_is_replayed_without_a_sequence_number() {
         assert_eq!(visible(&region.view(), &k), Some(3));
         assert_eq!(region.view().position(), view.position());
         region.operate(&k, Operation::Increment(10));
-        commit(&mut region);
+        region.commit_and_install();
         let region = region.reopen(options);
         assert_eq!(visible(&region.view(), &k), Some(13));
     }
@@ -70,11 +79,8 @@ fn a_store_with_items_ahead_opens_only_during_a_transfer() {
 fn assert_opens_only_during_a_transfer(options: OverlayOptions) {
     let (there, k) = counted(NEVER_SEALS, 3);
     let ahead = || {
-        let mut here = TestStore::new(options);
-        here.overlay.stage_catalog(there.view().catalog()).unwrap();
-        here.leader.replace_catalog(Arc::clone(there.view().catalog()));
-        here.overlay.stage_joined(&k, there.view().get(&k).unwrap().unwrap()).unwrap();
-        commit(&mut here);
+        let mut here = staged_copy(options, &there.view(), [&k]);
+        here.commit_and_install();
         here
     };
     let (refused, ..) = ahead().reopen_error(OpenMode::Existing, |_| ());
@@ -128,33 +134,27 @@ fn transferred_state_survives_a_restart() {
                 nth.into(),
                 idempotent_request(nth),
             );
-            commit(&mut there);
+            there.commit_and_install();
         }
         let mut other = there.other_region("elsewhere");
         let quarantined = there.apply_remote(forged(&mut other, "k0", table)).change.dot;
-        commit(&mut there);
+        there.commit_and_install();
         let (items, requests) = pulled(&there, 2);
         assert_eq!((items.len(), requests), (7, 7));
         assert_eq!(pulled(&there, 100), (items.clone(), requests));
 
-        let mut here = TestStore::new(options);
         let theirs = there.view();
-        here.overlay.stage_catalog(theirs.catalog()).unwrap();
-        here.leader.replace_catalog(Arc::clone(theirs.catalog()));
-        for item in &items {
-            let state = theirs.get(item).unwrap().unwrap();
-            here.overlay.stage_joined(item, state).unwrap();
-        }
+        let mut here = staged_copy(options, &theirs, &items);
         let limits = ListingLimits { items_max: 9, bytes_max: 1 << 20, row_bytes_max: 1 };
         for kept in theirs.requests(None, limits).unwrap().0 {
             here.overlay.stage_request(kept).unwrap();
         }
-        commit(&mut here);
+        here.commit_and_install();
         let position = theirs.position();
         here.overlay.stage_position(&position.streams, position.stamp_floor).unwrap();
         here.overlay.stage_exceptions(theirs.exceptions()).unwrap();
         assert!(here.view().exceptions().is_empty(), "nothing is shown before it is durable");
-        commit(&mut here);
+        here.commit_and_install();
 
         let mut here = here.reopen(options);
         let view = here.view();
@@ -183,11 +183,11 @@ fn an_old_copy_prunes_only_within_the_donors_horizon() {
     let [gone, late, stays] = ["gone", "late", "stays"].map(|key| item(table, key));
     there.put(&gone, 1);
     there.put(&stays, 2);
-    commit(&mut there);
+    there.commit_and_install();
     there.advance_horizon();
-    commit(&mut there);
+    there.commit_and_install();
     there.put(&late, 3);
-    commit(&mut there);
+    there.commit_and_install();
     let theirs = there.view();
     let horizon = theirs.catalog().horizon().clone();
     let stays_there = (stays.key.clone(), theirs.get(&stays).unwrap().unwrap());
@@ -196,13 +196,8 @@ fn an_old_copy_prunes_only_within_the_donors_horizon() {
     for (horizon, left) in
         [(horizon, [None, Some(3), Some(2)]), (VersionVector::new(), [Some(1), Some(3), Some(2)])]
     {
-        let mut here = TestStore::new(SEALS_EACH_GROUP);
-        here.overlay.stage_catalog(theirs.catalog()).unwrap();
-        here.leader.replace_catalog(Arc::clone(theirs.catalog()));
-        for item in [&gone, &late, &stays] {
-            here.overlay.stage_joined(item, theirs.get(item).unwrap().unwrap()).unwrap();
-        }
-        commit(&mut here);
+        let mut here = staged_copy(SEALS_EACH_GROUP, &theirs, [&gone, &late, &stays]);
+        here.commit_and_install();
         let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
         importer.import(part(horizon), &donor).unwrap();
         let latest = |item| here.overlay.latest(item).unwrap().and_then(|state| number(&state));
@@ -219,17 +214,12 @@ fn pruning_uses_bounded_groups() {
     for item in &items {
         there.put(item, 1);
     }
-    commit(&mut there);
+    there.commit_and_install();
     there.advance_horizon();
-    commit(&mut there);
+    there.commit_and_install();
     let theirs = there.view();
-    let mut here = TestStore::new(NEVER_SEALS);
-    here.overlay.stage_catalog(theirs.catalog()).unwrap();
-    here.leader.replace_catalog(Arc::clone(theirs.catalog()));
-    for item in &items {
-        here.overlay.stage_joined(item, theirs.get(item).unwrap().unwrap()).unwrap();
-    }
-    commit(&mut here);
+    let mut here = staged_copy(NEVER_SEALS, &theirs, &items);
+    here.commit_and_install();
     let part = PartContent::Items {
         table,
         horizon: theirs.catalog().horizon().clone(),
@@ -242,7 +232,7 @@ fn pruning_uses_bounded_groups() {
         let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
         let is_more = importer.prune_unlisted(&part, &mut donor).unwrap();
         groups.push(here.overlay.staged_records());
-        commit(&mut here);
+        here.commit_and_install();
         if !is_more {
             break;
         }
@@ -260,16 +250,16 @@ fn a_stale_donor_does_not_resurrect_collected_items() {
     for item in [&gone, &rewritten, &stays] {
         here.put(item, 1);
     }
-    commit(&mut here);
+    here.commit_and_install();
     let before = here.view();
     for item in [&gone, &rewritten] {
         here.operate(item, Operation::Delete);
     }
-    commit(&mut here);
+    here.commit_and_install();
     here.advance_horizon();
-    commit(&mut here);
+    here.commit_and_install();
     here.put(&rewritten, 2);
-    commit(&mut here);
+    here.commit_and_install();
     let now = here.view();
     // Writes that the copy made after its restore are kept.
     let mut copy = here.other_region("copy");
@@ -286,7 +276,7 @@ fn a_stale_donor_does_not_resurrect_collected_items() {
         Donor { visible: shows, span: Some(Span::of(table)), ..Donor::new(copy.replica().region) };
     let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
     importer.import(part, &donor).unwrap();
-    commit(&mut here);
+    here.commit_and_install();
     let view = here.view();
     let lives = [&gone, &rewritten, &stays, &late].map(|item| visible(&view, item));
     assert_eq!(lives, [None, Some(2), Some(1), Some(3)]);
@@ -302,17 +292,14 @@ fn a_failed_join_does_not_prune_the_item() {
     let table = there.define("notes", DataType::Register);
     let k = item(table, "k");
     there.put(&k, 1);
-    commit(&mut there);
+    there.commit_and_install();
     there.advance_horizon();
-    commit(&mut there);
+    there.commit_and_install();
     let before = there.view();
     there.put(&k, 2);
-    commit(&mut there);
+    there.commit_and_install();
     let after = there.view();
-    let mut here = TestStore::new(SEALS_EACH_GROUP);
-    here.overlay.stage_catalog(before.catalog()).unwrap();
-    here.leader.replace_catalog(Arc::clone(before.catalog()));
-    here.overlay.stage_joined(&k, before.get(&k).unwrap().unwrap()).unwrap();
+    let mut here = staged_copy(SEALS_EACH_GROUP, &before, [&k]);
     let horizon = before.catalog().horizon().clone();
     let part = |state| PartContent::Items {
         table,
@@ -337,9 +324,9 @@ fn each_part_carries_its_collection_horizon() {
     let table = there.define("notes", DataType::Register);
     for value in 1..=2 {
         there.put(&item(table, "k"), value);
-        commit(&mut there);
+        there.commit_and_install();
         there.advance_horizon();
-        commit(&mut there);
+        there.commit_and_install();
         let (view, part) = (there.view(), PartSelector::Items(Span::of(table)));
         let limits = ListingLimits { items_max: 9, bytes_max: 9_999, row_bytes_max: 9_999 };
         let pulled = view.answer_pull(Pull { request: 1, part }, limits).unwrap();

@@ -27,16 +27,10 @@ fn contend(region: &mut TestStore, item: &ItemKey, there: &str) {
     region.relay_blind(&mut other, item, Operation::Switch(false));
 }
 
-fn commit(region: &mut TestStore) {
-    if let Some(sealed) = region.commit() {
-        region.install(&sealed);
-    }
-}
-
 fn with_flags(options: OverlayOptions) -> (TestStore, TableId) {
     let mut region = TestStore::new(options);
     let table = region.define("flags", DataType::Flag);
-    commit(&mut region);
+    region.commit_and_install();
     (region, table)
 }
 
@@ -48,11 +42,11 @@ fn an_item_is_listed_only_while_contested() {
         contend(&mut region, &k, "there");
         region.operate(&quiet, Operation::Switch(true));
         assert_eq!(contested(&region, Some(table), None), [""; 0], "not durable yet");
-        commit(&mut region);
+        region.commit_and_install();
         assert_eq!(contested(&region, Some(table), None), ["k"]);
         // A deletion supersedes both writes.
         region.operate(&k, Operation::Delete);
-        commit(&mut region);
+        region.commit_and_install();
         assert_eq!(contested(&region, Some(table), None), [""; 0]);
     }
 }
@@ -61,7 +55,7 @@ fn an_item_is_listed_only_while_contested() {
 fn the_index_is_recovered_from_state_and_journal() {
     let (mut region, table) = with_flags(SEALS_EACH_GROUP);
     contend(&mut region, &item(table, "stored"), "there");
-    commit(&mut region);
+    region.commit_and_install();
     let mut region = region.reopen(NEVER_SEALS);
     contend(&mut region, &item(table, "journaled"), "elsewhere");
     region.commit();
@@ -76,9 +70,9 @@ fn the_index_is_recovered_from_state_and_journal() {
 fn a_dropped_table_leaves_nothing_in_the_index() {
     let (mut region, table) = with_flags(SEALS_EACH_GROUP);
     contend(&mut region, &item(table, "k"), "there");
-    commit(&mut region);
+    region.commit_and_install();
     region.drop_table("flags");
-    commit(&mut region);
+    region.commit_and_install();
     assert_eq!(contested(&region, None, None), [""; 0]);
     let left = region.view().snapshot.contested(Bound::Unbounded).unwrap().count();
     assert_eq!(left, 0);
@@ -91,9 +85,9 @@ fn an_index_entry_goes_when_the_row_is_no_longer_contested() {
     let left =
         |region: &TestStore| region.view().snapshot.contested(Bound::Unbounded).unwrap().count();
     contend(&mut region, &k, "there");
-    commit(&mut region);
+    region.commit_and_install();
     assert_eq!(left(&region), 1);
     region.operate(&k, Operation::Delete);
-    commit(&mut region);
+    region.commit_and_install();
     assert_eq!(left(&region), 0);
 }

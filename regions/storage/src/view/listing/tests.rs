@@ -27,7 +27,6 @@ fn keys(listing: &Listing) -> Vec<&str> {
     listing.items.iter().map(|(key, _)| key.as_str()).collect()
 }
 
-/// Lists a whole table, page by page.
 fn pages(view: &View, table: TableId, limits: ListingLimits) -> Vec<Vec<String>> {
     let mut rest = Some(Span::of(table));
     let mut pages = Vec::new();

@@ -11,9 +11,7 @@ use tombolo_replication::clock_skew::WrongClock;
 use super::super::{Metric, Scrape};
 use super::metric;
 
-/// The states of a link.
 const LINK_STATES: [&str; 5] = ["up", "lagging", "paused", "down", "needs_snapshot"];
-/// The states of a circuit breaker.
 const BREAKER_STATES: [&str; 3] = ["closed", "open", "half_open"];
 
 pub(super) static METRICS: [Metric; 14] = [

@@ -101,8 +101,7 @@ pub(super) struct Operated {
     conflicts: u64,
 }
 
-/// Operations of the table's data type, at least one, applied together. Those of another type are
-/// 422.
+/// One or more operations of the table's data type, applied together. Those of another type get 422.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Operations {

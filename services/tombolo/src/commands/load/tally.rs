@@ -127,7 +127,6 @@ impl LoadProgress {
         }
     }
 
-    /// Returns the summary line.
     pub(super) fn summary(&self, format: Format) -> String {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));

@@ -21,7 +21,6 @@ const VALUE_BYTES_MAX: usize = 16 << 20;
 /// The way to write items, given the table's type and resolver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteMode {
-    /// Replace the value.
     Replace,
     /// Replace all values of a table that keeps siblings.
     ReplaceSiblings,
@@ -33,7 +32,6 @@ pub(super) enum WriteMode {
     Exceed(Ordering),
 }
 
-/// The outcome of writing an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ItemOutcome {
     Created,
@@ -42,7 +40,6 @@ pub(super) enum ItemOutcome {
     Skipped,
 }
 
-/// Writes items.
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
     pub(super) client: &'a CliClient,
@@ -64,7 +61,6 @@ struct Written {
     version: String,
 }
 
-/// The current value of an item.
 #[derive(Deserialize)]
 struct CurrentValue<'a> {
     #[serde(borrow)]

@@ -1,13 +1,14 @@
 //! Tests `put --from` with whole files and with refused entries.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufReader, Write as _};
 use std::net::TcpListener;
 use std::process::Stdio;
 use std::thread;
 
 use serde_json::{Value, json};
 
+use super::session::read_request;
 use crate::support::{CliRun, Cluster, eventually, free_ports, tombolo};
 
 /// The measured round trips of the fifteen places.
@@ -224,13 +225,7 @@ fn the_last_entry_of_a_key_wins() {
 fn answer(listener: &TcpListener, replies: &[(&str, &str, &str)]) {
     for (status, header, reply) in replies {
         let mut connection = BufReader::new(listener.accept().unwrap().0);
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            assert_ne!(connection.read_line(&mut head).unwrap(), 0, "{head}");
-        }
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-        connection.read_exact(&mut body).unwrap();
+        read_request(&mut connection);
         let head = format!("HTTP/1.1 {status}\r\n{header}\r\nContent-Length: {}", reply.len());
         let answer = format!("{head}\r\nConnection: close\r\n\r\n{reply}");
         connection.get_mut().write_all(answer.as_bytes()).unwrap();

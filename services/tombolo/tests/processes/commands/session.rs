@@ -1,10 +1,21 @@
 //! Tests that `--session` sends and saves tokens, against a mock server.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::thread;
 
 use crate::support::CliRun;
+
+pub(super) fn read_request(connection: &mut BufReader<TcpStream>) -> String {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        assert_ne!(connection.read_line(&mut head).unwrap(), 0, "{head}");
+    }
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+    let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
+    connection.read_exact(&mut body).unwrap();
+    head + core::str::from_utf8(&body).unwrap()
+}
 
 /// Answers one request with `token`. Returns the address, and a thread that yields the request.
 fn answer_once(token: &'static str) -> (String, thread::JoinHandle<String>) {
@@ -12,13 +23,7 @@ fn answer_once(token: &'static str) -> (String, thread::JoinHandle<String>) {
     let url = listener.local_addr().unwrap().to_string();
     let request = thread::spawn(move || {
         let mut connection = BufReader::new(listener.accept().unwrap().0);
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            assert_ne!(connection.read_line(&mut head).unwrap(), 0, "{head}");
-        }
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-        connection.read_exact(&mut body).unwrap();
+        let received = read_request(&mut connection);
         let reply = "{\"key\":\"k\",\"version\":\"AQ\"}";
         let answer = format!(
             "HTTP/1.1 201 Created\r\nContent-Length: {}\r\nTombolo-Session: {token}\r\n\
@@ -26,7 +31,7 @@ fn answer_once(token: &'static str) -> (String, thread::JoinHandle<String>) {
             reply.len()
         );
         connection.get_mut().write_all(answer.as_bytes()).unwrap();
-        head + core::str::from_utf8(&body).unwrap()
+        received
     });
     (url, request)
 }

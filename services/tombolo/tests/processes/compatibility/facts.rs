@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Facts by subject.
 #[derive(Debug, Default)]
 pub(super) struct Facts(BTreeMap<String, BTreeSet<String>>);
 

@@ -31,7 +31,6 @@ pub(super) const ASCENDING: [&str; 16] = [
     "{\"x\":1}",
 ];
 
-/// The rule that picks the winning write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
     /// The latest unreplaced write.

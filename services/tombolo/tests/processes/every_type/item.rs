@@ -17,7 +17,6 @@ pub(super) const ELEMENTS: [(&str, &str); 5] = [
 /// The indexes of the elements that are numerically equal, and so count as one.
 pub(super) const NUMBER: [usize; 2] = [1, 2];
 
-/// A data type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Type {
     Register,
@@ -26,7 +25,6 @@ pub(super) enum Type {
     Flag,
 }
 
-/// An operation on an item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Operation {
     /// A register's or a flag's whole value.
@@ -58,7 +56,6 @@ pub(super) struct Conflict<'a> {
     pub(super) kept: &'a Write,
 }
 
-/// The model of one item.
 #[derive(Debug, Clone)]
 pub(super) struct Item {
     pub(super) data_type: Type,

@@ -11,7 +11,6 @@ pub(super) struct Settlement {
     pub(super) action: Action,
 }
 
-/// A way to settle a conflict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Restore,
@@ -51,7 +50,6 @@ impl State {
 }
 
 impl Item {
-    /// Applies or refuses a settlement.
     pub(super) fn settle(&mut self, author: Author<'_>, settlement: &Settlement) -> Answer {
         let Settlement { path, lost, action } = settlement;
         let records = self.cells[&**path].records(author.seen);

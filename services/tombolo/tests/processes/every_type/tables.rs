@@ -5,7 +5,6 @@ use tombolo_simulation::Random;
 use super::cell::{ASCENDING, Change, Rule};
 use super::item::{ELEMENTS, Operation, Type, is_same};
 
-/// A table's definition, model rule and operation generator.
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) name: &'static str,

@@ -15,7 +15,6 @@ use crate::support::{Cluster, NAMES, Region, eventually, item};
 /// The items of each table.
 const KEYS: [&str; 3] = ["k0", "k1", "k2"];
 
-/// A cluster and its model.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) cluster: Cluster,

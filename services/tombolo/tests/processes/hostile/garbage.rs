@@ -2,7 +2,6 @@
 
 use tombolo_simulation::Random;
 
-/// Bytes with a name.
 type Named = (String, Vec<u8>);
 
 /// A TLS client that took the wrong port: the head of its first record.
@@ -16,7 +15,6 @@ fn random() -> impl Iterator<Item = Named> {
         .map(move |len| (format!("{len} random bytes"), random.bytes(len)))
 }
 
-/// Returns invalid inputs for the API and admin listeners.
 pub(super) fn for_http() -> Vec<Named> {
     let item = "PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\nConnection: close\r\n";
     let texts = [

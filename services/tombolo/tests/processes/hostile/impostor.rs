@@ -36,7 +36,6 @@ fn hello_of(cluster: &str, region: &str) -> Hello {
     }
 }
 
-/// The encoded hello of a region of a cluster.
 pub(super) fn hello(cluster: &str, region: &str) -> Vec<u8> {
     encode_frame(&Frame::Hello(hello_of(cluster, region))).unwrap()
 }

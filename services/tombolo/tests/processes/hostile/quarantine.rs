@@ -18,7 +18,6 @@ use super::{cluster, links_lost};
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
 use crate::support::{Cluster, Distance, Region, dot, eventually, item};
 
-/// The id of a table of `region`.
 fn table(region: &Region, name: &str) -> TableId {
     let shown = region.call("GET", &format!("/v1/tables/{name}"), None).expect(200);
     TableId(dot(shown["id"].as_str().unwrap()))

@@ -18,7 +18,6 @@ fn assert_all_snippets(mut is_valid: impl FnMut(&str) -> bool) {
     assert!(wrong.is_empty(), "the program lacks these:\n{}", wrong.join("\n"));
 }
 
-/// This cache holds the help text of each command.
 #[derive(Default)]
 struct HelpTexts(BTreeMap<String, String>);
 

@@ -36,6 +36,14 @@ fn follow(name: &str) {
     let (folder, page) = (tempfile::tempdir().unwrap(), Page::read(name));
     let regions = ["us-east", "eu-west", "ap-southeast"];
     let demo = Demo::start(folder.path(), base_port(3), &regions, &["--wan", "none"]);
+    // The first definition runs once, so it must not wait for an election.
+    for nth in 0..3 {
+        let mut admin = Client::new(demo.address(nth, 2));
+        until(WAIT_TIMEOUT, "the agreement has a leader", || {
+            let reply = admin.call("GET", "/v1/members", None).unwrap();
+            reply.body["agreement"]["leader"].is_string().then_some(()).ok_or_else(|| reply.text())
+        });
+    }
     assert!(page.steps().next().is_some(), "{name} has no examples");
     for (command, shown) in page.steps() {
         let words = shell_words(command);

@@ -5,7 +5,6 @@ use serde_json::json;
 use super::{members, names, remove, short_timeout};
 use crate::support::{CliRun, Cluster, Distance, Region, Reply, eventually};
 
-/// Three regions with a table.
 fn cluster_with_table() -> Cluster {
     let cluster = Cluster::start_with(Distance::None, &short_timeout);
     cluster.at("a").define("notes", "register");

@@ -9,7 +9,6 @@ use crate::support::{CallOptions, Caller};
 /// The elements that each client adds and removes.
 const ELEMENTS: u64 = 8;
 
-/// One client of the mixed load.
 #[derive(Debug)]
 pub(super) struct Worker {
     nth: usize,
@@ -31,7 +30,6 @@ impl Worker {
         Self { nth, region, caller, random, zipf, steps: 0 }
     }
 
-    /// Runs one operation.
     pub(super) fn step(&mut self) {
         self.steps += 1;
         let key = self.zipf.draw(&mut self.random).to_owned();

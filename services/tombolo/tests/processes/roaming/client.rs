@@ -10,7 +10,6 @@ use crate::support::{CallOptions, Caller, Cluster, NAMES, Recorder, Tokens};
 /// The items that everybody reads and writes.
 const KEYS: [&str; 8] = ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"];
 
-/// A client and its current region.
 #[derive(Debug)]
 pub(crate) struct RoamingClient {
     nth: usize,
@@ -49,7 +48,6 @@ impl RoamingClient {
         }
     }
 
-    /// Reads everything in one region.
     pub(crate) fn read_all(&mut self, region: &'static str) {
         for key in KEYS {
             self.read(region, key);

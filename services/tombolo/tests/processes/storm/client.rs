@@ -40,7 +40,6 @@ const RETRIES_MAX: usize = 5;
 /// return.
 const STALE_MAX: usize = 3;
 
-/// A client and its current region.
 #[derive(Debug)]
 pub(super) struct StormClient {
     nth: usize,

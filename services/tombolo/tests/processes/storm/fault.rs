@@ -8,12 +8,12 @@ use tombolo_wan::LinkShape;
 
 use super::Storm;
 use super::directory::{copy_into, replace_contents};
+use crate::identity::OTHER_PORTS;
 use crate::support::{NAMES, Process, Region, SmallDisk, tombolo};
 
 /// The one-way delay of each link.
 pub(super) const DELAYS_MS: [(&str, &str, u64); 3] = [("a", "b", 4), ("a", "c", 12), ("b", "c", 9)];
 
-/// A kind of fault in a region or a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum StormFault {
     /// SIGKILL.
@@ -28,7 +28,6 @@ pub(super) enum StormFault {
     Slowed,
     /// Connections are reset, and data in flight is lost.
     Severed,
-    /// An operator pauses a link.
     Paused,
     /// No byte is left on the disk.
     DiskFull,
@@ -77,13 +76,6 @@ pub(super) fn shape(one: &str, other: &str) -> LinkShape {
 
 /// The region whose disk can be filled.
 pub(super) const ON_SMALL_DISK: &str = "c";
-
-/// Ports that no running region uses.
-const OTHER_PORTS: [(&str, &str); 3] = [
-    ("TOMBOLO__LISTEN__API", "127.0.0.1:0"),
-    ("TOMBOLO__LISTEN__ADMIN", "127.0.0.1:0"),
-    ("TOMBOLO__LISTEN__REPLICATION", "127.0.0.1:0"),
-];
 
 /// The largest clock shift, which stays below the maximum clock skew.
 const SHIFT_MS_MAX: i64 = 600_000;
@@ -174,7 +166,6 @@ impl Storm {
         self.cluster.at_mut(region).start();
     }
 
-    /// Heals the `nth` active fault.
     pub(super) fn heal(&mut self, nth: usize) {
         match self.active_faults.swap_remove(nth) {
             ActiveFault::Down(region) => self.start(region),

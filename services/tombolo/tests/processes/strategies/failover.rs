@@ -3,12 +3,8 @@
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{assert_refused, define, get, home_at, isolate, put, reconnect};
+use super::{assert_refused, define, get, home, home_at, isolate, put, reconnect, wait_serving};
 use crate::support::{Cluster, Region, Reply, eventually, item};
-
-fn home(region: &Region, table: &str) -> Value {
-    region.call_admin("GET", &format!("/v1/tables/{table}/home")).expect(200)
-}
 
 fn move_home(region: &Region, table: &str, asked: &Value) -> Reply {
     region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(asked))
@@ -28,6 +24,8 @@ fn stranded_writes_are_listed_and_lose_to_the_later_epoch() {
     let immutable = json!({"type": "register", "resolver": "first_write_wins", "strategy": home_at("a", "async")});
     a.call("PUT", "/v1/tables/first", Some(&immutable)).expect(201);
     put(a, "t", "k?w=3", &[], 1).expect(201);
+    wait_serving(a, "hits");
+    wait_serving(a, "first");
     isolate(&cluster, "a");
     let token = put(a, "t", "alone", &[], 2).header("tombolo-session").unwrap().to_owned();
     a.increment("hits", "k", 1);
@@ -86,7 +84,7 @@ fn a_sync_table_goes_on_without_its_stopped_home_and_takes_it_back_as_a_follower
     assert_eq!(get(c, "sync", "k?consistency=strong").expect(200)["value"], 1);
     assert_eq!(put(c, "sync", "k", &[], 2).header("tombolo-acks"), Some("b,c"));
     assert_eq!(home(b, "async")["home"], "a");
-    assert!(b.metric("tombolo_takeovers_total") > 0.0);
+    eventually("it is counted", || b.metric("tombolo_takeovers_total") > 0.0);
     a.process().signal(Signal::CONT);
     let woken = put(a, "sync", "other", &[], 3);
     assert!(woken.status > 500 || woken.header("tombolo-served-by") == Some("b"), "{woken:?}");
@@ -126,5 +124,5 @@ fn the_tables_of_a_removed_home_move_and_bad_moves_are_refused() {
         assert_eq!(move_home(a, table, &asked).body["code"], code);
     }
     assert!(a.call_admin("DELETE", "/v1/members/c").status < 300);
-    eventually("a serves", || put(a, "t", "k", &[], 1).status == 201);
+    eventually("a serves", || matches!(put(a, "t", "k", &[], 1).status, 200 | 201));
 }

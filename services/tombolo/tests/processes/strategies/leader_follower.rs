@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{assert_refused, define, get, home_at, isolate, put, reconnect};
+use super::{assert_refused, define, get, home_at, isolate, put, reconnect, wait_serving};
 use crate::support::{Cluster, eventually};
 
 #[test]
@@ -31,6 +31,7 @@ fn a_write_that_followers_miss_is_not_confirmed_and_never_undone() {
     let [a, _, c] = cluster.all();
     for acks in ["async", "semi_sync", "sync"] {
         define(a, acks, "register", &home_at("a", acks));
+        wait_serving(a, acks);
     }
     isolate(&cluster, "c");
     put(a, "async", "k", &[], 1).expect(201);

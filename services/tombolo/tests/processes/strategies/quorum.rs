@@ -68,7 +68,7 @@ fn new_quorums_are_confirmed_once_earlier_writes_have_their_copies() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     define(a, "t", "counter", &json!({"mode": "quorum", "preset": "write_heavy"}));
-    b.call("PATCH", &item("t", "k"), Some(&json!({"increment": 1}))).expect(201);
+    b.increment("t", "k", 1);
     let read_heavy = json!({"strategy": {"mode": "quorum", "preset": "read_heavy"}});
     a.call("PATCH", "/v1/tables/t", Some(&read_heavy)).expect(200);
     isolate(&cluster, "c");

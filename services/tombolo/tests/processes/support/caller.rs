@@ -29,7 +29,6 @@ pub(crate) enum Tokens {
     None,
 }
 
-/// The options of a request.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CallOptions {
     pub(crate) condition: Option<RecordedCondition>,
@@ -38,7 +37,6 @@ pub(crate) struct CallOptions {
     pub(crate) level: Option<Consistency>,
 }
 
-/// A client that records its operations.
 #[derive(Debug)]
 pub(crate) struct Caller {
     client: usize,
@@ -70,7 +68,6 @@ impl Caller {
         }
     }
 
-    /// Sets the response timeout.
     pub(crate) fn with_timeout(mut self, answer_timeout: Duration) -> Self {
         for client in self.regions.values_mut() {
             client.answer_timeout = answer_timeout;

@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::{Region, tombolo};
 
-/// A command's exit code, standard output and standard error.
 #[derive(Debug)]
 pub(crate) struct CliRun {
     pub(crate) code: i32,
@@ -63,7 +62,6 @@ impl CliRun {
         serde_json::from_str(&self.out).unwrap()
     }
 
-    /// Returns the lines of standard output.
     pub(crate) fn lines(&self) -> Vec<&str> {
         self.out.lines().collect()
     }

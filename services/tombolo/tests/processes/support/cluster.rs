@@ -23,7 +23,6 @@ pub(crate) enum Distance {
     Relay(LinkShape),
 }
 
-/// Three regions with their relay and temporary folder.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     regions: Vec<Region>,
@@ -116,12 +115,10 @@ impl Cluster {
         }
     }
 
-    /// Returns the region `name`.
     pub(crate) fn at(&self, name: &str) -> &Region {
         self.regions.iter().find(|region| region.name == name).unwrap()
     }
 
-    /// Returns the region `name`, to start or stop it.
     pub(crate) fn at_mut(&mut self, name: &str) -> &mut Region {
         self.regions.iter_mut().find(|region| region.name == name).unwrap()
     }
@@ -137,7 +134,6 @@ impl Cluster {
         NAMES.map(|name| self.at(name))
     }
 
-    /// Returns the relay.
     pub(crate) fn wan(&self) -> &Wan {
         self.wan.as_ref().unwrap()
     }

@@ -7,14 +7,12 @@ use tombolo_causality::{Dot, ReplicaId};
 
 use super::{Cluster, Region, WAIT_TIMEOUT, until};
 
-/// A summary of a region's data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DataSummary {
     /// The highest applied sequence of each replica.
     pub(crate) vector: BTreeMap<String, u64>,
     /// The digest of all tables.
     pub(crate) digest: String,
-    /// The number of items.
     pub(crate) items: u64,
 }
 

@@ -50,11 +50,10 @@ impl Demo {
         )
     }
 
-    fn address(&self, nth: u16, listener: u16) -> SocketAddr {
+    pub(crate) fn address(&self, nth: u16, listener: u16) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.base_port + 10 * nth + listener).into()
     }
 
-    /// Returns an API client for the `nth` region.
     pub(crate) fn client(&self, nth: u16) -> Client {
         Client::new(self.address(nth, 1))
     }

@@ -89,7 +89,6 @@ impl Recorder {
         self.record.lock().unwrap().operations
     }
 
-    /// Returns a copy of the history.
     pub(crate) fn history(&self) -> ClientHistory {
         self.record.lock().unwrap().history.clone()
     }

@@ -9,7 +9,6 @@ use serde_json::Value;
 /// The default response timeout. A killed or suspended region never responds.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A client of one listener.
 #[derive(Debug)]
 pub(crate) struct Client {
     address: SocketAddr,
@@ -17,7 +16,6 @@ pub(crate) struct Client {
     pub(crate) answer_timeout: Duration,
 }
 
-/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
@@ -28,7 +26,6 @@ pub(crate) struct Reply {
     head: String,
 }
 
-/// The reason why no response arrived.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     /// There was no connection.
@@ -103,7 +100,6 @@ impl Reply {
         header(&self.head, name)
     }
 
-    /// Its body as text.
     pub(crate) fn text(&self) -> String {
         String::from_utf8_lossy(&self.bytes).into_owned()
     }
@@ -140,7 +136,6 @@ fn exchange(
     Ok((Reply { status, body, bytes, head }, is_last))
 }
 
-/// The value of a header, by its lower-case name.
 fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
     head.lines().find_map(|line| {
         let (key, value) = line.split_once(':')?;

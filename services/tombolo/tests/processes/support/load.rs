@@ -26,14 +26,12 @@ pub(crate) struct Tally {
     registers: Vec<String>,
 }
 
-/// The running clients.
 #[derive(Debug)]
 pub(crate) struct Load {
     is_over: Arc<AtomicBool>,
     clients: Vec<JoinHandle<Tally>>,
 }
 
-/// The outcome of one write.
 enum Outcome {
     Acknowledged,
     NotApplied,

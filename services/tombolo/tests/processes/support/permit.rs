@@ -11,7 +11,6 @@ pub(crate) struct TestPermit(
 );
 
 impl TestPermit {
-    /// Waits for the permit.
     pub(crate) fn acquire() -> Self {
         Self(PERMIT.lock().unwrap_or_else(PoisonError::into_inner))
     }

@@ -24,7 +24,6 @@ fn bind(port: u16) -> Option<TcpListener> {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()
 }
 
-/// Returns `N` free ports.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
     let mut held = candidates().filter_map(bind);
     let held: [Option<TcpListener>; N] = std::array::from_fn(|_| held.next());

@@ -59,7 +59,6 @@ impl Process {
         })
     }
 
-    /// Returns the remaining lines of output.
     pub(crate) fn remaining_lines(&mut self) -> Vec<String> {
         self.lines.iter().collect()
     }
@@ -84,7 +83,6 @@ impl Process {
         self.child.wait().unwrap();
     }
 
-    /// Waits for the process to exit.
     pub(crate) fn wait_exit(&mut self) -> ExitStatus {
         until(WAIT_TIMEOUT, "the process ends", || {
             self.child.try_wait().unwrap().ok_or_else(|| "it runs".to_owned())
@@ -130,8 +128,6 @@ pub(crate) fn is_gone(pid: u32) -> bool {
     let mut stat = String::new();
     let read = BufReader::new(file).read_line(&mut stat);
     let has_ended = read.is_err()
-        || stat
-            .rsplit_once(") ")
-            .is_none_or(|(_, remaining_lines)| remaining_lines.starts_with(['Z', 'X']));
+        || stat.rsplit_once(") ").is_none_or(|(_, rest)| rest.starts_with(['Z', 'X']));
     has_ended && threads.count() <= 1
 }

@@ -71,7 +71,6 @@ impl Region {
         self.spawn_with(&[]);
     }
 
-    /// Starts its process with these environment variables.
     pub(crate) fn spawn_with(&mut self, variables: &[(&str, &str)]) {
         let mut command = tombolo();
         command.envs(variables.iter().copied());
@@ -112,7 +111,6 @@ impl Region {
         fs::read_to_string(&self.log).unwrap()
     }
 
-    /// A client of its API.
     pub(crate) fn client(&self) -> Client {
         Client::new(self.api)
     }
@@ -130,7 +128,6 @@ impl Region {
         self.send_admin(method, path, None)
     }
 
-    /// Sends an admin request with a body.
     #[track_caller]
     pub(crate) fn send_admin(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
         let reply = Client::new(self.admin).call(method, path, body);
@@ -151,7 +148,6 @@ impl Region {
         assert!(matches!(reply.status, 200 | 201), "{reply:?}");
     }
 
-    /// Increments a counter.
     #[track_caller]
     pub(crate) fn increment(&self, table: &str, key: &str, by: i64) {
         self.call("PATCH", &item(table, key), Some(&json!({"increment": by}))).expect(200);
@@ -180,7 +176,6 @@ impl Region {
         link[member].as_u64().unwrap_or_else(|| panic!("no {member}: {link}"))
     }
 
-    /// Returns the value of the metric `series`.
     #[track_caller]
     pub(crate) fn metric(&self, series: &str) -> f64 {
         let page = self.call_admin("GET", "/metrics").text();

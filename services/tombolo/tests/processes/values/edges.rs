@@ -2,11 +2,9 @@
 
 use super::{in_path, refused, send, text_of, value_text, with_tables};
 
-/// The longest value.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 /// The size overhead of a set element.
 const ELEMENT_BYTES: usize = 24;
-/// The maximum nesting depth of a value.
 const DEPTH_MAX: usize = 64;
 
 fn nested(depth: usize, inner: &str) -> String {

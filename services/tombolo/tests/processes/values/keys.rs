@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use super::{in_path, in_query, refused, send, with_tables};
 
-/// The longest key.
 const KEY_BYTES_MAX: usize = 512;
 
 #[test]

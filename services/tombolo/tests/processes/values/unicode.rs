@@ -9,7 +9,6 @@ use crate::support::CliRun;
 const TEXT_BYTES: usize = 1_000_000;
 /// The length of each set element.
 const ELEMENT_BYTES: usize = 4_000;
-/// The maximum length of a key.
 const KEY_BYTES: usize = 512;
 
 /// Returns every scalar value once, in order, in strings of at most `bytes_max` bytes.

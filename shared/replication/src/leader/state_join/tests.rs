@@ -7,15 +7,12 @@ use tombolo_datatypes::{DataType, Element, JsonText, Operation};
 use tombolo_resolvers::ResolverKind;
 
 use super::*;
-use crate::leader::ItemCommand;
+use crate::fixtures::region;
+use crate::leader::{Applier, ItemCommand};
 use crate::{
     Catalog, Change, Consistency, Exceptions, Key, QuarantineReason, Strategy, TableId, TableName,
     TableShape,
 };
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
 
 /// Region `a` with a table, and region `b` that has applied all that `a` has.
 fn two_regions() -> (Leader, Leader, ItemKey) {
@@ -132,7 +129,6 @@ fn two_agreeing_regions_outvote_the_author() {
     assert_eq!((side(&[], &["a"]), side(&["b"], &["b"])), (None, None));
 }
 
-/// A join excludes the quarantined change in both scopes.
 #[test]
 fn a_join_does_not_bypass_the_quarantine() {
     let (mut a, b, item) = two_regions();

@@ -1,26 +1,11 @@
 //! These tests check how membership changes are decided and applied.
 
 use super::*;
-use crate::{MemberAddress, MemberCommand, Membership};
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn address(name: &str) -> MemberAddress {
-    MemberAddress::new(&format!("{name}:1")).unwrap()
-}
-
-fn founding() -> Membership {
-    Membership::founding(["a", "b"].map(|name| (region(name), address(name))))
-}
-
-fn add(name: &str) -> MemberCommand {
-    MemberCommand::Add { region: region(name), address: address(name) }
-}
+use crate::MemberCommand;
+use crate::fixtures::{add, founding, region};
 
 fn decide(leader: &mut Leader, command: MemberCommand) -> Change {
-    match leader.decide_members(1_000, &founding(), command) {
+    match leader.decide_members(1_000, &founding(&["a", "b"]), command) {
         Ok(MemberDecision::Change(change)) => *change,
         other => panic!("{other:?} is no change"),
     }
@@ -31,11 +16,11 @@ fn a_member_is_added_by_one_change_which_carries_the_list() {
     let mut a = leader("a");
     let change = decide(&mut a, add("c"));
     let since = Dot::new(replica("a"), 1);
-    let list = founding().after(add("c"), since);
+    let list = founding(&["a", "b"]).after(add("c"), since);
     assert_eq!((change.dot, &change.body), (since, &Body::Members(Box::new(list.clone()))));
     assert_eq!(a.catalog().members().map(|members| &**members), Some(&list));
     // Repeating the command changes nothing.
-    let again = a.decide_members(1_000, &founding(), add("c"));
+    let again = a.decide_members(1_000, &founding(&["a", "b"]), add("c"));
     assert_eq!(again, Ok(MemberDecision::Unchanged(Some(since))));
     assert_eq!(a.applied().get(&replica("a")), 1);
 
@@ -56,7 +41,7 @@ fn a_region_that_has_applied_its_removal_writes_nothing_any_more() {
     assert!(a.is_member() && !b.is_member());
     let refused = b.decide(1_000, command(table, "alice", put("2")), None);
     assert_eq!(refused, Err(WriteRefusal::NotAMember));
-    let refused = b.decide_members(1_000, &founding(), add("c"));
+    let refused = b.decide_members(1_000, &founding(&["a", "b"]), add("c"));
     assert_eq!(refused, Err(WriteRefusal::NotAMember));
 }
 

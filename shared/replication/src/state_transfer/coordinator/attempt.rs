@@ -8,7 +8,6 @@ use crate::state_transfer::{Donor, Pulled, StateTransfer};
 #[derive(Debug)]
 pub(super) enum TransferWait {
     Nothing,
-    /// The transfer has not started.
     ToBegin,
     /// The log may still deliver the changes: the peer may be mistaken, or an impostor.
     ForLog {

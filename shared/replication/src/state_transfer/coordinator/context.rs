@@ -35,9 +35,12 @@ pub struct TransferContext<'a> {
 
 impl fmt::Debug for TransferContext<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut here = f.debug_struct("Here");
-        here.field("now_ms", &self.now_ms).field("shown", self.visible).field("peers", &self.peers);
-        here.finish_non_exhaustive()
+        let mut debug = f.debug_struct("Here");
+        debug
+            .field("now_ms", &self.now_ms)
+            .field("shown", self.visible)
+            .field("peers", &self.peers);
+        debug.finish_non_exhaustive()
     }
 }
 

@@ -12,7 +12,7 @@ use crate::reconciler::UnexpectedResponse;
 pub enum TransferEvent {
     /// A peer's log no longer holds changes that are missing here.
     OutOfLog(EndOfLog),
-    /// More changes are visible, or [`super::Course::due_ms`] has passed.
+    /// More changes are visible, or [`super::TransferCoordinator::due_ms`] has passed.
     Poll,
     /// A connection to the donor opened, and the donor has applied this vector.
     Welcomed(VersionVector),

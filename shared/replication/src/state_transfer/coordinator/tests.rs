@@ -1,26 +1,13 @@
 //! These tests check when a transfer starts, which donor it uses and how it retries.
 
-use tombolo_causality::{Incarnation, ReplicaId};
-
 use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, StateHead};
 use super::*;
+use crate::fixtures::{region, replica, vector};
 use crate::reconciler::UnexpectedResponse;
 use crate::state_transfer::Donor;
 use crate::{RunningHash, StreamPosition, Streams};
 
 const SECOND: u64 = 1_000;
-
-fn region(name: &str) -> RegionId {
-    RegionId::new(name).unwrap()
-}
-
-fn replica(name: &str) -> ReplicaId {
-    ReplicaId::new(region(name), Incarnation(1))
-}
-
-fn vector(entries: &[(&str, u64)]) -> VersionVector {
-    entries.iter().map(|(name, seq)| (replica(name), *seq)).collect()
-}
 
 /// The coordinator of region `c` and its context.
 struct World {
@@ -33,13 +20,13 @@ struct World {
 }
 
 impl World {
-    fn new(begun: Option<(RegionId, TransferGoal)>) -> Self {
+    fn new(persisted: Option<(RegionId, TransferGoal)>) -> Self {
         let peers = ["a", "b"].map(|name| {
             let has = vector(&[(name, 9)]);
             DonorCandidate { region: region(name), is_usable: true, has }
         });
         Self {
-            coordinator: TransferCoordinator::resume(9, begun),
+            coordinator: TransferCoordinator::resume(9, persisted),
             now_ms: 0,
             starts: 0,
             visible: vector(&[("a", 1), ("c", 1)]),
