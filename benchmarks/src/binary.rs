@@ -19,8 +19,8 @@ pub(crate) struct Binary {
 
 impl Binary {
     /// Returns the binary at `explicit`, or else that of the `dist` profile.
-    pub(crate) fn find(given: Option<&Path>) -> anyhow::Result<Self> {
-        let path = match given {
+    pub(crate) fn find(explicit: Option<&Path>) -> anyhow::Result<Self> {
+        let path = match explicit {
             Some(path) => path.canonicalize().with_context(|| format!("no {}", path.display()))?,
             None => dist()?,
         };

@@ -118,11 +118,11 @@ impl BenchCluster {
     }
 
     /// Waits until the regions converge. Fails after `timeout`.
-    pub(crate) async fn wait_converged(&self, time_max: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn wait_converged(&self, timeout: Duration) -> anyhow::Result<()> {
         let started = Instant::now();
         while !self.is_converged().await? {
-            if started.elapsed() > time_max {
-                bail!("the regions do not show the same changes after {time_max:?}");
+            if started.elapsed() > timeout {
+                bail!("the regions do not show the same changes after {timeout:?}");
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -57,7 +57,7 @@ impl Benchmark for Options {
             keys: KEYS,
             trial,
             work: Work::Fill { written: 0 },
-            extent: LoadLength::Requests(KEYS.into()),
+            length: LoadLength::Requests(KEYS.into()),
         };
         fill.run().await?;
 
@@ -70,14 +70,14 @@ impl Benchmark for Options {
             run.report.surroundings.sample().await?;
             let load = |trial, seconds| {
                 let measured = Duration::from_secs(seconds);
-                let extent = LoadLength::Time { warm_up: Duration::ZERO, measured };
-                Load { connections: *connections, trial, work: Work::Put, extent, ..fill }
+                let length = LoadLength::Time { warm_up: Duration::ZERO, measured };
+                Load { connections: *connections, trial, work: Work::Put, length, ..fill }
             };
             // The warm-up is a separate load, because the region's metrics count every write.
             load(trial + 1, self.warm_up_seconds).run().await?;
             let (steps, ns) = measure(region, &load(trial + 2, self.seconds)).await?;
             trial += 2;
-            run.report.push(&title, &steps.text(), steps.table());
+            run.report.push(&title, &steps.caption(), steps.table());
             times.push(LatencyCurve { name: title, ns });
         }
         run.report.push("Time to the answer", "As the clients saw it.", times);

@@ -139,8 +139,8 @@ mod tests {
             answers: ResponseSizes { put_bytes: 80, get_bytes: 200 },
         };
         let load = |trial, work| {
-            let extent = LoadLength::Requests(1_001);
-            Load { server: options.address, connections: 8, keys: load::KEYS, trial, work, extent }
+            let length = LoadLength::Requests(1_001);
+            Load { server: options.address, connections: 8, keys: load::KEYS, trial, work, length }
         };
         actix_web::rt::System::new().block_on(async {
             let server = server(&options).unwrap();

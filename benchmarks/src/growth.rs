@@ -91,7 +91,7 @@ struct Bench<'a> {
     growing: BenchRegion,
     /// The baseline region, which keeps the smallest item count.
     small: BenchRegion,
-    items_of_small: u32,
+    baseline_items: u32,
     /// The item count of the growing region.
     items: u32,
     /// The number of loads so far.
@@ -109,7 +109,7 @@ impl<'a> Bench<'a> {
         options: &'a Options,
         binary: &Binary,
         folder: &Path,
-        items_of_small: u32,
+        baseline_items: u32,
     ) -> anyhow::Result<Self> {
         let mut regions = Vec::new();
         // The regions are separate clusters.
@@ -118,15 +118,15 @@ impl<'a> Bench<'a> {
         }
         let (small, growing) = regions.pop().zip(regions.pop()).context("not two regions")?;
         let trials = Cell::default();
-        let bench = Self { options, growing, small, items_of_small, items: 0, trials };
-        bench.write(RegionRole::Small, items_of_small, 0, |written| Work::Fill { written }).await?;
+        let bench = Self { options, growing, small, baseline_items, items: 0, trials };
+        bench.write(RegionRole::Small, baseline_items, 0, |written| Work::Fill { written }).await?;
         Ok(bench)
     }
 
     /// Grows the region to `items` and measures it.
     async fn grow(&mut self, items: u32, noise: &mut MachineNoise) -> anyhow::Result<Size> {
         let Options { updates, only_goals, .. } = *self.options;
-        let is_asked_for = |goals_are_about| !only_goals || items == goals_are_about;
+        let is_asked_for = |goal_items| !only_goals || items == goal_items;
         let written = self.items - self.items % CONNECTIONS;
         self.write(RegionRole::Growing, items, written, |written| Work::Fill { written }).await?;
         self.items = items;
@@ -157,11 +157,11 @@ impl<'a> Bench<'a> {
             let items = whole(self.items.into());
             report::progress(&format!("{items} items: round {round} of {rounds}"));
             noise.sample().await?;
-            let taken = noise.round(round, 2, async |side| {
+            let results = noise.round(round, 2, async |side| {
                 self.put([RegionRole::Growing, RegionRole::Small][side], measured).await
             });
-            let sides = [&mut size.puts, &mut size.puts_of_small];
-            taken.await?.into_iter().zip(sides).for_each(|(trial, trials)| trials.push(trial));
+            let sides = [&mut size.puts, &mut size.baseline_puts];
+            results.await?.into_iter().zip(sides).for_each(|(trial, trials)| trials.push(trial));
             size.record_memory(self.growing.process.resident_bytes()?);
             if !only_goals {
                 let extent = LoadLength::Time { warm_up, measured };
@@ -176,7 +176,7 @@ impl<'a> Bench<'a> {
     async fn put(&self, region: RegionRole, time_min: Duration) -> anyhow::Result<LoadTrial> {
         let items = match region {
             RegionRole::Growing => self.items,
-            RegionRole::Small => self.items_of_small,
+            RegionRole::Small => self.baseline_items,
         };
         let load = |extent| self.load(region, items, Work::Put, extent);
         sustained::run(self.region(region), time_min, load).await
@@ -215,10 +215,10 @@ impl<'a> Bench<'a> {
         self.region(region).wait_materialized(0).await
     }
 
-    fn load(&self, region: RegionRole, keys: u32, work: Work, extent: LoadLength) -> Load {
+    fn load(&self, region: RegionRole, keys: u32, work: Work, length: LoadLength) -> Load {
         self.trials.set(self.trials.get() + 1);
         let (server, trial) = (self.region(region).api, self.trials.get());
-        Load { server, connections: CONNECTIONS, keys, trial, work, extent }
+        Load { server, connections: CONNECTIONS, keys, trial, work, length }
     }
 
     fn region(&self, region: RegionRole) -> &BenchRegion {

@@ -91,7 +91,7 @@ impl Benchmark for Options {
 struct Bench<'a> {
     options: &'a Options,
     cluster: BenchCluster,
-    distance: EmulatedWan,
+    wan: EmulatedWan,
     foreground: Foreground,
     samples: ResourceSamples,
     /// The number of the next load.
@@ -103,12 +103,12 @@ impl<'a> Bench<'a> {
     async fn start(options: &'a Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let started =
             BenchCluster::start_apart(binary, folder, &REGIONS, NetworkOptions::default());
-        let (cluster, distance) = started.await?;
+        let (cluster, wan) = started.await?;
         cluster.define(load::TABLE_PATH, "register").await?;
         let foreground = Foreground::new(&cluster, options.rate)?;
         let mut samples = ResourceSamples::new(&REGIONS);
         samples.sample(Phase::Started, 0, &cluster)?;
-        let mut bench = Self { options, cluster, distance, foreground, samples, trial: 0 };
+        let mut bench = Self { options, cluster, wan, foreground, samples, trial: 0 };
         bench.load(Work::Fill { written: 0 }, load::KEYS.into()).await?;
         Ok(bench)
     }
@@ -121,16 +121,16 @@ impl<'a> Bench<'a> {
         let before = self.serve("all links up", seconds).await?;
 
         for other in others() {
-            self.distance.set_connected(AWAY, other, false)?;
+            self.wan.set_connected(AWAY, other, false)?;
         }
         self.write(Phase::Away, writes).await?;
         let during = self.serve(&format!("{AWAY} cut off"), seconds).await?;
 
         report::progress(&format!("{AWAY} comes back"));
-        let Self { cluster, distance, foreground, samples, .. } = self;
+        let Self { cluster, wan, foreground, samples, .. } = self;
         // Latency before the drain begins is not reported, because no region is busy then.
-        let (_, backlog) = foreground.during(Backlog::begin(cluster, distance, writes)).await?;
-        let drained = backlog.drain(cluster, distance, samples);
+        let (_, backlog) = foreground.during(Backlog::begin(cluster, wan, writes)).await?;
+        let drained = backlog.drain(cluster, wan, samples);
         let (draining, drain) = foreground.during(drained).await?;
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
         let after = self.serve("level again", CONVERGED_TIME_FACTOR * seconds).await?;
@@ -167,9 +167,9 @@ impl<'a> Bench<'a> {
 
     async fn load(&mut self, work: Work, requests: u64) -> anyhow::Result<f64> {
         let server = self.cluster.regions.first().context("a cluster has regions")?.api;
-        let (trial, extent) = (self.trial, LoadLength::Requests(requests));
+        let (trial, length) = (self.trial, LoadLength::Requests(requests));
         self.trial += 1;
-        let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, trial, work, extent };
+        let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, trial, work, length };
         let outcome = load.run().await?;
         Ok(report::per_second(requests, outcome.measured))
     }

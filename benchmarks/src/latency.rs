@@ -79,7 +79,7 @@ struct Testbed {
     places: &'static [&'static str],
     cluster: BenchCluster,
     sites: Vec<Rc<Site>>,
-    distance: EmulatedWan,
+    wan: EmulatedWan,
     /// Receives the network probes of all places.
     probe: TcpListener,
 }
@@ -99,10 +99,10 @@ impl Benchmark for Options {
         let written = rounds::run(self, &testbed, disk, &mut run.report).await?;
         if !self.no_cuts {
             report::progress("cutting links, and healing them");
-            let course = partition::run(&testbed, self.rate, written).await?;
+            let chart = partition::run(&testbed, self.rate, written).await?;
             let text = "How old the oldest write is that is not shown yet, and what the region \
                         itself tells of that link.";
-            run.report.push("Lag through cuts", text, course);
+            run.report.push("Lag through cuts", text, chart);
         }
         run.report.push("Not measured", &missing::describe(&testbed.sites[0]).await?, ());
         testbed.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
@@ -123,7 +123,7 @@ impl Testbed {
             probe: Some(probe.local_addr()?),
         };
         let started = BenchCluster::start_apart(binary, folder, places, network);
-        let (cluster, distance) = started.await?;
+        let (cluster, wan) = started.await?;
         let regions = cluster.regions.iter();
         let sites: Vec<_> =
             regions.map(|region| Rc::new(Site::new(region.name(), region.api))).collect();
@@ -132,6 +132,6 @@ impl Testbed {
             let defined = sites[0].send("PUT", &subject.table(), Some(&definition)).await;
             defined?.require_success().with_context(|| subject.name())?;
         }
-        Ok(Self { places, cluster, sites, distance, probe })
+        Ok(Self { places, cluster, sites, wan, probe })
     }
 }

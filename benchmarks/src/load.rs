@@ -44,7 +44,7 @@ pub(crate) struct Load {
     /// The number of this load in the run, so that no two write the same values.
     pub(crate) trial: u32,
     pub(crate) work: Work,
-    pub(crate) extent: LoadLength,
+    pub(crate) length: LoadLength,
 }
 
 /// The kind of requests that a load sends.
@@ -98,7 +98,7 @@ impl Load {
         for _ in 0..self.connections {
             clients.push(StoreClient::open(self.server, protocol).await?);
         }
-        let bound = GRACE + self.extent.duration();
+        let bound = GRACE + self.length.duration();
         let done = timeout(bound, self.run_with(clients)).await;
         done.unwrap_or_else(|_| Err(anyhow!("the server is stuck: not done within {bound:?}")))
     }
@@ -106,10 +106,10 @@ impl Load {
     async fn run_with(&self, clients: Vec<StoreClient>) -> anyhow::Result<LoadResults> {
         // All workers share a histogram, because one each would not fit the cache.
         let latency_ns = Rc::new(RefCell::new(histogram()?));
-        let span = MeasuredWindow::starting(Instant::now(), self.extent);
+        let window = MeasuredWindow::starting(Instant::now(), self.length);
         let mut workers = JoinSet::new();
         for (index, client) in (0..).zip(clients) {
-            workers.spawn_local(Worker::new(self, index, client, span, &latency_ns).run());
+            workers.spawn_local(Worker::new(self, index, client, window, &latency_ns).run());
         }
         let (mut answered, mut written, mut clients) = (0, Vec::new(), Vec::new());
         while let Some(done) = workers.join_next().await {
@@ -118,10 +118,10 @@ impl Load {
             written.extend(done.written);
             clients.push(done.client);
         }
-        let measured = match self.extent {
+        let measured = match self.length {
             LoadLength::Time { measured, .. } => measured,
             LoadLength::Requests(_) | LoadLength::UntilKilled { .. } => {
-                span.measured_from.elapsed()
+                window.measured_from.elapsed()
             }
         };
         let latency_ns = latency_ns.borrow().clone();

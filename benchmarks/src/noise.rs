@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn rounds_are_taken_again_where_the_hypervisor_took_much_but_not_for_ever() {
+    fn steal_time_repeats_a_bounded_number_of_rounds() {
         let mut noise = MachineNoise::default();
         assert!(noise.accepts(0.01));
         for _ in 0..REPEATS_MAX {

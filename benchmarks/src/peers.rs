@@ -96,7 +96,7 @@ impl Bench<'_> {
             let title = column.store.title();
             report::progress(&format!("{title} with a copy"));
             match self.with_replica(column.store).await {
-                Ok(copying) => column.replication = Some(copying),
+                Ok(cost) => column.replication = Some(cost),
                 Err(error) if column.store.is_required() => return Err(error),
                 Err(error) => self.explain(column.store, &format!("NO COPY MEASURED: {error:#}")),
             }
@@ -142,7 +142,7 @@ impl Bench<'_> {
                         keys: store.keys(),
                         trial: *last_trial,
                         work: kind.work,
-                        extent: LoadLength::Time {
+                        length: LoadLength::Time {
                             warm_up: Duration::from_secs(options.warm_up_seconds),
                             measured: Duration::from_secs(options.seconds),
                         },
@@ -163,8 +163,8 @@ impl Bench<'_> {
         let time = Duration::from_secs(self.options.seconds);
         let turn = self.next_trial();
         self.next_trial();
-        let copying = replication::measure(&running, store.keys(), time, turn).await;
-        copying.with_context(|| format!("{} with a copy", store.title()))
+        let cost = replication::measure(&running, store.keys(), time, turn).await;
+        cost.with_context(|| format!("{} with a copy", store.title()))
     }
 
     /// Starts a store in its own folder and preloads all items, or a tenth if it has a replica.
@@ -185,7 +185,7 @@ impl Bench<'_> {
                 keys: store.keys(),
                 trial: self.next_trial(),
                 work: Work::Fill { written: 0 },
-                extent: LoadLength::Requests(match copies {
+                length: LoadLength::Requests(match copies {
                     Copies::None => store.keys().into(),
                     Copies::Some => u64::from(store.keys()) / 10,
                 }),

@@ -174,12 +174,12 @@ mod tests {
             |name, figure| PerformanceGoal::new(name, GoalThreshold::AtMost(3.0), Some(figure));
         let mut goals = vec![goal("p50", 2.0), goal("p99", 9.0)];
         gather(&mut goals, vec![goal("drain", 1.0), goal("p50", 4.0)]);
-        let told: Vec<_> = goals.iter().map(|goal| (&*goal.name, goal.figure)).collect();
-        assert_eq!(told, [("p50", Some(3.0)), ("p99", Some(9.0)), ("drain", Some(1.0))]);
+        let reported: Vec<_> = goals.iter().map(|goal| (&*goal.name, goal.figure)).collect();
+        assert_eq!(reported, [("p50", Some(3.0)), ("p99", Some(9.0)), ("drain", Some(1.0))]);
     }
 
     #[test]
-    fn it_ends_well_only_where_every_goal_that_applies_was_measured_and_is_met() {
+    fn success_requires_every_applicable_goal() {
         let goal = |figure| PerformanceGoal::new("p50 ms", GoalThreshold::AtMost(3.0), figure);
         let exempt = PerformanceGoal { exempt: Some("not built".to_owned()), ..goal(None) };
         conclude(&[goal(Some(3.0)), exempt], &[]).unwrap();

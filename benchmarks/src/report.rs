@@ -209,8 +209,8 @@ impl From<HeatMap> for SectionContent {
 }
 
 impl From<TimeChart> for SectionContent {
-    fn from(course: TimeChart) -> Self {
-        Self::Course(course)
+    fn from(chart: TimeChart) -> Self {
+        Self::Course(chart)
     }
 }
 

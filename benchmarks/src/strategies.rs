@@ -57,7 +57,7 @@ impl Benchmark for Options {
 
         progress("latency and staleness");
         let healthy = {
-            let (cluster, _distance) = start(run, "healthy").await?;
+            let (cluster, _wan) = start(run, "healthy").await?;
             healthy::measure(&cluster, self.samples).await?
         };
         let mut sections = vec![tables::writes(&healthy)?, tables::reads(&healthy)?];
@@ -68,8 +68,8 @@ impl Benchmark for Options {
         let mut outcomes = Vec::new();
         for failure in FailureScenario::ALL {
             progress(failure.title());
-            let (mut cluster, distance) = start(run, &format!("{failure:?}")).await?;
-            let found = Box::pin(failure.measure(&mut cluster, &distance)).await?;
+            let (mut cluster, wan) = start(run, &format!("{failure:?}")).await?;
+            let found = Box::pin(failure.measure(&mut cluster, &wan)).await?;
             broken.extend(found.iter().filter_map(|outcome| outcome.broken(failure)));
             if failure == FailureScenario::Home {
                 run.report.goals.push(failover_goal(&found));
@@ -104,14 +104,14 @@ async fn start(run: &mut BenchRun, name: &str) -> anyhow::Result<(BenchCluster, 
     run.report.surroundings.sample().await?;
     let folder = run.folder().join(name);
     fs::create_dir(&folder)?;
-    let (cluster, distance) =
+    let (cluster, wan) =
         BenchCluster::start_apart(&run.binary, &folder, &REGIONS, NetworkOptions::default())
             .await?;
     for configuration in &CONFIGURATIONS {
         let definition = configuration.definition().to_string();
         http::call(cluster.regions[0].api, "PUT", &configuration.path(), Some(&definition)).await?;
     }
-    Ok((cluster, distance))
+    Ok((cluster, wan))
 }
 
 /// Runs all `tasks` at once and returns their results in order. The first error ends the rest.

@@ -67,12 +67,12 @@ impl Options {
     ) -> anyhow::Result<()> {
         let started =
             BenchCluster::start_apart(binary, folder, &REGIONS, NetworkOptions::default());
-        let (cluster, distance) = started.await?;
+        let (cluster, wan) = started.await?;
         for workload in WireWorkload::ALL {
             cluster.define(workload.table(), workload.data_type()).await?;
         }
         let time = Duration::from_secs(self.seconds);
-        let wire = Wire::calibrate(&cluster, &distance, time).await?;
+        let wire = Wire::calibrate(&cluster, &wan, time).await?;
         let columns = ["one by one: payload", "bytes", "÷ payload", "at once: payload", "bytes"];
         let columns = columns.into_iter().chain(["÷ payload"]).zip([0, 0, 2, 0, 0, 2]);
         let mut table = ReportTable::new("a change", columns);
@@ -109,7 +109,7 @@ impl Options {
 /// The measured link and its writers.
 struct Wire<'a> {
     cluster: &'a BenchCluster,
-    distance: &'a EmulatedWan,
+    wan: &'a EmulatedWan,
     writers: Writers,
     /// The traffic without writes.
     idle_bytes_per_s: f64,
@@ -119,12 +119,12 @@ impl<'a> Wire<'a> {
     /// Measures the idle traffic for `time`.
     async fn calibrate(
         cluster: &'a BenchCluster,
-        distance: &'a EmulatedWan,
+        wan: &'a EmulatedWan,
         time: Duration,
     ) -> anyhow::Result<Self> {
         let server = cluster.regions.first().context("a cluster has regions")?.api;
         let writers = Writers::new(server);
-        let mut wire = Self { cluster, distance, writers, idle_bytes_per_s: 0.0 };
+        let mut wire = Self { cluster, wan, writers, idle_bytes_per_s: 0.0 };
         cluster.wait_idle().await?;
         let (began, before) = (Instant::now(), wire.carried_bytes()?);
         sleep(time).await;
@@ -150,6 +150,6 @@ impl<'a> Wire<'a> {
     }
 
     fn carried_bytes(&self) -> anyhow::Result<u64> {
-        self.distance.carried_bytes(REGIONS[0], REGIONS[1])
+        self.wan.carried_bytes(REGIONS[0], REGIONS[1])
     }
 }

@@ -88,11 +88,11 @@ impl Benchmark for Options {
         let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
         let mut results: Vec<WorkloadResults> = Vec::new();
         for round in 1..=self.rounds {
-            for (place, workload) in self.workloads.iter().enumerate() {
+            for (index, workload) in self.workloads.iter().enumerate() {
                 run.report.surroundings.sample().await?;
                 report::progress(&format!("round {round}, {}", workload.title()));
                 let trial = bench.work(*workload).await.with_context(|| workload.title())?;
-                match results.get_mut(place) {
+                match results.get_mut(index) {
                     Some(results) => results.trials.push(trial),
                     None => {
                         results.push(WorkloadResults { workload: *workload, trials: vec![trial] });
@@ -100,7 +100,7 @@ impl Benchmark for Options {
                 }
             }
         }
-        run.report.push("Workloads", &bench.text(), table::table(&results));
+        run.report.push("Workloads", &bench.caption(), table::table(&results));
         for results in &results {
             let text = "Time to the answer, all regions and rounds.";
             run.report.push(results.workload.title(), text, results.times()?);
@@ -161,7 +161,7 @@ impl<'a> Bench<'a> {
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await
     }
 
-    fn text(&self) -> String {
+    fn caption(&self) -> String {
         let Options { items, regions, connections, seconds, warm_up_seconds, rounds, .. } =
             self.options;
         format!(
@@ -208,7 +208,7 @@ impl<'a> Bench<'a> {
             clients.push(YcsbClient {
                 server: region.api,
                 connection: KeepAliveConnection::open(region.api).await?,
-                choice: KeyChooser::new(popularity, self.options.items, self.clients)?,
+                chooser: KeyChooser::new(popularity, self.options.items, self.clients)?,
                 records: Rc::clone(records),
             });
         }

@@ -160,7 +160,7 @@ impl<'a> Bench<'a> {
         let Self { options, region, floor, disk, loopback, checks, noise, trials, .. } = self;
         let comparison = &mut self.comparisons[index];
         let (connections, work) = (comparison.connections, comparison.work);
-        let extent = LoadLength::Time {
+        let length = LoadLength::Time {
             warm_up: Duration::from_secs(options.warm_up_seconds),
             measured: Duration::from_secs(options.seconds),
         };
@@ -173,7 +173,7 @@ impl<'a> Bench<'a> {
             *trials += 1;
             let (is_ours, trial) = (side == 0, *trials);
             let server = if is_ours { region.api } else { floor.address };
-            let load = Load { server, connections, keys: load::KEYS, trial, work, extent };
+            let load = Load { server, connections, keys: load::KEYS, trial, work, length };
             if !is_ours {
                 return Ok(trial::run(&floor.process, &load).await?.0);
             }
@@ -202,7 +202,7 @@ async fn fill(server: SocketAddr) -> anyhow::Result<()> {
         keys: load::KEYS,
         trial: 0,
         work: Work::Fill { written: 0 },
-        extent: LoadLength::Requests(load::KEYS.into()),
+        length: LoadLength::Requests(load::KEYS.into()),
     };
     load.run().await.map(drop)
 }

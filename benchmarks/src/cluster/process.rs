@@ -17,7 +17,7 @@ use super::{POLL_INTERVAL, tree};
 use crate::http;
 
 /// The timeout for a server's first response.
-const START_TIME_MAX: Duration = Duration::from_mins(1);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// The timeout for background work after a load.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(2);
 /// A server is idle after consecutive quiet windows of this length.
@@ -26,8 +26,8 @@ const IDLE_WINDOWS: u32 = 2;
 /// Clock ticks that timers and heartbeats may take in a window.
 const IDLE_TICKS_MAX: u64 = 1;
 /// The timeout for a clean shutdown.
-const END_TIME_MAX: Timespec = Timespec { tv_sec: 20, tv_nsec: 0 };
-const LOG_SHOWN_BYTES: u64 = 4 << 10;
+const STOP_TIMEOUT: Timespec = Timespec { tv_sec: 20, tv_nsec: 0 };
+const LOG_TAIL_BYTES: u64 = 4 << 10;
 
 /// A running process with its descendants. Dropping it kills it, since its data is discarded anyway.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl ServerProcess {
     }
 
     /// Sets the signal sent on drop, for a process that leaks resources if it is killed.
-    pub(crate) fn ended_by(mut self, signal: Signal) -> Self {
+    pub(crate) fn with_stop_signal(mut self, signal: Signal) -> Self {
         self.stop_signal = signal;
         self
     }
@@ -81,7 +81,7 @@ impl ServerProcess {
             if let Some(status) = self.child.try_wait()? {
                 bail!("{} ended at its start: {status}\n{}", self.name, self.log_tail());
             }
-            if started.elapsed() > START_TIME_MAX {
+            if started.elapsed() > START_TIMEOUT {
                 let unanswered = unanswered.context(self.log_tail());
                 return Err(unanswered.context(format!("{} does not answer", self.name)));
             }
@@ -107,8 +107,8 @@ impl ServerProcess {
     pub(crate) fn reset_peak(&self) -> anyhow::Result<()> {
         /// The reset command of `proc_pid_clear_refs(5)`.
         const PEAK: &str = "5";
-        let forgotten = fs::write(self.proc_path("clear_refs"), PEAK);
-        forgotten.with_context(|| format!("cannot watch the memory of {}", self.name))
+        let reset = fs::write(self.proc_path("clear_refs"), PEAK);
+        reset.with_context(|| format!("cannot watch the memory of {}", self.name))
     }
 
     fn memory_bytes(&self, field: &str) -> anyhow::Result<u64> {
@@ -152,7 +152,7 @@ impl ServerProcess {
         let read = || -> io::Result<String> {
             let mut file = File::open(&self.log)?;
             let bytes = file.metadata()?.len();
-            file.seek(SeekFrom::Start(bytes.saturating_sub(LOG_SHOWN_BYTES)))?;
+            file.seek(SeekFrom::Start(bytes.saturating_sub(LOG_TAIL_BYTES)))?;
             let mut end = Vec::new();
             file.read_to_end(&mut end)?;
             Ok(String::from_utf8_lossy(&end).into_owned())
@@ -176,7 +176,7 @@ impl ServerProcess {
             let process = pidfd_open(pid, PidfdFlags::empty())?;
             kill_process(pid, self.stop_signal)?;
             let mut ended = [PollFd::new(&process, PollFlags::IN)];
-            if retry_on_intr(|| poll(&mut ended, Some(&END_TIME_MAX)))? > 0 {
+            if retry_on_intr(|| poll(&mut ended, Some(&STOP_TIMEOUT)))? > 0 {
                 return self.child.wait().map(drop);
             }
         }
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_cleans_up_behind_itself_is_told_to_end_and_waited_for() {
+    fn drop_sends_the_stop_signal_and_waits() {
         let folder = tempfile::tempdir().unwrap();
         let (ready, cleaned) = (folder.path().join("ready"), folder.path().join("cleaned"));
         let script = format!(
@@ -244,7 +244,7 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", &script]);
         let process = ServerProcess::start("it", &mut command, folder.path().join("log")).unwrap();
-        let process = process.ended_by(Signal::TERM);
+        let process = process.with_stop_signal(Signal::TERM);
         while !ready.exists() {
             std::thread::yield_now();
         }

@@ -18,7 +18,7 @@ use crate::binary::Binary;
 use crate::http::{self, KeepAliveConnection};
 use crate::tether::{ChildOptions, ProcessSession};
 
-const MATERIALIZE_TIME_MAX: Duration = Duration::from_mins(10);
+const MATERIALIZE_TIMEOUT: Duration = Duration::from_mins(10);
 
 #[derive(Debug)]
 pub(crate) struct BenchRegion {
@@ -138,8 +138,8 @@ impl BenchRegion {
     pub(crate) async fn wait_materialized(&self, waiting_max: u64) -> anyhow::Result<()> {
         let started = Instant::now();
         while self.metric("tombolo_overlay_layers").await? > 1 + waiting_max {
-            if started.elapsed() > MATERIALIZE_TIME_MAX {
-                bail!("{} has not moved its layers after {MATERIALIZE_TIME_MAX:?}", self.name);
+            if started.elapsed() > MATERIALIZE_TIMEOUT {
+                bail!("{} has not moved its layers after {MATERIALIZE_TIMEOUT:?}", self.name);
             }
             sleep(POLL_INTERVAL).await;
         }

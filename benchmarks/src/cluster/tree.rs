@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn of_shared_pages_only_a_part_counts() {
+    fn shared_pages_count_proportionally() {
         let shares =
             "55-66 ---p 0 0:0 0 [rollup]\nRss:  9000 kB\nPss:    2048 kB\nPss_Anon: 1 kB\n";
         assert_eq!(proportional_bytes_in(shares), Some(2_097_152));

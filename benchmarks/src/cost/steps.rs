@@ -60,7 +60,7 @@ impl Steps {
         Self { recorded, answer: Percentiles::of_ns(latency_ns), answer_mean_us }
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(super) fn caption(&self) -> String {
         let writes = whole(quotient(self.answer.count, 1));
         let group = self.recorded.group.mean();
         format!("{writes} writes; in the mean {group:.1} shared an fdatasync")
@@ -113,7 +113,7 @@ mod tests {
         let mut latency_ns = load::histogram().unwrap();
         latency_ns.record_n(1_000_000, 4).unwrap();
         let steps = Steps::new(recorded, &latency_ns);
-        assert_eq!(steps.text(), "4 writes; in the mean 2.0 shared an fdatasync");
+        assert_eq!(steps.caption(), "4 writes; in the mean 2.0 shared an fdatasync");
         let table = steps.table().to_string();
         let shares = table.lines().skip(1).map(|row| {
             let (name, figures) = row.split_at(24);

@@ -24,7 +24,7 @@ pub(super) struct Size {
     resident_bytes: u64,
     pub(super) puts: Vec<LoadTrial>,
     /// The small region's trials, paired with `puts` by index.
-    pub(super) puts_of_small: Vec<LoadTrial>,
+    pub(super) baseline_puts: Vec<LoadTrial>,
     pub(super) gets: Vec<LoadTrial>,
     /// Restarts after SIGKILL.
     pub(super) restarts: Vec<Restart>,
@@ -32,8 +32,8 @@ pub(super) struct Size {
 
 impl Size {
     pub(super) fn new(items: u32, disk_bytes: u64) -> Self {
-        let (puts, puts_of_small, gets, restarts) = Default::default();
-        Self { items, disk_bytes, resident_bytes: 0, puts, puts_of_small, gets, restarts }
+        let (puts, baseline_puts, gets, restarts) = Default::default();
+        Self { items, disk_bytes, resident_bytes: 0, puts, baseline_puts, gets, restarts }
     }
 
     pub(super) fn record_memory(&mut self, resident_bytes: u64) {
@@ -45,8 +45,8 @@ impl Size {
     }
 
     /// Returns each round's PUT rate relative to the small region's.
-    fn over_small(&self) -> Vec<f64> {
-        let pairs = self.puts.iter().zip(&self.puts_of_small);
+    fn baseline_ratios(&self) -> Vec<f64> {
+        let pairs = self.puts.iter().zip(&self.baseline_puts);
         pairs.map(|(own, small)| own.per_second / small.per_second.max(f64::EPSILON)).collect()
     }
 
@@ -114,8 +114,8 @@ fn speed(sizes: &[Size]) -> ReportTable {
             ]
         });
         let [per_second, times @ ..] = puts;
-        let over_small = median_of(&size.over_small(), |ratio| *ratio);
-        let puts = [per_second, over_small].into_iter().chain(times);
+        let baseline_ratios = median_of(&size.baseline_ratios(), |ratio| *ratio);
+        let puts = [per_second, baseline_ratios].into_iter().chain(times);
         table.push(size.title(), puts.chain(gets));
     }
     table
@@ -141,7 +141,7 @@ fn add_goals(sizes: &[Size], updates: u32, report: &mut BenchReport) {
     let large = sizes.iter().find(|size| size.items == SPEED_GOAL_ITEMS);
     if let (Some(smallest), Some(large)) = (smallest, large) {
         let name = format!("PUT/s with {} ÷ with {}", large.title(), smallest.title());
-        report.add_median_goal(&name, GoalThreshold::AtLeast(0.75), &large.over_small());
+        report.add_median_goal(&name, GoalThreshold::AtLeast(0.75), &large.baseline_ratios());
     }
     for size in sizes.iter().filter(|size| size.items == FOOTPRINT_GOAL_ITEMS) {
         let title = size.title();
@@ -175,7 +175,7 @@ mod tests {
         let mut size = Size::new(items, 3 * u64::from(items) * 108);
         for (own, small) in puts {
             size.puts.push(trial(*own));
-            size.puts_of_small.push(trial(*small));
+            size.baseline_puts.push(trial(*small));
             let took = Duration::from_secs(2);
             size.restarts.push(Restart { took, cpu: took / 2 });
         }
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_compared_by_turns_of_the_same_round() {
+    fn sizes_are_compared_within_a_round() {
         let rounds = [(8.0, 10.0), (80.0, 100.0), (0.8, 1.0)];
         let goals = goals(&[size(10_000, &[(1.0, 1.0)]), size(10_000_000, &rounds)]);
         let [(name, ratio)] = goals.as_slice() else { panic!("{goals:?}") };
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn speed_is_wanted_with_ten_million_items_beside_ten_thousand_alone() {
+    fn the_speed_goal_needs_its_exact_sizes() {
         let goals = |items: [u32; 2]| goals(&items.map(|items| size(items, &[(1.0, 1.0)])));
         assert_eq!(goals([10_000, 9_999_999]), []);
         assert_eq!(goals([20_000, 10_000_000]), []);
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_disk_and_restart_are_wanted_with_a_million_items_alone() {
+    fn footprint_goals_need_a_million_items() {
         let expected = [
             ("memory with 1,000,000 items, MiB", 500.0),
             ("disk with 1,000,000 items, 10 × updated, ÷ data", 3.0),

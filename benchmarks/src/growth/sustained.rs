@@ -29,14 +29,14 @@ pub(super) async fn run(
     region.process.wait_idle().await?;
     let cpu_before = region.process.cpu()?;
     let (started, mut latency_ns, mut answered) = (Instant::now(), load::histogram()?, 0);
-    let mut moved = region.layers_materialized().await?;
+    let mut layers = region.layers_materialized().await?;
     loop {
         region.wait_materialized(1).await?;
         let outcome = load(PART).run().await?;
         latency_ns.add(&outcome.latency_ns)?;
         answered += outcome.answered;
-        let moved_before = std::mem::replace(&mut moved, region.layers_materialized().await?);
-        if moved > moved_before && started.elapsed() >= time_min {
+        let layers_before = std::mem::replace(&mut layers, region.layers_materialized().await?);
+        if layers > layers_before && started.elapsed() >= time_min {
             break;
         }
         if started.elapsed() > time_min + GRACE {

@@ -10,7 +10,7 @@ use super::{AWAY, others};
 use crate::cluster::{BenchCluster, BenchRegion, EmulatedWan, ReportedVector};
 use crate::report::{ReportTable, per_second, quotient};
 
-const TIME_MAX: Duration = Duration::from_mins(10);
+const RECOVERY_TIMEOUT: Duration = Duration::from_mins(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval between samples of memory and disk.
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
@@ -52,7 +52,7 @@ impl Backlog {
     /// missing, since the cut then did not hold.
     pub(super) async fn begin(
         cluster: &BenchCluster,
-        distance: &EmulatedWan,
+        wan: &EmulatedWan,
         changes_min: u64,
     ) -> anyhow::Result<Self> {
         let away = away(cluster)?;
@@ -62,21 +62,21 @@ impl Backlog {
         if changes < changes_min {
             bail!("the cut did not hold: {AWAY} lacks {changes} of {changes_min} writes");
         }
-        let carried_before = carried_bytes(distance)?;
+        let carried_before = carried_bytes(wan)?;
         for other in others() {
-            distance.set_connected(AWAY, other, true)?;
+            wan.set_connected(AWAY, other, true)?;
         }
         let healed = Instant::now();
         let (mut silent_until, mut rest) = (healed, changes);
         loop {
-            let looked = Instant::now();
+            let polled_at = Instant::now();
             let left = lacking(&target, &away.vector().await?);
             if changes - left > changes / START_DIVISOR {
                 return Ok(Self { target, changes, healed, carried_before, silent_until, rest });
             }
-            (silent_until, rest) = (looked, left);
-            if healed.elapsed() > TIME_MAX {
-                bail!("after {TIME_MAX:?} {AWAY} has taken in nothing");
+            (silent_until, rest) = (polled_at, left);
+            if healed.elapsed() > RECOVERY_TIMEOUT {
+                bail!("after {RECOVERY_TIMEOUT:?} {AWAY} has taken in nothing");
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -86,7 +86,7 @@ impl Backlog {
     pub(super) async fn drain(
         self,
         cluster: &BenchCluster,
-        distance: &EmulatedWan,
+        wan: &EmulatedWan,
         samples: &mut ResourceSamples,
     ) -> anyhow::Result<Drain> {
         let Self { target, changes, healed, carried_before, silent_until, rest } = self;
@@ -97,8 +97,8 @@ impl Backlog {
             if left == 0 {
                 break;
             }
-            if healed.elapsed() > TIME_MAX {
-                bail!("after {TIME_MAX:?} {AWAY} still lacks {left} of {changes} changes");
+            if healed.elapsed() > RECOVERY_TIMEOUT {
+                bail!("after {RECOVERY_TIMEOUT:?} {AWAY} still lacks {left} of {changes} changes");
             }
             if last_sample.elapsed() > SAMPLE_EVERY {
                 samples.sample(Phase::Draining, changes - left, cluster)?;
@@ -107,7 +107,7 @@ impl Backlog {
             sleep(POLL_INTERVAL).await;
         }
         let (reconnect_time, time) = (silent_until - healed, silent_until.elapsed());
-        let carried_bytes = carried_bytes(distance)? - carried_before;
+        let carried_bytes = carried_bytes(wan)? - carried_before;
         Ok(Drain { changes, reconnect_time, rest, time, carried_bytes })
     }
 }
@@ -162,8 +162,8 @@ fn away(cluster: &BenchCluster) -> anyhow::Result<&BenchRegion> {
 }
 
 /// Returns the bytes exchanged between the isolated region and all others.
-fn carried_bytes(distance: &EmulatedWan) -> anyhow::Result<u64> {
-    others().map(|other| distance.carried_bytes(AWAY, other)).sum()
+fn carried_bytes(wan: &EmulatedWan) -> anyhow::Result<u64> {
+    others().map(|other| wan.carried_bytes(AWAY, other)).sum()
 }
 
 /// Counts the changes in `one` that `other` lacks.

@@ -58,13 +58,13 @@ impl Foreground {
         &mut self,
         meanwhile: impl Future<Output = anyhow::Result<T>>,
     ) -> anyhow::Result<(PhaseLatencies, T)> {
-        let (mut clients, mut begun) = (JoinSet::new(), Vec::new());
+        let (mut clients, mut groups) = (JoinSet::new(), Vec::new());
         for (server, region) in self.regions.iter().zip(0..) {
-            for (kind, turn) in KINDS.into_iter().zip(0..) {
+            for (kind, slot) in KINDS.into_iter().zip(0..) {
                 // Reads and writes alternate.
-                let arrivals = (self.interval * 2, self.interval * turn);
+                let arrivals = (self.interval * 2, self.interval * slot);
                 let group = ClientGroup { kind, region, phase: self.phases };
-                begun.push(group.begin(*server, arrivals, &mut clients).await?);
+                groups.push(group.begin(*server, arrivals, &mut clients).await?);
             }
         }
         self.phases += 1;
@@ -75,13 +75,13 @@ impl Foreground {
                 bail!("a client has ended before its time")
             }
         };
-        for (arrivals, _) in &begun {
+        for (arrivals, _) in &groups {
             arrivals.end();
         }
         while let Some(ended) = clients.join_next().await {
             ended??;
         }
-        let times = begun.iter().map(|(_, times_ns)| times_ns.borrow().clone()).collect();
+        let times = groups.iter().map(|(_, times_ns)| times_ns.borrow().clone()).collect();
         Ok((times, done))
     }
 }
@@ -138,10 +138,10 @@ impl ClientGroup {
 
     /// Returns the key and the number of the group's `nth` write.
     fn written(self, nth: u64) -> anyhow::Result<(KeyNumber, WriteNumber)> {
-        let place = u32::try_from(nth % u64::from(OWN_KEYS))?;
+        let index = u32::try_from(nth % u64::from(OWN_KEYS))?;
         let before = WriteNumber::before(self.phase, FIRST_CLIENT + self.region);
         Ok((
-            KeyNumber(load::KEYS + self.region * OWN_KEYS + place),
+            KeyNumber(load::KEYS + self.region * OWN_KEYS + index),
             WriteNumber(before.0 + nth + 1),
         ))
     }
@@ -165,8 +165,8 @@ pub(super) fn add_to_report(
         NAMES.iter().flat_map(|name| [(format!("{name}: p50"), 2), ("p99".to_owned(), 2)]);
     let mut table = ReportTable::new("ms", columns);
     let names = regions.iter().flat_map(|region| ["writes", "reads"].map(|kind| (region, kind)));
-    for (place, (region, kind)) in names.enumerate() {
-        let times = phases.each_ref().map(|phase| &phase[place]);
+    for (index, (region, kind)) in names.enumerate() {
+        let times = phases.each_ref().map(|phase| &phase[index]);
         table.push(format!("{region}, {kind}"), row(times));
     }
     let mut all = Vec::new();
@@ -205,7 +205,7 @@ mod tests {
     use crate::machine::RunMetadata;
 
     #[test]
-    fn draining_is_held_against_the_better_of_the_times_before_and_after() {
+    fn the_drain_is_compared_with_the_lower_baseline() {
         let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
         for (before_ms, after_ms) in [(2, 9), (9, 2)] {
             let phases = [before_ms, 1, 5, after_ms].map(|ms: u64| {

@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_has_a_row_a_sample_and_the_growth_is_told_beside_it() {
+    fn the_report_shows_samples_and_growth() {
         let samples = samples(&[(Phase::Linked, 150), (Phase::Away, 1_600)]);
         assert_eq!(
             samples.table().to_string(),

@@ -33,7 +33,7 @@ pub(super) struct LatencyResults {
     beyond_at: Vec<Histogram<u64>>,
     /// Remote reads that do not wait.
     at_once: Histogram<u64>,
-    at_once_shown: u64,
+    at_once_visible: u64,
 }
 
 /// The latencies from one region to another.
@@ -45,7 +45,7 @@ struct Link {
     /// The time until a write is readable.
     times: Histogram<u64>,
     /// The time until a probe arrives.
-    bytes: Histogram<u64>,
+    probes: Histogram<u64>,
 }
 
 /// One region's writes that wait for `others` other regions.
@@ -65,8 +65,8 @@ impl LatencyResults {
         for from in 0..regions.len() {
             for to in (0..regions.len()).filter(|to| *to != from) {
                 let one_way = cluster::one_way(regions[from], regions[to])?;
-                let (times, bytes) = (load::histogram()?, load::histogram()?);
-                links.push(Link { from, to, one_way, times, bytes });
+                let (times, probes) = (load::histogram()?, load::histogram()?);
+                links.push(Link { from, to, one_way, times, probes });
             }
         }
         let mut waits = Vec::new();
@@ -88,7 +88,7 @@ impl LatencyResults {
             beyond: histograms(SUBJECTS.len())?,
             beyond_at: histograms(Level::ALL.len())?,
             at_once: load::histogram()?,
-            at_once_shown: 0,
+            at_once_visible: 0,
         })
     }
 
@@ -104,10 +104,10 @@ impl LatencyResults {
         }
         for (all, link) in self.links.iter_mut().zip(&round.links) {
             all.times += &link.times;
-            all.bytes += &link.bytes;
+            all.probes += &link.probes;
         }
         self.at_once += &round.at_once;
-        self.at_once_shown += round.at_once_shown;
+        self.at_once_visible += round.at_once_visible;
     }
 
     pub(super) fn record_write(&mut self, written: &TimedWrite) {
@@ -136,7 +136,7 @@ impl LatencyResults {
             }
             WriteObservation::AtOnce { took, is_visible } => {
                 record(&mut self.at_once, took);
-                self.at_once_shown += u64::from(is_visible);
+                self.at_once_visible += u64::from(is_visible);
             }
             WriteObservation::Remote { to, since } => {
                 let Some(link) = self.link(written.from, to) else { return };
@@ -151,7 +151,7 @@ impl LatencyResults {
 
     pub(super) fn record_probe(&mut self, from: usize, to: usize, took: Duration) {
         if let Some(link) = self.link(from, to) {
-            record(&mut link.bytes, took);
+            record(&mut link.probes, took);
         }
     }
 
@@ -198,7 +198,7 @@ mod tests {
         findings.record_read(&written(1, 1), Level::Session, seen);
         findings.record_probe(0, 1, Duration::from_micros(35_254 + 100));
         let link = findings.link(0, 1).unwrap();
-        let beyond = [&link.times, &link.bytes].map(|times| link.beyond_ms(times));
+        let beyond = [&link.times, &link.probes].map(|times| link.beyond_ms(times));
         for (found, expected) in beyond.into_iter().flatten().zip([2.0, 2.0, 0.1, 0.1]) {
             assert!((found - expected).abs() < 0.05, "{found} {expected}");
         }
@@ -225,9 +225,9 @@ mod tests {
             let of = |times: &[Histogram<u64>]| times.iter().map(Histogram::len).sum::<u64>();
             let LatencyResults { writes, writes_in, own_reads, beyond, beyond_at, .. } = findings;
             let [link, ..] = &*findings.links else { panic!("there are links") };
-            let single = [&findings.waits[0].times, &link.times, &link.bytes, &findings.at_once];
+            let single = [&findings.waits[0].times, &link.times, &link.probes, &findings.at_once];
             let groups = [writes, writes_in, own_reads, beyond, beyond_at].map(|times| of(times));
-            (groups, single.map(Histogram::len), findings.at_once_shown)
+            (groups, single.map(Histogram::len), findings.at_once_visible)
         };
         assert_eq!(counts(&round), ([2, 2, 1, 1, 1], [1; 4], 1));
         all.add(&round);

@@ -65,9 +65,9 @@ impl Observers {
     }
 
     /// Reads a write at `level`, first in its own region and then in `remotes`.
-    pub(super) fn follow(self: &Rc<Self>, written: TimedWrite, level: Level, there: Vec<usize>) {
+    pub(super) fn follow(self: &Rc<Self>, written: TimedWrite, level: Level, remotes: Vec<usize>) {
         let observers = Rc::clone(self);
-        let follow = async move { observers.read(written, level, there).await };
+        let follow = async move { observers.read(written, level, remotes).await };
         self.reads.borrow_mut().spawn_local(follow);
     }
 
@@ -84,7 +84,7 @@ impl Observers {
         self: Rc<Self>,
         mut written: TimedWrite,
         level: Level,
-        there: Vec<usize>,
+        remotes: Vec<usize>,
     ) -> anyhow::Result<()> {
         // This read enters the session, so `monotonic_reads` requires it elsewhere.
         let sent_at = Instant::now();
@@ -102,8 +102,8 @@ impl Observers {
 
         let written = Rc::new(written);
         let mut reads = JoinSet::new();
-        for to in there {
-            reads.spawn_local(Rc::clone(&self).read_there(Rc::clone(&written), level, to));
+        for to in remotes {
+            reads.spawn_local(Rc::clone(&self).read_remote(Rc::clone(&written), level, to));
         }
         while let Some(read) = reads.join_next().await {
             read??;
@@ -111,7 +111,7 @@ impl Observers {
         Ok(())
     }
 
-    async fn read_there(
+    async fn read_remote(
         self: Rc<Self>,
         written: Rc<TimedWrite>,
         level: Level,
@@ -134,9 +134,9 @@ impl Observers {
         sleep_until(written.at + arrives_after.saturating_sub(EARLY)).await;
         loop {
             let reply = site.send("GET", &path, None).await?;
-            let is_from_there = reply.served_by.as_deref() == Some(&*site.name);
+            let is_served_locally = reply.served_by.as_deref() == Some(&*site.name);
             match reply.status {
-                200 if is_from_there => {
+                200 if is_served_locally => {
                     if reply.body["value"] != written.operation.value {
                         bail!("promised and not shown in {}: {path} is {}", site.name, reply.body);
                     }

@@ -43,7 +43,7 @@ type Visibility = (Duration, Duration);
 
 /// Writes in all regions, and follows the first region's writes to the second and third.
 pub(super) async fn run(
-    Testbed { cluster, distance, sites, .. }: &Testbed,
+    Testbed { cluster, wan, sites, .. }: &Testbed,
     per_second: u32,
     after: u64,
 ) -> anyhow::Result<chart::TimeChart> {
@@ -61,30 +61,30 @@ pub(super) async fn run(
             }
         }
     });
-    let there: Vec<usize> = (1..sites.len().min(3)).collect();
+    let remotes: Vec<usize> = (1..sites.len().min(3)).collect();
     let every = u64::from(per_second.div_ceil(FOLLOWED_PER_SECOND * u32::try_from(sites.len())?));
     let follow = {
-        let (observers, there) = (Rc::clone(&observers), there.clone());
+        let (observers, remotes) = (Rc::clone(&observers), remotes.clone());
         move |written: writer::TimedWrite| {
             if written.from == 0 && written.nth.is_multiple_of(every) {
-                observers.follow(written, Level::ReadYourWrites, there.clone());
+                observers.follow(written, Level::ReadYourWrites, remotes.clone());
             }
         }
     };
-    let pace = WriteSchedule { per_second, time, after, regions_min: writer::own_region };
-    let (written, marks, told) = tokio::join!(
-        writer::write(sites, pace, Rc::new(follow)),
-        run_stages(cluster, distance, started),
+    let schedule = WriteSchedule { per_second, time, after, regions_min: writer::own_region };
+    let (written, marks, reported) = tokio::join!(
+        writer::write(sites, schedule, Rc::new(follow)),
+        run_stages(cluster, wan, started),
         reported_lag(author, reader, started, time),
     );
     written?;
-    let (marks, told) = (marks?, told?);
+    let (marks, reported) = (marks?, reported?);
     observers.finish().await?;
 
     let author = author.name();
     let name = format!("{author} → {}, as {0} tells it", reader.name());
-    let mut lines = vec![Line { name, points: told }];
-    for to in there {
+    let mut lines = vec![Line { name, points: reported }];
+    for to in remotes {
         let name = format!("{author} → {}, as seen from outside", sites[to].name);
         lines.push(Line { name, points: lag(&visible.borrow()[to], time) });
     }
@@ -94,7 +94,7 @@ pub(super) async fn run(
 /// Cuts and heals links according to the stages.
 async fn run_stages(
     cluster: &BenchCluster,
-    distance: &EmulatedWan,
+    wan: &EmulatedWan,
     started: Instant,
 ) -> anyhow::Result<Vec<ChartAnnotation>> {
     let names: Vec<&str> = cluster.regions.iter().map(BenchRegion::name).collect();
@@ -114,11 +114,11 @@ async fn run_stages(
             }
         };
         for other in &cut {
-            distance.set_connected(reader, other, false)?;
+            wan.set_connected(reader, other, false)?;
         }
         sleep_until(end).await;
         for other in &cut {
-            distance.set_connected(reader, other, true)?;
+            wan.set_connected(reader, other, true)?;
         }
         if stage != Stage::Connected {
             marks.push(ChartAnnotation { name, from_s, to_s });

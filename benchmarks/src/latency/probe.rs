@@ -23,7 +23,7 @@ type OnArrival = dyn Fn(usize, usize, Duration);
 
 /// Sends probes between all `names` until the future is dropped.
 pub(super) async fn send(
-    distance: &EmulatedWan,
+    wan: &EmulatedWan,
     listener: &TcpListener,
     names: &[&str],
     on_arrival: Rc<OnArrival>,
@@ -36,7 +36,7 @@ pub(super) async fn send(
     let links = pairs.iter().filter(|(from, to)| from != to);
     for (from, to) in links.clone() {
         let number = u64::try_from(from * names.len() + to)?;
-        let stream = TcpStream::connect(distance.probe_address(names[*from], names[*to])?).await?;
+        let stream = TcpStream::connect(wan.probe_address(names[*from], names[*to])?).await?;
         tasks.spawn_local(sender(stream, number, started));
     }
     for _ in links {

@@ -36,7 +36,7 @@ pub(super) async fn run(
     for nth in 1..=options.rounds {
         report::progress(&format!("round {nth} of {}", options.rounds));
         let taken = report.surroundings.round(nth, 1, async |_| {
-            let pace = pace(options, written);
+            let pace = schedule(options, written);
             written += u64::from(pace.per_second) * pace.time.as_secs().saturating_add(1);
             run_round(options, pace, testbed).await
         });
@@ -60,7 +60,7 @@ pub(super) async fn run(
 }
 
 /// Returns the schedule of a round that follows `after` writes.
-fn pace(options: &Options, after: u64) -> WriteSchedule {
+fn schedule(options: &Options, after: u64) -> WriteSchedule {
     let time = warm_up(options) + Duration::from_secs(options.seconds) / options.rounds;
     WriteSchedule { per_second: options.rate, time, after, regions_min: writer::mostly_own_region }
 }
@@ -72,17 +72,17 @@ fn warm_up(options: &Options) -> Duration {
 /// Runs one round of writes and network probes.
 async fn run_round(
     options: &Options,
-    pace: WriteSchedule,
+    schedule: WriteSchedule,
     testbed: &Testbed,
 ) -> anyhow::Result<Rc<RefCell<LatencyResults>>> {
     let findings = Rc::new(RefCell::new(LatencyResults::new(testbed.places)?));
-    let carried = {
+    let on_arrival = {
         let findings = Rc::clone(&findings);
         move |from, to, took| findings.borrow_mut().record_probe(from, to, took)
     };
     tokio::select! {
-        written = write(&testbed.sites, pace, warm_up(options), &findings) => written?,
-        ended = probe::send(&testbed.distance, &testbed.probe, testbed.places, Rc::new(carried)) => {
+        written = write(&testbed.sites, schedule, warm_up(options), &findings) => written?,
+        ended = probe::send(&testbed.wan, &testbed.probe, testbed.places, Rc::new(on_arrival)) => {
             ended?;
             bail!("the links have ended")
         }
@@ -93,7 +93,7 @@ async fn run_round(
 /// Writes in all regions and records the results after the warm-up.
 async fn write(
     sites: &[Rc<Site>],
-    pace: WriteSchedule,
+    schedule: WriteSchedule,
     warm_up: Duration,
     findings: &Rc<RefCell<LatencyResults>>,
 ) -> anyhow::Result<()> {
@@ -113,20 +113,20 @@ async fn write(
             }
             findings.borrow_mut().record_write(&written);
             if written.regions_min == 1 && written.nth.is_multiple_of(FOLLOWED_EVERY) {
-                let there = (0..regions).filter(|to| *to != written.from).collect();
+                let remotes = (0..regions).filter(|to| *to != written.from).collect();
                 let level = level_of(written.nth);
-                observers.follow(written, level, there);
+                observers.follow(written, level, remotes);
             }
         }
     };
-    writer::write(sites, pace, Rc::new(acknowledged)).await?;
+    writer::write(sites, schedule, Rc::new(acknowledged)).await?;
     observers.finish().await
 }
 
 /// Picks the read level of a followed write, so that every subject meets every level.
 fn level_of(nth: u64) -> Level {
-    let turn = nth / FOLLOWED_EVERY / SUBJECTS.len() as u64;
-    Level::ALL[usize::try_from(turn).unwrap_or_default() % Level::ALL.len()]
+    let cycle = nth / FOLLOWED_EVERY / SUBJECTS.len() as u64;
+    Level::ALL[usize::try_from(cycle).unwrap_or_default() % Level::ALL.len()]
 }
 
 #[cfg(test)]

@@ -55,12 +55,12 @@ impl WriteSchedule {
 /// Writes to all `sites`, rotating the subjects. Returns when all writes are acknowledged or one fails.
 pub(super) async fn write(
     sites: &[Rc<Site>],
-    pace: WriteSchedule,
+    schedule: WriteSchedule,
     acknowledged: Rc<dyn Fn(TimedWrite)>,
 ) -> anyhow::Result<()> {
     let regions = u32::try_from(sites.len())?;
-    let interval = pace.interval(regions);
-    let count = u64::try_from(pace.time.as_nanos() / interval.as_nanos().max(1))?;
+    let interval = schedule.interval(regions);
+    let count = u64::try_from(schedule.time.as_nanos() / interval.as_nanos().max(1))?;
     let mut tasks = JoinSet::new();
     for ((from, site), nth) in sites.iter().enumerate().zip(0..) {
         // Stagger the regions' schedules.
@@ -71,8 +71,8 @@ pub(super) async fn write(
                 regions: sites.len(),
                 site: Rc::clone(site),
                 arrivals: Rc::clone(&arrivals),
-                after: pace.after,
-                regions_min: pace.regions_min,
+                after: schedule.after,
+                regions_min: schedule.regions_min,
                 acknowledged: Rc::clone(&acknowledged),
             };
             tasks.spawn_local(client.run());

@@ -142,10 +142,10 @@ mod tests {
         let server = listener.local_addr().unwrap();
         let serving = thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
-            let mut asked = [0; 1 << 10];
+            let mut request = [0; 1 << 10];
             // The start of the second answer comes with the first.
             for part in [&b"+OK\r\n$"[..], b"7\r\n{\"n\":1}\r\n", b"$-1\r\n", b"-ERR no\r\n"] {
-                assert!(stream.read(&mut asked).unwrap() > 0);
+                assert!(stream.read(&mut request).unwrap() > 0);
                 stream.write_all(part).unwrap();
             }
         });

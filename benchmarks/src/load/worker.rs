@@ -29,8 +29,8 @@ enum End {
 }
 
 impl MeasuredWindow {
-    pub(super) fn starting(now: Instant, extent: LoadLength) -> Self {
-        match extent {
+    pub(super) fn starting(now: Instant, length: LoadLength) -> Self {
+        match length {
             LoadLength::Time { warm_up, measured } => {
                 let measured_from = now + warm_up;
                 Self { measured_from, end: End::At(measured_from + measured) }
@@ -50,7 +50,7 @@ pub(super) struct Worker {
     share: Share,
     random: SplitMix,
     stamp: WriteNumber,
-    span: MeasuredWindow,
+    window: MeasuredWindow,
     requests_max: u64,
     latency_ns: Rc<RefCell<Histogram<u64>>>,
     written: VecDeque<(KeyNumber, WriteNumber)>,
@@ -70,13 +70,13 @@ impl Worker {
         load: &Load,
         index: u32,
         client: StoreClient,
-        span: MeasuredWindow,
+        window: MeasuredWindow,
         latency_ns: &Rc<RefCell<Histogram<u64>>>,
     ) -> Self {
         let own = Share { first: index, of: load.connections, keys: load.keys };
         let share = if load.work == Work::Get { Share { first: 0, of: 1, ..own } } else { own };
         let stamp = WriteNumber::before(load.trial, index);
-        let requests_max = match span.end {
+        let requests_max = match window.end {
             End::At(_) | End::WithServer => u64::MAX,
             End::AfterRequestsOfAll(requests) => own.part_of(requests),
         };
@@ -86,7 +86,7 @@ impl Worker {
             share,
             random: SplitMix(stamp.0),
             stamp,
-            span,
+            window,
             requests_max,
             latency_ns: Rc::clone(latency_ns),
             written: VecDeque::with_capacity(REMEMBERED),
@@ -97,7 +97,7 @@ impl Worker {
     pub(super) async fn run(mut self) -> anyhow::Result<WorkerResults> {
         let mut answered = 0;
         let mut sent_at = Instant::now();
-        while answered < self.requests_max && !self.span.is_over(sent_at) {
+        while answered < self.requests_max && !self.window.is_over(sent_at) {
             let (key, stamp) = self.next(answered);
             let done = match self.work {
                 Work::Fill { .. } | Work::Put => self.client.put(key, stamp).await,
@@ -109,7 +109,7 @@ impl Worker {
             }
             let answered_at = Instant::now();
             answered += 1;
-            if self.span.measures(answered_at) {
+            if self.window.measures(answered_at) {
                 let latency = nanoseconds(answered_at - sent_at);
                 self.latency_ns.borrow_mut().saturating_record(latency);
             }
@@ -123,7 +123,7 @@ impl Worker {
 
     /// Returns `error` unless it is the expected disconnect. The value of `key` is then unknown.
     fn handle_disconnect(&mut self, error: anyhow::Error, key: KeyNumber) -> anyhow::Result<()> {
-        if !matches!(self.span.end, End::WithServer) || !error.is::<StoreDisconnected>() {
+        if !matches!(self.window.end, End::WithServer) || !error.is::<StoreDisconnected>() {
             return Err(error);
         }
         self.written.retain(|(written, _)| *written != key);
@@ -261,27 +261,27 @@ mod tests {
     #[test]
     fn only_responses_in_the_window_are_measured() {
         let (now, second) = (Instant::now(), Duration::from_secs(1));
-        let span =
+        let window =
             MeasuredWindow::starting(now, LoadLength::Time { warm_up: second, measured: second });
-        let measured =
-            [0, 999, 1_000, 1_999, 2_000].map(|ms| span.measures(now + Duration::from_millis(ms)));
+        let measured = [0, 999, 1_000, 1_999, 2_000]
+            .map(|ms| window.measures(now + Duration::from_millis(ms)));
         assert_eq!(measured, [false, false, true, true, false]);
         let counted = MeasuredWindow::starting(now, LoadLength::Requests(1));
         assert!(counted.measures(now) && !counted.is_over(now + 1_000 * second));
     }
 
     #[test]
-    fn only_a_load_that_lasts_until_the_server_is_killed_ends_well_with_it() {
+    fn only_an_until_killed_load_tolerates_a_disconnect() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let until_killed = LoadLength::UntilKilled { after: Duration::ZERO };
-        for (extent, is_expected) in [(until_killed, true), (LoadLength::Requests(9), false)] {
+        for (length, is_expected) in [(until_killed, true), (LoadLength::Requests(9), false)] {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
             let server = listener.local_addr().unwrap();
             let serving = thread::spawn(move || {
                 let (mut stream, _) = listener.accept().unwrap();
-                let mut asked = [0; 1 << 10];
+                let mut request = [0; 1 << 10];
                 for answer in ["+OK\r\n", "+OK\r\n", ""] {
-                    assert!(stream.read(&mut asked).unwrap() > 0);
+                    assert!(stream.read(&mut request).unwrap() > 0);
                     stream.write_all(answer.as_bytes()).unwrap();
                 }
             });
@@ -292,17 +292,17 @@ mod tests {
                 keys: 2,
                 trial: 0,
                 work: Work::Fill { written: 0 },
-                extent,
+                length,
             };
             let ended = LocalSet::new().block_on(&runtime, load.run_in(&StoreProtocol::Redis));
             serving.join().unwrap();
             match ended {
                 Ok(outcome) => {
-                    assert!(is_expected, "{extent:?}");
+                    assert!(is_expected, "{length:?}");
                     assert_eq!(outcome.answered, 2);
                     assert_eq!(outcome.written, [(KeyNumber(1), WriteNumber(2))]);
                 }
-                Err(error) => assert!(!is_expected, "{extent:?}: {error:#}"),
+                Err(error) => assert!(!is_expected, "{length:?}: {error:#}"),
             }
         }
     }

@@ -96,11 +96,11 @@ pub(super) fn times(columns: &[StoreResults], kind: usize) -> anyhow::Result<Vec
 /// Adds the goals of Tombolo, the first column, against the `requested` stores. Goals against a store that
 /// failed to start stay unmeasured.
 pub(super) fn add_goals(
-    asked: &[ComparedStore],
+    requested: &[ComparedStore],
     columns: &[StoreResults],
     report: &mut BenchReport,
 ) {
-    for store in asked {
+    for store in requested {
         let least = match store {
             ComparedStore::Redis => 0.75,
             ComparedStore::Postgres => 1.5,
@@ -113,12 +113,16 @@ pub(super) fn add_goals(
         };
         let [many, _, lone, _] = KINDS;
         let name = format!("{}: /s ÷ {}", many.title(), store.title());
-        let wanted = GoalThreshold::AtLeast(least);
-        report.add_median_goal(&name, wanted, &ratios(0, |trial| trial.per_second));
+        let threshold = GoalThreshold::AtLeast(least);
+        report.add_median_goal(&name, threshold, &ratios(0, |trial| trial.per_second));
         if *store == ComparedStore::Redis {
             let name = format!("{}: p50 ÷ that of {}", lone.title(), store.title());
-            let wanted = GoalThreshold::AtMost(1.3);
-            report.add_median_goal(&name, wanted, &ratios(2, |trial| ms(&trial.latency_ns, 0.5)));
+            let threshold = GoalThreshold::AtMost(1.3);
+            report.add_median_goal(
+                &name,
+                threshold,
+                &ratios(2, |trial| ms(&trial.latency_ns, 0.5)),
+            );
         }
     }
 }
@@ -231,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_was_asked_for_and_is_not_there_leaves_its_goals_unmeasured() {
+    fn a_missing_store_leaves_its_goals_unmeasured() {
         let columns = [
             column(ComparedStore::Tombolo, &[30.0], 1),
             column(ComparedStore::Postgres, &[10.0], 1),

@@ -107,7 +107,7 @@ async fn start(
         command.args(["-c", "wal_level=logical"]);
     }
     let process = ServerProcess::start("PostgreSQL", &mut command, folder.join("log"))?;
-    let mut process = process.ended_by(tether.signal);
+    let mut process = process.with_stop_signal(tether.signal);
     process.wait_answer(async || postgres::execute(server, "SELECT 1").await).await?;
     postgres::execute(server, TABLE).await?;
     check_ready(server, &StoreProtocol::Postgres).await?;

@@ -85,7 +85,7 @@ async fn start(
         command.args(["--replicaof", &upstream.ip().to_string(), &upstream.port().to_string()]);
     }
     let process = ServerProcess::start("Redis", &mut command, folder.join("log"))?;
-    let mut process = process.ended_by(tether.signal);
+    let mut process = process.with_stop_signal(tether.signal);
     process.wait_answer(async || check_ready(server, &StoreProtocol::Redis).await).await?;
     Ok((server, process))
 }

@@ -34,11 +34,11 @@ pub(super) async fn measure(
     time: Duration,
     trial: u32,
 ) -> anyhow::Result<ReplicationCost> {
-    let copy = running.replica.as_ref().context("a store without a copy")?;
+    let replica = running.replica.as_ref().context("a store without a copy")?;
     let mut stamp = WriteNumber::before(trial, 0);
-    let mut ends = Ends::open(running, copy).await?;
+    let mut clients = ClientPair::open(running, replica).await?;
     // The first write arrives once the replica has caught up.
-    ends.lag(KeyNumber(0), stamp).await?;
+    clients.lag(KeyNumber(0), stamp).await?;
 
     let mut lag_ns = load::histogram()?;
     let mut was_idle = true;
@@ -48,27 +48,27 @@ pub(super) async fn measure(
             break;
         }
         if was_idle {
-            ends = Ends::open(running, copy).await?;
+            clients = ClientPair::open(running, replica).await?;
         }
         stamp = stamp.next();
-        let lag = ends.lag(key, stamp).await?;
+        let lag = clients.lag(key, stamp).await?;
         lag_ns.saturating_record(u64::try_from(lag.as_nanos()).unwrap_or(u64::MAX));
         was_idle = lag > IDLE_TIME_MAX;
     }
-    let bytes_per_write = bytes_per_write(running, copy, keys, time, trial + 1).await?;
+    let bytes_per_write = bytes_per_write(running, replica, keys, time, trial + 1).await?;
     Ok(ReplicationCost { lag_ns, bytes_per_write })
 }
 
 /// A client of the primary and one of the replica.
-struct Ends {
+struct ClientPair {
     writer: StoreClient,
     reader: StoreClient,
 }
 
-impl Ends {
-    async fn open(running: &RunningStore, copy: &StoreReplica) -> anyhow::Result<Self> {
+impl ClientPair {
+    async fn open(running: &RunningStore, replica: &StoreReplica) -> anyhow::Result<Self> {
         let writer = StoreClient::open(running.server, &running.protocol).await?;
-        let reader = StoreClient::open(copy.server, &running.protocol).await?;
+        let reader = StoreClient::open(replica.server, &running.protocol).await?;
         Ok(Self { writer, reader })
     }
 
@@ -83,23 +83,23 @@ impl Ends {
 
 async fn bytes_per_write(
     running: &RunningStore,
-    copy: &StoreReplica,
+    replica: &StoreReplica,
     keys: u32,
     time: Duration,
     trial: u32,
 ) -> anyhow::Result<f64> {
     running.wait_idle().await?;
-    let before = copy.carried_bytes()?;
-    let extent = LoadLength::Time { warm_up: Duration::ZERO, measured: time };
+    let before = replica.carried_bytes()?;
+    let length = LoadLength::Time { warm_up: Duration::ZERO, measured: time };
     let (server, connections) = (running.server, CONNECTIONS);
-    let load = Load { server, connections, keys, trial, work: Work::Put, extent };
+    let load = Load { server, connections, keys, trial, work: Work::Put, length };
     let outcome = load.run_in(&running.protocol).await?;
-    let mut reader = StoreClient::open(copy.server, &running.protocol).await?;
+    let mut reader = StoreClient::open(replica.server, &running.protocol).await?;
     for (key, stamp) in outcome.written {
         arrival(&mut reader, key, stamp).await?;
     }
-    let bytes = copy.carried_bytes()? - before;
-    Ok(quotient(bytes, outcome.answered * copy.replicas))
+    let bytes = replica.carried_bytes()? - before;
+    Ok(quotient(bytes, outcome.answered * replica.replicas))
 }
 
 /// Polls until `reader` sees the write, which must be the item's last.

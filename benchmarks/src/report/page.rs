@@ -60,7 +60,7 @@ fn write_section(
         SectionContent::Table(table) => write_table(page, table)?,
         SectionContent::HeatMap(map) => heat_map::draw(page, map)?,
         SectionContent::Times(times) => curves::draw(page, times)?,
-        SectionContent::Course(course) => time_chart::draw(page, course)?,
+        SectionContent::Course(chart) => time_chart::draw(page, chart)?,
     }
     writeln!(page, "</section>")
 }

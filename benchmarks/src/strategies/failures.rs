@@ -89,7 +89,7 @@ impl FailureScenario {
     pub(super) async fn measure(
         self,
         cluster: &mut BenchCluster,
-        distance: &EmulatedWan,
+        wan: &EmulatedWan,
     ) -> anyhow::Result<Vec<FailureImpact>> {
         let (api, admin) = (cluster.regions[OBSERVER].api, cluster.regions[OBSERVER].admin);
         let due = Instant::now() + WARM_UP;
@@ -101,7 +101,7 @@ impl FailureScenario {
             concurrently([0, 1, 2].map(writer))
         });
         let (logs, failed_at) =
-            tokio::try_join!(concurrently(writers), self.inject(cluster, distance, due))?;
+            tokio::try_join!(concurrently(writers), self.inject(cluster, wan, due))?;
         sleep(SETTLING).await;
         let observed = CONFIGURATIONS.into_iter().zip(logs);
         let observed = observed.map(|(configuration, logs)| {
@@ -109,7 +109,7 @@ impl FailureScenario {
         });
         let mut outcomes = concurrently(observed).await?;
 
-        self.cut_links().try_for_each(|[one, other]| distance.set_connected(one, other, true))?;
+        self.cut_links().try_for_each(|[one, other]| wan.set_connected(one, other, true))?;
         if let Some(victim) = self.victim() {
             cluster.regions[victim].restart().await?;
         }
@@ -134,12 +134,12 @@ impl FailureScenario {
     async fn inject(
         self,
         cluster: &mut BenchCluster,
-        distance: &EmulatedWan,
+        wan: &EmulatedWan,
         due: Instant,
     ) -> anyhow::Result<Instant> {
         sleep_until(due).await;
         let failed_at = Instant::now();
-        self.cut_links().try_for_each(|[one, other]| distance.set_connected(one, other, false))?;
+        self.cut_links().try_for_each(|[one, other]| wan.set_connected(one, other, false))?;
         if let Some(victim) = self.victim() {
             sleep(ISOLATION).await;
             cluster.regions[victim].process.kill()?;

@@ -53,8 +53,8 @@ pub(super) async fn measure(
     let measured = Duration::from_secs(options.seconds);
     let mut trial = 0;
     for round in 1..=options.rounds {
-        let taken = report.surroundings.round(round, sides.len(), async |place| {
-            let side = &sides[place];
+        let taken = report.surroundings.round(round, sides.len(), async |index| {
+            let side = &sides[index];
             report::progress(&format!("round {round} of {}, {}", options.rounds, side.name));
             trial += 1;
             side.load(trial, Work::Put, LoadLength::Time { warm_up: WARM_UP, measured }).await
@@ -72,10 +72,10 @@ impl Side {
         &self,
         trial: u32,
         work: Work,
-        extent: LoadLength,
+        length: LoadLength,
     ) -> anyhow::Result<ClusterTrial> {
         let server = self.cluster.regions.first().context("a cluster has regions")?.api;
-        let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, trial, work, extent };
+        let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, trial, work, length };
         let outcome = load.run().await.context(self.name)?;
         let answered = Instant::now();
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_parts_than_a_batch_holds_are_all_different_and_of_the_length_asked_for() {
+    fn parts_are_distinct_and_have_the_requested_length() {
         // A batch aims at 256 KiB before it is compressed, and is cut where a group of writes ends.
         let texts = Texts::split(900);
         let parts: BTreeSet<_> = texts.0.iter().collect();

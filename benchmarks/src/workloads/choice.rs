@@ -151,12 +151,12 @@ mod tests {
         let key_space = records + records / 10;
         let share = |rank: u32| (f64::from(rank) + 1.0).powf(-EXPONENT) / SUM;
         let first = (0..10).map(|rank| (rank, scatter(rank.into()) % key_space));
-        let (there, to_come): (Vec<_>, Vec<_>) = first.partition(|(_, record)| *record < records);
+        let (existing, future): (Vec<_>, Vec<_>) = first.partition(|(_, record)| *record < records);
         let first: f64 = (0..10).map(share).sum();
-        let repeated: f64 = to_come.iter().map(|(rank, _)| share(*rank)).sum();
+        let repeated: f64 = future.iter().map(|(rank, _)| share(*rank)).sum();
         let answered = 1.0 - repeated - (1.0 - first) / 11.0;
-        assert!(there.len() > 5);
-        for (rank, record) in there {
+        assert!(existing.len() > 5);
+        for (rank, record) in existing {
             let times = times.get(&record).copied().unwrap_or(0);
             assert_expected(times, share(rank) / answered, &format!("rank {rank}"));
         }

@@ -24,7 +24,7 @@ pub(super) type OperationLatencies = [Histogram<u64>; YcsbOperation::ALL.len()];
 pub(super) struct YcsbClient {
     pub(super) server: SocketAddr,
     pub(super) connection: KeepAliveConnection,
-    pub(super) choice: KeyChooser,
+    pub(super) chooser: KeyChooser,
     pub(super) records: Rc<RefCell<ReadableRecords>>,
 }
 
@@ -44,17 +44,17 @@ impl YcsbClient {
         end: Instant,
         times_ns: Rc<RefCell<OperationLatencies>>,
     ) -> anyhow::Result<()> {
-        let mut begun = Instant::now();
-        while begun < end {
-            let draw = u32::try_from(self.choice.below(100))?;
+        let mut started = Instant::now();
+        while started < end {
+            let draw = u32::try_from(self.chooser.below(100))?;
             let operation = workload.operation(draw);
             self.operate(operation).await.with_context(|| operation.title())?;
             let done = Instant::now();
             if done >= measured_from && done < end {
-                let time = u64::try_from((done - begun).as_nanos()).unwrap_or(u64::MAX);
+                let time = u64::try_from((done - started).as_nanos()).unwrap_or(u64::MAX);
                 times_ns.borrow_mut()[operation as usize].saturating_record(time);
             }
-            begun = done;
+            started = done;
         }
         Ok(())
     }
@@ -67,7 +67,7 @@ impl YcsbClient {
             self.records.borrow_mut().end_insert(index);
             return Ok(());
         }
-        let index = self.choice.record(self.records.borrow().count())?;
+        let index = self.chooser.record(self.records.borrow().count())?;
         let key = self.records.borrow().key(index);
         match operation {
             YcsbOperation::Read => self.read(&key).await.map(drop),
@@ -75,7 +75,7 @@ impl YcsbClient {
             YcsbOperation::Scan => self.scan(&key).await,
             YcsbOperation::ReadModifyWrite => {
                 let mut item: Value = serde_json::from_slice(self.read(&key).await?)?;
-                let (name, value) = field(&mut self.choice);
+                let (name, value) = field(&mut self.chooser);
                 item["value"][name] = value.into();
                 self.put(&key, &item["value"].to_string()).await
             }
@@ -94,7 +94,7 @@ impl YcsbClient {
 
     /// Writes a whole new record.
     pub(super) async fn write(&mut self, key: &str) -> anyhow::Result<()> {
-        let record = record(&mut self.choice);
+        let record = record(&mut self.chooser);
         self.put(key, &record).await
     }
 
@@ -105,7 +105,7 @@ impl YcsbClient {
     }
 
     async fn scan(&mut self, key: &str) -> anyhow::Result<()> {
-        let records = 1 + self.choice.below(SCAN_RECORDS_MAX);
+        let records = 1 + self.chooser.below(SCAN_RECORDS_MAX);
         let items = ITEMS_PATH.trim_end_matches('/');
         let path = format!("{items}?from={key}&limit={records}");
         let request = http::request(self.server, "GET", &path, None);

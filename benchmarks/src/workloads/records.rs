@@ -18,7 +18,7 @@ pub(super) struct ReadableRecords {
     loaded: u64,
     region: u64,
     regions: u64,
-    begun: u64,
+    inserts_started: u64,
     /// All inserts below this index are acknowledged.
     acknowledged: u64,
     /// Inserts acknowledged out of order.
@@ -28,7 +28,14 @@ pub(super) struct ReadableRecords {
 impl ReadableRecords {
     /// Starts with `loaded` records, for region number `region` of `regions`.
     pub(super) fn new(loaded: u64, region: u64, regions: u64) -> Self {
-        Self { loaded, region, regions, begun: 0, acknowledged: 0, ahead: BTreeSet::new() }
+        Self {
+            loaded,
+            region,
+            regions,
+            inserts_started: 0,
+            acknowledged: 0,
+            ahead: BTreeSet::new(),
+        }
     }
 
     pub(super) fn count(&self) -> u64 {
@@ -45,8 +52,8 @@ impl ReadableRecords {
 
     /// Reserves the index of a new record.
     pub(super) fn begin_insert(&mut self) -> u64 {
-        self.begun += 1;
-        self.loaded + self.begun - 1
+        self.inserts_started += 1;
+        self.loaded + self.inserts_started - 1
     }
 
     /// Marks an insert as acknowledged.
@@ -64,13 +71,13 @@ pub(super) fn key(number: u64) -> String {
 }
 
 /// Generates a record as JSON.
-pub(super) fn record(choice: &mut KeyChooser) -> String {
+pub(super) fn record(chooser: &mut KeyChooser) -> String {
     let mut text = String::with_capacity(1_200);
     for field in 0..FIELDS {
         let before = if field == 0 { '{' } else { ',' };
         let name = format!("{before}\"field{field}\":\"");
         text.push_str(&name);
-        push_value(&mut text, choice);
+        push_value(&mut text, chooser);
         text.push('"');
     }
     text.push('}');
@@ -78,19 +85,19 @@ pub(super) fn record(choice: &mut KeyChooser) -> String {
 }
 
 /// Returns a random field's name and a new value for it.
-pub(super) fn field(choice: &mut KeyChooser) -> (String, String) {
-    let name = format!("field{}", choice.below(FIELDS));
+pub(super) fn field(chooser: &mut KeyChooser) -> (String, String) {
+    let name = format!("field{}", chooser.below(FIELDS));
     let mut value = String::with_capacity(FIELD_BYTES);
-    push_value(&mut value, choice);
+    push_value(&mut value, chooser);
     (name, value)
 }
 
 /// Appends a field value of random letters, which compress to three quarters at best.
-fn push_value(text: &mut String, choice: &mut KeyChooser) {
+fn push_value(text: &mut String, chooser: &mut KeyChooser) {
     const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     const LETTERS_PER_DRAW: usize = 10;
     for _ in 0..FIELD_BYTES / LETTERS_PER_DRAW {
-        let number = choice.number();
+        let number = chooser.number();
         // Each letter takes six bits of the number.
         let bytes = (0..LETTERS_PER_DRAW).map(|index| (number >> (6 * index)).to_le_bytes()[0]);
         text.extend(bytes.map(|byte| char::from(LETTERS[usize::from(byte % 64)])));
@@ -104,13 +111,13 @@ mod tests {
 
     #[test]
     fn a_record_has_ten_fields_of_a_hundred_bytes() {
-        let mut choice = KeyChooser::new(Popularity::Uniform, 1, 1).unwrap();
-        let text = record(&mut choice);
+        let mut chooser = KeyChooser::new(Popularity::Uniform, 1, 1).unwrap();
+        let text = record(&mut chooser);
         let record: serde_json::Map<_, _> = serde_json::from_str(&text).unwrap();
         assert_eq!(record.len(), 10);
         assert!(record.values().all(|value| value.as_str().unwrap().len() == 100));
         assert!(text.len() >= RECORD_BYTES_MIN);
-        let (name, value) = field(&mut choice);
+        let (name, value) = field(&mut chooser);
         assert!(record.contains_key(&name));
         assert_eq!(value.len(), 100);
     }

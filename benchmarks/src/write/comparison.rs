@@ -135,7 +135,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_ratio_compares_turns_of_the_same_round() {
+    fn ratios_are_taken_within_a_round() {
         let mut comparison = FloorComparison::new(Work::Put, 64);
         for (ours, floor) in [(8.0, 10.0), (80.0, 100.0), (0.8, 1.0)] {
             let probed = trial(0.0, 1).latency();

@@ -59,7 +59,7 @@ pub(crate) struct AgreementHandle {
 #[derive(Debug)]
 pub(crate) struct Voter {
     pub(crate) own: ReplicaId,
-    pub(crate) stored: VoterRecord,
+    pub(crate) record: VoterRecord,
     /// True if every member has confirmed the directory.
     pub(crate) is_confirmed: bool,
 }
@@ -68,7 +68,7 @@ impl AgreementHandle {
     /// Creates the handle and its driver. The caller runs the driver.
     pub(crate) fn new(
         settings: &Settings,
-        Voter { own, stored, is_confirmed }: Voter,
+        Voter { own, record, is_confirmed }: Voter,
         links: &Arc<Links>,
         disk: &Arc<dyn Disk>,
     ) -> Result<(Arc<Self>, Driver), StartError> {
@@ -85,9 +85,9 @@ impl AgreementHandle {
             recovery_term: u32::try_from(wall_ms() / 60_000).unwrap_or_default(),
             is_confirmed,
         };
-        let first = Arc::new(Status { term: stored.term, ..Status::default() });
+        let first = Arc::new(Status { term: record.term, ..Status::default() });
         let (publish, status) = watch::channel(first);
-        let (inputs, received) = mpsc::channel(INPUTS_MAX);
+        let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
         let transport = Transport::new(settings, own, links, status.clone(), inputs.clone());
         let agreement = Arc::new(Self {
             status,
@@ -98,9 +98,9 @@ impl AgreementHandle {
             reads: watch::Sender::new(0),
         });
         let driver = Driver {
-            node: Node::new(options, stored)?,
+            node: Node::new(options, record)?,
             agreement: Arc::clone(&agreement),
-            inputs: received,
+            inputs: receiver,
             publish,
             disk: Arc::clone(disk),
             tick,

@@ -99,11 +99,11 @@ impl Backups {
     /// Makes existing backups unreadable for other users, on a separate thread.
     pub(crate) fn restrict_permissions(&self) {
         let Some(root) = self.0.root.clone() else { return };
-        let closing = move || {
+        let work = move || {
             lower_thread_priority("what looks at backups");
             backup::make_backups_private(&root);
         };
-        let started = thread::Builder::new().name("backup".to_owned()).spawn(closing);
+        let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
         if let Err(error) = started {
             tracing::warn!(%error, "backups that are there may be open to others");
         }
@@ -128,8 +128,8 @@ impl Backups {
         }
         let (reply, written) = oneshot::channel();
         let shared = Arc::clone(&self.0);
-        let writing = move || shared.run(path, &view, permit, reply);
-        let started = thread::Builder::new().name("backup".to_owned()).spawn(writing);
+        let work = move || shared.run(path, &view, permit, reply);
+        let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
         started.map_err(|error| failed(&error))?;
         written.await.unwrap_or(Err(RegionBackupError::Stopping))
     }
@@ -177,20 +177,20 @@ impl Shared {
     fn write(&self, path: PathBuf, view: &View) -> Result<CompletedBackup, RegionBackupError> {
         let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
         let (taken_at_ms, began) = (wall_ms(), instant());
-        let place = BackupTarget::create(root, &path).map_err(|error| match error {
+        let target = BackupTarget::create(root, &path).map_err(|error| match error {
             error if error.is_full_disk() => RegionBackupError::Full,
             error => RegionBackupError::Place(error),
         })?;
-        let disk = place.open().map_err(|error| match error.exhausted() {
+        let disk = target.open().map_err(|error| match error.exhausted() {
             Some(Exhausted::Space) => RegionBackupError::Full,
             _ => failed(&error),
         })?;
         let should_continue = || !self.is_stopping.load(Ordering::Relaxed);
-        let of = (&*self.cluster, self.author, taken_at_ms);
-        match backup::back_up(view, &disk, of, &should_continue) {
+        let source = (&*self.cluster, self.author, taken_at_ms);
+        match backup::back_up(view, &disk, source, &should_continue) {
             Ok(manifest) => Ok(CompletedBackup { path, manifest, duration: began.elapsed() }),
             Err(error) => {
-                place.remove();
+                target.remove();
                 Err(match error {
                     backup::BackupWriteError::Full => RegionBackupError::Full,
                     backup::BackupWriteError::Cancelled => RegionBackupError::Stopping,

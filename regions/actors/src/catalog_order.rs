@@ -222,15 +222,15 @@ impl CatalogOrder {
         }
         let before = || {
             let view = self.views.load();
-            let living =
+            let current =
                 self.links.all().iter().filter_map(|l| l.facts().known.replica()).collect();
             let has_no_more = |peer: RegionId| {
                 self.links.get(&peer).is_some_and(|link| {
                     let facts = link.facts();
                     // A peer may have an inbound connection although it cannot be dialled.
-                    let is_heard = facts.is_connected();
-                    let contact = if is_heard { PeerContact::Direct } else { facts.contact() };
-                    facts.known.has_no_more(contact, (own, &living), view.vector())
+                    let is_connected = facts.is_connected();
+                    let contact = if is_connected { PeerContact::Direct } else { facts.contact() };
+                    facts.known.has_no_more(contact, (own, &current), view.vector())
                 })
             };
             let has_no_more = (!view.catalog().is_sequenced_by(self.own)).then_some(has_no_more);

@@ -71,8 +71,8 @@ impl ExpiryTask {
             let now_ms = clocks.reached_ms().unwrap_or_else(|| {
                 marked_ms.unwrap_or_default().saturating_add(ms(started.elapsed()))
             });
-            let aged = self.aged(&timeline, &clocks, now_ms);
-            if self.leader.send(Expire(aged)).await.is_err() {
+            let expired = self.expired(&timeline, &clocks, now_ms);
+            if self.leader.send(Expire(expired)).await.is_err() {
                 return;
             }
         }
@@ -99,7 +99,7 @@ impl ExpiryTask {
         }
     }
 
-    fn aged(&self, timeline: &Timeline, now: &Clocks, now_ms: u64) -> ExpiredChanges {
+    fn expired(&self, timeline: &Timeline, now: &Clocks, now_ms: u64) -> ExpiredChanges {
         let applied_before = |kept: Duration| -> VersionVector {
             timeline.applied_before(now, ms(kept)).cloned().unwrap_or_default()
         };

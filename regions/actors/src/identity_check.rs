@@ -42,7 +42,7 @@ pub(crate) struct IdentityOutcome {
 pub(crate) struct IdentityQuery {
     pub(crate) cluster: String,
     pub(crate) replica: ReplicaId,
-    pub(crate) here: StreamPosition,
+    pub(crate) local: StreamPosition,
     pub(crate) vector: VersionVector,
     /// All incarnations of this region, with their positions.
     pub(crate) incarnations: Vec<(ReplicaId, StreamPosition)>,
@@ -68,17 +68,17 @@ pub(crate) async fn check(
     let ahead = || query.is_restored.then(|| furthest_ahead(applied, &query.vector)).flatten();
     let donor =
         peer_requiring_transfer(&refusals).or_else(|| horizons.donor(&query.vector)).or_else(ahead);
-    let verdict = verdict(answers.iter().map(|answer| answer.testimony));
+    let verdict = verdict(answers.iter().map(|answer| answer.finding));
     // Find a peer whose answer alone gives the same verdict.
-    let decides = |testimony| self::verdict([testimony]) == verdict;
+    let decides = |finding| self::verdict([finding]) == verdict;
     let mut answers = peers.iter().zip(answers);
-    let because = answers.find(|(_, answer)| decides(answer.testimony));
+    let because = answers.find(|(_, answer)| decides(answer.finding));
     let because = because.map(|(link, answer)| (link.peer, answer.text));
     IdentityOutcome { verdict, because, donor }
 }
 
 struct PeerAnswer {
-    testimony: PeerEvidence,
+    finding: PeerEvidence,
     /// The answer in words, for the log.
     text: String,
     horizon: VersionVector,
@@ -88,9 +88,9 @@ struct PeerAnswer {
 }
 
 impl PeerAnswer {
-    fn without_data(testimony: PeerEvidence, text: String) -> Self {
+    fn without_data(finding: PeerEvidence, text: String) -> Self {
         let (horizon, vector) = (VersionVector::new(), VersionVector::new());
-        Self { testimony, text, horizon, vector, refusal: None }
+        Self { finding, text, horizon, vector, refusal: None }
     }
 }
 
@@ -114,21 +114,21 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
             }
         }
     });
-    let here = query.here;
+    let local = query.local;
     match answered.await {
-        Ok(Ok((testimony, welcome))) => {
-            let text = match testimony {
-                PeerEvidence::KnowsMore if welcome.dialer_position.seq <= here.seq => {
+        Ok(Ok((finding, welcome))) => {
+            let text = match finding {
+                PeerEvidence::KnowsMore if welcome.dialer_position.seq <= local.seq => {
                     "it knows more of another life of this region".to_owned()
                 }
                 PeerEvidence::Silent => "it knows a member that has not been asked".to_owned(),
                 _ => format!(
                     "it knows {} changes, here are {}",
-                    welcome.dialer_position.seq, here.seq
+                    welcome.dialer_position.seq, local.seq
                 ),
             };
             PeerAnswer {
-                testimony,
+                finding,
                 text,
                 horizon: welcome.horizon,
                 vector: welcome.vector,
@@ -155,21 +155,21 @@ async fn query_once(
     query: &IdentityQuery,
     link: &Link,
 ) -> Result<(PeerEvidence, Welcome), ConnectionError> {
-    let IdentityQuery { replica, here, vector, .. } = query;
+    let IdentityQuery { replica, local, vector, .. } = query;
     let (welcome, diverges) = compare_history(query, link, Purpose::Identify).await?;
     // Answers name no stream, so two swapped in transit look like a fork. A fork prevents the start, so check
     // again.
     let diverges =
         diverges && !matches!(compare_history(query, link, Purpose::History).await, Ok((_, false)));
     let Welcome { dialer_position, vector: theirs, knows_more_members, .. } = &welcome;
-    let testimony = if diverges {
+    let finding = if diverges {
         PeerEvidence::KnowsOtherwise
     } else {
-        evidence(*here, *dialer_position)
+        evidence(*local, *dialer_position)
             .across_incarnations(*replica, vector, theirs)
             .unless(*knows_more_members)
     };
-    Ok((testimony, welcome))
+    Ok((finding, welcome))
 }
 
 /// Returns the peer's welcome, and true if its history of this region differs.

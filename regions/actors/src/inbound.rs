@@ -77,12 +77,12 @@ impl InboundConnection {
             bytes_read: reader.bytes_read(),
             is_busy: Cell::default(),
         };
-        let reading = self.clone();
+        let receiver = self.clone();
         let ended = tokio::select! {
             // Poll the sender first, so that a replaced connection accepts nothing more.
             biased;
             ended = self.send(&mut writer, &echo, outbox) => ended,
-            ended = reading.receive(reader, &echo) => ended,
+            ended = receiver.receive(reader, &echo) => ended,
             closed = link.closed() => closed,
         };
         link.close_outbox(connection);
@@ -149,8 +149,8 @@ impl InboundConnection {
                 self.links.record_relayed_vectors(&others);
                 echo.sent_us.set(Some(sent_us));
                 echo.heartbeat.notify_one();
-                let heard = Input::Heartbeat { peer: self.link.peer, vector: watermark };
-                window.send(&self.intake, heard).await
+                let input = Input::Heartbeat { peer: self.link.peer, vector: watermark };
+                window.send(&self.intake, input).await
             }
             Frame::Sequencer { region } => {
                 self.link.facts().sequencer = Some(region);

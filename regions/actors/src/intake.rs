@@ -232,9 +232,9 @@ impl IntakeActor {
         self.added_bytes = 0;
         let leader = self.leader.clone();
         let reply = async move {
-            let (reply, is_taken) = oneshot::channel();
+            let (reply, accepted) = oneshot::channel();
             leader.send(ApplyRun { run, reply }).await.ok()?;
-            is_taken.await.ok()
+            accepted.await.ok()
         };
         ctx.spawn(reply.into_actor(self).map(|reply, actor, ctx| {
             match reply {

@@ -51,10 +51,10 @@ impl LeaderJournal {
 
     fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
         let head = encode_position(group.before())?;
-        let begun = instant();
+        let began = instant();
         self.log.append(&[&group.payload], || head)?;
         self.log.sync()?;
-        self.metrics.sync.observe((instant() - begun).as_secs_f64());
+        self.metrics.sync.observe((instant() - began).as_secs_f64());
         self.metrics.journal_bytes.inc_by(group.payload.len() as u64);
         Ok(self.log.end())
     }

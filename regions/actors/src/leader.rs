@@ -203,10 +203,10 @@ impl LeaderActor {
         if let Some(request) = &command.request {
             match self.machine.repeated(request) {
                 Ok(None) => {}
-                Ok(Some(kept)) => {
+                Ok(Some(record)) => {
                     // The original change may not be durable yet, so wait for it.
                     self.metrics.repeated.inc();
-                    let repeated = WriteAnswer::repeated(command.item, kept);
+                    let repeated = WriteAnswer::repeated(command.item, record);
                     return self.when_durable(move |result| {
                         send_reply(reply, result.map(|()| repeated));
                     });

@@ -58,9 +58,9 @@ impl MemberCalls {
     }
 
     /// Decides a call that a peer has forwarded.
-    pub(crate) async fn decide_for_peer(&self, asked: MemberAction) -> MemberReply {
+    pub(crate) async fn decide_for_peer(&self, action: MemberAction) -> MemberReply {
         let refused = |code: &str| MemberReply::Refused { code: code.to_owned() };
-        let Some(command) = asked.into_command() else { return refused(calls::MALFORMED) };
+        let Some(command) = action.into_command() else { return refused(calls::MALFORMED) };
         if let Err(error) = self.catalog_order.declare_loss(&command).await {
             return refused(error.code_for_peer());
         }

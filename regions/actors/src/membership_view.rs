@@ -49,7 +49,7 @@ impl MembershipView {
     /// Notifies the watchers if the list or the catalog has changed. Runs after every group.
     pub(crate) fn notify_watchers(&self) {
         let epoch = self.views.load().catalog().members().map_or(0, |members| members.epoch());
-        self.epoch.send_if_modified(|shown| core::mem::replace(shown, epoch) != epoch);
+        self.epoch.send_if_modified(|current| core::mem::replace(current, epoch) != epoch);
         let view = self.views.load();
         if !Arc::ptr_eq(&self.catalog.borrow(), view.catalog()) {
             self.catalog.send_replace(Arc::clone(view.catalog()));

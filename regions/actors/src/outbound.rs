@@ -335,7 +335,7 @@ impl SendHalf {
         let batch = BatchFrame::pack(origin, run.hash_before, changes, outbound.compression_level)?;
         self.write(outbound, &Frame::Batch(batch)).await?;
         outbound.link.facts().batches_sent += 1;
-        Ok(Input::Loaded { origin, read: BatchExtent { last: run.last, bytes: run.bytes } })
+        Ok(Input::Loaded { origin, extent: BatchExtent { last: run.last, bytes: run.bytes } })
     }
 
     async fn write(

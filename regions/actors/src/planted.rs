@@ -127,9 +127,9 @@ pub(crate) fn alter_change(mut sealed: SealedChange, overlay: &Overlay) -> Seale
 }
 
 /// Lowers the `deps` to the applied changes, because the leader checks them again.
-fn ignore_missing(sealed: &mut SealedChange, here: &Streams) {
+fn ignore_missing(sealed: &mut SealedChange, applied: &Streams) {
     let Ok(Change { deps, .. }) = decode_change(&sealed.bytes) else { return };
-    let deps = deps.iter().map(|(replica, seq)| (replica, seq.min(here.get(&replica).seq)));
+    let deps = deps.iter().map(|(replica, seq)| (replica, seq.min(applied.get(&replica).seq)));
     sealed.change.deps = Arc::new(deps.collect());
 }
 
@@ -213,8 +213,8 @@ fn xor_of_values(view: &View, span: &Span) -> Option<Digest> {
     Some(xor)
 }
 
-fn text(shown: &VisibleItem<'_>) -> String {
-    match shown {
+fn text(item: &VisibleItem<'_>) -> String {
+    match item {
         VisibleItem::Absent => String::new(),
         VisibleItem::Value(value, _) => value.to_json().as_str().to_owned(),
         VisibleItem::Siblings(siblings) => {

@@ -50,10 +50,10 @@ impl TableCalls {
         let (request, name) = (*request, name.clone());
         let creates = matches!(operation, TableOperation::Define(_));
         let drops = matches!(operation, TableOperation::Drop);
-        if let Some(kept) = self.recall(request).await? {
+        if let Some(entry) = self.recall(request).await? {
             self.metrics.repeated.inc();
-            self.catalog_order.confirm(kept.dot, scope).await?;
-            return Ok(TableAnswer::from_record(&kept));
+            self.catalog_order.confirm(entry.dot, scope).await?;
+            return Ok(TableAnswer::from_record(&entry));
         }
         let decision = if self.catalog_order.is_by_majority().await {
             self.agree(command).await?
@@ -74,11 +74,11 @@ impl TableCalls {
         self.catalog_order.confirm(dot, scope).await?;
         // The change has arrived with its recorded answer. Ignore a failed lookup: a stopping region must not
         // report that nothing was done.
-        if let Some(kept) = self.recall(request).await.unwrap_or_default() {
+        if let Some(entry) = self.recall(request).await.unwrap_or_default() {
             if matches!(decision, TableDecision::Existing(_)) {
                 self.metrics.repeated.inc();
             }
-            return Ok(TableAnswer::from_record(&kept));
+            return Ok(TableAnswer::from_record(&entry));
         }
         let existed = !creates || matches!(decision, TableDecision::Existing(_));
         if drops {
@@ -89,9 +89,9 @@ impl TableCalls {
     }
 
     /// Decides a call that a peer has forwarded.
-    pub(crate) async fn decide_for_peer(&self, asked: TableRequest) -> TableReply {
+    pub(crate) async fn decide_for_peer(&self, request: TableRequest) -> TableReply {
         let refused = |code: &str| TableReply::Refused { code: code.to_owned() };
-        let Some(command) = asked.into_command() else { return refused(calls::MALFORMED) };
+        let Some(command) = request.into_command() else { return refused(calls::MALFORMED) };
         match self.decide_here(command).await {
             Ok(TableDecision::Done(dot)) => TableReply::Done { dot },
             Ok(TableDecision::Existing(dot)) => TableReply::Exists { dot },
@@ -171,12 +171,12 @@ impl From<OrderError> for TableError {
 }
 
 impl TableAnswer {
-    fn from_record(kept: &LedgerRecord) -> Self {
-        let answer = &kept.record.response;
+    fn from_record(entry: &LedgerRecord) -> Self {
+        let answer = &entry.record.response;
         let table = match &answer.body {
             RecordedBody::Table(table) => Some(Arc::clone(table)),
             _ => None,
         };
-        Self { dot: kept.dot, existed: answer.existed, table }
+        Self { dot: entry.dot, existed: answer.existed, table }
     }
 }

@@ -8,13 +8,13 @@ use tombolo_replication::state_transfer::{CausalBound, EndOfLog};
 use tombolo_storage::PendingTransfer;
 
 /// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
-const ENDS_MAX: usize = 64;
+const GAPS_MAX: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct TransferStatus {
     is_running: AtomicBool,
     knowledge: Mutex<TransferKnowledge>,
-    ends: mpsc::Sender<EndOfLog>,
+    gaps: mpsc::Sender<EndOfLog>,
     ended: Notify,
 }
 
@@ -29,18 +29,18 @@ pub(crate) struct TransferKnowledge {
 
 impl TransferStatus {
     /// Restores the status of the last run. Also returns the receiver of the peers' end-of-log reports.
-    pub(crate) fn new(begun: Option<&PendingTransfer>) -> (Arc<Self>, mpsc::Receiver<EndOfLog>) {
-        let (ends, told) = mpsc::channel(ENDS_MAX);
-        let seen = begun.map(|begun| begun.goal.seen.clone()).unwrap_or_default();
-        let is_running = AtomicBool::new(begun.is_some());
+    pub(crate) fn new(pending: Option<&PendingTransfer>) -> (Arc<Self>, mpsc::Receiver<EndOfLog>) {
+        let (gaps, receiver) = mpsc::channel(GAPS_MAX);
+        let seen = pending.map(|pending| pending.goal.seen.clone()).unwrap_or_default();
+        let is_running = AtomicBool::new(pending.is_some());
         (
             Arc::new(Self {
                 is_running,
                 knowledge: Mutex::new(TransferKnowledge { seen, starts: 0 }),
-                ends,
+                gaps,
                 ended: Notify::new(),
             }),
-            told,
+            receiver,
         )
     }
 
@@ -50,7 +50,7 @@ impl TransferStatus {
 
     /// Reports that a peer's log no longer has changes that are missing here.
     pub(crate) fn report_end_of_log(&self, end: EndOfLog) {
-        if self.ends.try_send(end).is_err() {
+        if self.gaps.try_send(end).is_err() {
             // The peer repeats the report on its next connection.
             tracing::debug!(peer = %end.peer, "more ends of logs than may wait");
         }

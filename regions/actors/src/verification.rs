@@ -66,7 +66,7 @@ impl PeerVerification {
         is_complete && self.findings.is_identical()
     }
 
-    fn ended(&self) -> ComparisonOutcome {
+    fn outcome(&self) -> ComparisonOutcome {
         let Self { vector, findings, differing_exceptions, reason, .. } = self.clone();
         let is_behind = reason.is_some();
         Conclusion { vector, findings, differing_exceptions, is_behind }.outcome()
@@ -151,7 +151,7 @@ async fn verify(own: RegionId, peers: &[&PeerComparison]) -> Vec<PeerVerificatio
     while let Some((region, authority)) = survey.next_peer() {
         let Some(peer) = peers.iter().find(|peer| peer.link.peer == region) else { break };
         let verified = verify_one(peer, &authority).await;
-        survey.ended(verified.ended());
+        survey.record_outcome(verified.outcome());
         match all.iter_mut().find(|before| before.region == region) {
             Some(before) => {
                 let found = &mut before.findings;

@@ -38,7 +38,7 @@ impl Witness {
     pub async fn start(settings: Settings) -> Result<Self, StartError> {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&settings.region.data_dir)?);
         let own = identify(&*disk, &settings)?;
-        let voter = Voter { own, stored: read_record(&*disk)?, is_confirmed: false };
+        let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
         let links = Arc::new(Links::new(own.region));
         let (agreement, driver) = AgreementHandle::new(&settings, voter, &links, &disk)?;
         let address = settings.listen.replication;

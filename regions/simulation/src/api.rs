@@ -80,8 +80,8 @@ impl SimulatedApi {
         mutant: Option<Mutant>,
     ) -> Arc<Self> {
         let api = Arc::new(Self { region, index, events, forwards, mutant });
-        let answerer: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&api);
-        api.region.set_forward_handler(&answerer);
+        let handler: Arc<dyn ForwardHandler> = Arc::<Self>::clone(&api);
+        api.region.set_forward_handler(&handler);
         api
     }
 
@@ -98,9 +98,9 @@ impl SimulatedApi {
     }
 
     async fn reply_to(&self, request: &Request) -> Served<SimulatedReply> {
-        let rests_on_state =
+        let needs_state =
             !matches!(request.kind, ClientOperation::ClusterCommand(ClusterCommand::Member(_)));
-        if rests_on_state && self.region.is_catching_up() {
+        if needs_state && self.region.is_catching_up() {
             return Served::Here(SimulatedReply::CatchingUp);
         }
         let mut client = ClientContext::new(request.hop, request.session.clone());
@@ -150,7 +150,7 @@ impl SimulatedApi {
         }
         let command = match request.kind.clone() {
             ClientOperation::ClusterCommand(order) => {
-                return Ok(Served::Here(self.order(order).await));
+                return Ok(Served::Here(self.run_command(order).await));
             }
             ClientOperation::Read { table, key } => {
                 return Ok(match coordinator.read(Some(table), Some(&key), None).await? {
@@ -182,7 +182,7 @@ impl SimulatedApi {
         }
     }
 
-    async fn order(&self, order: ClusterCommand) -> SimulatedReply {
+    async fn run_command(&self, order: ClusterCommand) -> SimulatedReply {
         match order {
             ClusterCommand::Table(command) => {
                 match self.region.call_table(command, ConfirmationScope::Everywhere).await {

@@ -76,21 +76,21 @@ pub fn campaign(
 ) -> CampaignSummary {
     let seeds = Mutex::new(seeds);
     let next = || seeds.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let tally = Mutex::new(CampaignSummary::default());
+    let summary = Mutex::new(CampaignSummary::default());
     std::thread::scope(|scope| {
         for _ in 0..threads.max(1) {
             scope.spawn(|| {
                 while !stop.load(Ordering::Relaxed) {
                     let Some(seed) = next() else { break };
                     let outcome = run(&plan(seed));
-                    let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
-                    tally.add(seed, outcome);
-                    progress(&tally);
+                    let mut summary = summary.lock().unwrap_or_else(PoisonError::into_inner);
+                    summary.add(seed, outcome);
+                    progress(&summary);
                 }
             });
         }
     });
-    tally.into_inner().unwrap_or_else(PoisonError::into_inner)
+    summary.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The result of a hunt for a planted bug.

@@ -33,7 +33,7 @@ pub(crate) struct WorldEnv {
     pub(crate) oracle: Oracle,
     pub(crate) violations: Vec<Violation>,
     /// The event log, if the plan enables it.
-    pub(crate) history: Vec<String>,
+    pub(crate) event_log: Vec<String>,
 }
 
 impl WorldEnv {
@@ -59,7 +59,7 @@ impl WorldEnv {
     pub(crate) fn log(&mut self, line: impl FnOnce() -> String) {
         if self.plan.logs_events {
             let (s, ms) = (self.now_us / 1_000_000, self.now_us / 1_000 % 1_000);
-            self.history.push(format!("{s:>6}.{ms:03} {}", line()));
+            self.event_log.push(format!("{s:>6}.{ms:03} {}", line()));
         }
     }
 

@@ -59,9 +59,9 @@ impl Hardware {
 
     /// Returns the wall clock, in µs since 1970.
     pub(crate) fn wall_us(&self, now_us: u64) -> u64 {
-        let shown_ms = self.clock.get().now_ms(now_us);
+        let wall_ms = self.clock.get().now_ms(now_us);
         // Round down to the clock's resolution.
-        (shown_ms / self.tick_ms * self.tick_ms).saturating_mul(1_000)
+        (wall_ms / self.tick_ms * self.tick_ms).saturating_mul(1_000)
     }
 }
 
@@ -141,8 +141,8 @@ impl Machine {
             return Some(Instant::now() + Duration::from_micros(takes_us));
         }
         let mut random = self.random.borrow_mut();
-        let is_held = self.has_stalls && random.one_in(STALL_ONE_IN);
-        is_held.then(|| Instant::now() + Duration::from_millis(1 + random.below(4)))
+        let stalls = self.has_stalls && random.one_in(STALL_ONE_IN);
+        stalls.then(|| Instant::now() + Duration::from_millis(1 + random.below(4)))
     }
 }
 

@@ -220,9 +220,9 @@ impl Network {
             frames.push(unknown_frame());
         }
         if strikes(conditions.replay_one_in, random) {
-            let of_this = |(f, t, _): &&(_, _, _)| (*f, *t) == (from, to);
+            let is_on_link = |(f, t, _): &&(_, _, _)| (*f, *t) == (from, to);
             let nth = random.index(CAPTURED_MAX);
-            if let Some((_, _, old)) = self.captured.iter().filter(of_this).nth(nth) {
+            if let Some((_, _, old)) = self.captured.iter().filter(is_on_link).nth(nth) {
                 coverage.fault(FaultKind::FrameReplayed);
                 frames.push(old.clone());
             }

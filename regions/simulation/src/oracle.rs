@@ -70,7 +70,7 @@ pub(crate) struct Oracle {
     /// All requests, by client and number.
     submissions: BTreeMap<(usize, u64), SubmittedWrite>,
     /// The request behind each change.
-    decisions: BTreeMap<Dot, SubmittedWrite>,
+    submission_by_dot: BTreeMap<Dot, SubmittedWrite>,
     /// The collection horizons, by the change that agreed on each.
     horizons: BTreeMap<Dot, VersionVector>,
     tables: BTreeMap<TableId, (DataType, ResolverKind)>,
@@ -99,7 +99,7 @@ impl Oracle {
             streams: BTreeMap::new(),
             assigned: Vec::new(),
             submissions: BTreeMap::new(),
-            decisions: BTreeMap::new(),
+            submission_by_dot: BTreeMap::new(),
             horizons: BTreeMap::new(),
             tables: BTreeMap::new(),
             items: BTreeMap::new(),
@@ -121,8 +121,8 @@ impl Oracle {
     }
 
     /// Records a request sent to a leader.
-    pub(crate) fn submitted(&mut self, decision: SubmittedWrite) {
-        self.submissions.insert(decision.by, decision);
+    pub(crate) fn submitted(&mut self, submission: SubmittedWrite) {
+        self.submissions.insert(submission.by, submission);
     }
 
     /// Binds a dot to a new change, replacing any lost one. The change's span identifies its request.
@@ -140,17 +140,17 @@ impl Oracle {
             (usize::try_from(number(&trace[..8])).unwrap_or(usize::MAX), number(&trace[8..]))
         });
         match by.and_then(|by| self.submissions.get(&by)) {
-            Some(decision) => {
-                let mut decision = decision.clone();
-                for version in decision.if_match.iter_mut().flatten() {
+            Some(submission) => {
+                let mut submission = submission.clone();
+                for version in submission.if_match.iter_mut().flatten() {
                     *version = self.translate_version(&dot, version);
                 }
-                if let Operation::Settle(settlement) = &mut decision.operation {
+                if let Operation::Settle(settlement) = &mut submission.operation {
                     settlement.dot = self.translate_dot(&dot, settlement.dot);
                 }
-                self.decisions.insert(dot, decision);
+                self.submission_by_dot.insert(dot, submission);
             }
-            None => drop(self.decisions.remove(&dot)),
+            None => drop(self.submission_by_dot.remove(&dot)),
         }
     }
 
@@ -245,7 +245,7 @@ impl Oracle {
     /// Checks that no region reapplies an idempotent request whose record it has.
     fn count_request(&mut self, region: RegionIndex, change: &Change) -> Result<(), Violation> {
         let dot = change.dot;
-        let name = self.decisions.get(&dot).and_then(|decision| decision.request);
+        let name = self.submission_by_dot.get(&dot).and_then(|submission| submission.request);
         let Some(name) = name else { return Ok(()) };
         let seen = self.decided_on(change);
         let first = self.promised[region].requests.entry(name).or_insert(dot);
@@ -265,22 +265,22 @@ impl Oracle {
             }
             Body::Items(_) if self.forged.contains(&change.dot) => {}
             Body::Items(_) => {
-                let Some(decision) = self.decisions.get(&change.dot) else {
+                let Some(submission) = self.submission_by_dot.get(&change.dot) else {
                     let dot = change.dot;
                     return Err(Invariant::I3.violated(format!("{dot} was decided by nobody")));
                 };
-                let Some((data_type, resolver)) = self.tables.get(&decision.item.table) else {
+                let Some((data_type, resolver)) = self.tables.get(&submission.item.table) else {
                     return Ok(());
                 };
                 let seen = self.decided_on(change);
                 let collected = self.horizon_at(&seen, *resolver);
-                let mut author = author(change, decision, (seen, collected));
+                let mut author = author(change, submission, (seen, collected));
                 if self.renamed.contains_key(&change.dot) {
                     author.arrival_horizon = self.horizon_at(&seen_by(change), *resolver);
                 }
-                let item = self.items.entry(decision.item.clone());
+                let item = self.items.entry(submission.item.clone());
                 let item = item.or_insert_with(|| Item::new(*data_type, *resolver));
-                item.apply(&author, &decision.operation);
+                item.apply(&author, &submission.operation);
             }
             Body::Collect(horizon) => drop(self.horizons.insert(change.dot, horizon.clone())),
             _ => {}
@@ -350,15 +350,15 @@ impl Oracle {
     ) -> Result<(), Violation> {
         let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
         let known = self.streams.get(&dot.replica).and_then(|stream| stream.get(index));
-        let (Some(known), Some(decision)) = (known, self.decisions.get(&dot)) else {
+        let (Some(known), Some(submission)) = (known, self.submission_by_dot.get(&dot)) else {
             return Ok(());
         };
         let mut seen = self.decided_on(&known.change);
         seen.learn(dot);
-        let shown = self.visible_at(&decision.item, &seen);
+        let shown = self.visible_at(&submission.item, &seen);
         match answered {
             Some(answered) if answered != shown && !self.has_partial_streams => {
-                let item = &decision.item;
+                let item = &submission.item;
                 let detail =
                     format!("{dot} was answered with {answered:?} of {item:?}, not {shown:?}");
                 Err(Invariant::I3.violated(detail))
@@ -391,8 +391,10 @@ impl Oracle {
 
     /// Returns true if the request produced a surviving change.
     pub(crate) fn was_done(&self, client: usize, number: u64) -> bool {
-        let mut done =
-            self.decisions.iter().filter(|(_, decision)| decision.by == (client, number));
+        let mut done = self
+            .submission_by_dot
+            .iter()
+            .filter(|(_, submission)| submission.by == (client, number));
         done.any(|(dot, _)| self.survives(dot))
     }
 
@@ -412,12 +414,12 @@ pub(crate) fn seen_by(change: &Change) -> VersionVector {
 
 fn author(
     change: &Change,
-    decision: &SubmittedWrite,
+    submission: &SubmittedWrite,
     (seen, collected): (VersionVector, VersionVector),
 ) -> WriteContext {
     let dot = change.dot;
     let time = (change.stamp, dot.replica, dot.seq);
-    let if_match = decision.if_match.clone().map(|versions| {
+    let if_match = submission.if_match.clone().map(|versions| {
         let mut if_match = VersionVector::new();
         for version in &versions {
             if_match.join(version);

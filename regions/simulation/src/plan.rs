@@ -193,9 +193,9 @@ impl WorldPlan {
         let think_ms_min = plan.run_ms * regions * clients_per_region / (size * REQUESTS_MAX);
         plan.think_ms = random.pick::<u64>([20, 100, 500, 2_000]).max(think_ms_min);
         plan.moves_one_in = random.pick([3, 10, 100]);
-        let mut random_later = Random::new(seed ^ 0x1a7e_0f7a);
+        let mut extra_random = Random::new(seed ^ 0x1a7e_0f7a);
         plan.faults = BASE_FAULTS.iter().copied().filter(|_| random.one_in(3)).collect();
-        plan.faults.extend(EXTRA_FAULTS.iter().filter(|_| random_later.one_in(3)));
+        plan.faults.extend(EXTRA_FAULTS.iter().filter(|_| extra_random.one_in(3)));
         plan.clock_tick_ms = random.pick([1, 1, 15, 1_000]);
         let mut rate = |often: u64| {
             if random.one_in(2) { 0 } else { often * (1 + random.below(20)) }

@@ -91,7 +91,7 @@ pub(crate) struct SimulatedRegion {
     pub(crate) hardware: Rc<Hardware>,
     /// The number of the current process. Events scheduled for earlier ones are ignored.
     pub(crate) generation: u64,
-    pub(crate) running: ProcessState,
+    pub(crate) state: ProcessState,
     /// True if an injected disk fault may end the process.
     pub(crate) disk_is_bad: bool,
     /// True if syncs have lied, so a power cut may lose synced data.
@@ -129,7 +129,7 @@ impl SimulatedRegion {
             disk: SimulatedDisk::new(seed),
             hardware: Rc::new(hardware),
             generation: 0,
-            running: ProcessState::Down,
+            state: ProcessState::Down,
             disk_is_bad: false,
             disk_has_lied: false,
             disk_is_excused: false,
@@ -181,14 +181,14 @@ impl SimulatedRegion {
             region.failed().await;
             events.push(ObservedEvent::Failed(process));
         });
-        self.running = ProcessState::Starting(machine);
+        self.state = ProcessState::Starting(machine);
     }
 
     /// Begins a clean shutdown. Returns false if the region is not open.
     pub(crate) fn stop(&mut self, events: &Events) -> bool {
-        let running = core::mem::replace(&mut self.running, ProcessState::Down);
+        let running = core::mem::replace(&mut self.state, ProcessState::Down);
         let ProcessState::Open(machine, opened) = running else {
-            self.running = running;
+            self.state = running;
             return false;
         };
         let (process, events, region) = (self.process(), events.clone(), opened.region.clone());
@@ -197,13 +197,13 @@ impl SimulatedRegion {
             region.stop().await;
             events.push(ObservedEvent::Stopped(process));
         });
-        self.running = ProcessState::Stopping(machine, opened);
+        self.state = ProcessState::Stopping(machine, opened);
         true
     }
 
     /// Returns the region if it is open or stopping.
     pub(crate) fn handle(&self) -> Option<&tombolo_actors::Region> {
-        match &self.running {
+        match &self.state {
             ProcessState::Open(_, opened) | ProcessState::Stopping(_, opened) => {
                 Some(&opened.region)
             }
@@ -212,7 +212,7 @@ impl SimulatedRegion {
     }
 
     pub(crate) fn open(&self) -> Option<&tombolo_actors::Region> {
-        match &self.running {
+        match &self.state {
             ProcessState::Open(_, opened) => Some(&opened.region),
             _ => None,
         }
@@ -239,7 +239,7 @@ impl SimulatedRegion {
 
     /// Returns the status of the links by this machine's clock. Empty unless the region is open.
     fn links(&self) -> Vec<LinkStatus> {
-        let ProcessState::Open(machine, opened) = &self.running else { return Vec::new() };
+        let ProcessState::Open(machine, opened) = &self.state else { return Vec::new() };
         let _entered = enter(Rc::<Machine>::clone(machine));
         opened.region.links()
     }

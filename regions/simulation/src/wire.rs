@@ -57,7 +57,7 @@ pub(crate) struct WireState {
     pub(crate) trace: Trace,
     random: Random,
     in_flight: EventQueue<Delivery>,
-    ends: BTreeMap<(ConnectionId, RegionIndex), Rc<ReceiveBuffer>>,
+    endpoints: BTreeMap<(ConnectionId, RegionIndex), Rc<ReceiveBuffer>>,
     listening: BTreeMap<RegionIndex, mpsc::UnboundedSender<(Connection, SocketAddr)>>,
     /// Regions whose machine has no power.
     powered_off: BTreeSet<RegionIndex>,
@@ -79,7 +79,7 @@ impl Wire {
             trace: Trace::default(),
             random: Random::new(seed),
             in_flight: EventQueue::new(),
-            ends: BTreeMap::new(),
+            endpoints: BTreeMap::new(),
             listening: BTreeMap::new(),
             powered_off: BTreeSet::new(),
         };
@@ -140,7 +140,10 @@ impl Wire {
     fn deliver(&self, delivery: Delivery) {
         let Delivery { connection, to, arrival } = delivery;
         let (end, protocols) = self.with(|state| {
-            (state.ends.get(&(connection, to)).cloned(), state.protocols.get(site_of(to)).copied())
+            (
+                state.endpoints.get(&(connection, to)).cloned(),
+                state.protocols.get(site_of(to)).copied(),
+            )
         });
         let Some(end) = end else {
             // The kernel resets the connection of an ended process, unless it has no power.
@@ -195,9 +198,9 @@ impl Wire {
     /// Removes an endpoint and its received data.
     fn remove_endpoint(&self, connection: ConnectionId, of: RegionIndex) {
         self.with(|state| {
-            state.ends.remove(&(connection, of));
+            state.endpoints.remove(&(connection, of));
             let other = state.network.other_end(connection, of);
-            if other.is_none_or(|other| !state.ends.contains_key(&(connection, other))) {
+            if other.is_none_or(|other| !state.endpoints.contains_key(&(connection, other))) {
                 state.network.remove(connection);
             }
         });
@@ -205,7 +208,7 @@ impl Wire {
 
     fn open(self: &Rc<Self>, connection: ConnectionId, region: RegionIndex) -> Connection {
         let end = Rc::new(ReceiveBuffer::default());
-        self.with(|state| state.ends.insert((connection, region), Rc::clone(&end)));
+        self.with(|state| state.endpoints.insert((connection, region), Rc::clone(&end)));
         halves::split(self, &end, (connection, region))
     }
 
@@ -260,15 +263,15 @@ impl Wire {
     }
 
     /// Unregisters a process that is about to end.
-    pub(crate) fn on_process_end(&self, region: RegionIndex, power: bool) {
+    pub(crate) fn on_process_end(&self, region: RegionIndex, is_power_cut: bool) {
         // Drop the listener last, because it may hold unaccepted connections.
         let listening = self.with(|state| state.listening.remove(&region));
-        if power {
-            let of_it = self.with(|state| {
+        if is_power_cut {
+            let own_endpoints = self.with(|state| {
                 state.powered_off.insert(region);
-                state.ends.keys().filter(|(_, of)| *of == region).copied().collect::<Vec<_>>()
+                state.endpoints.keys().filter(|(_, of)| *of == region).copied().collect::<Vec<_>>()
             });
-            for (connection, of) in of_it {
+            for (connection, of) in own_endpoints {
                 self.remove_endpoint(connection, of);
             }
         }

@@ -123,7 +123,7 @@ pub(crate) struct World {
     healed: bool,
     /// The time by which all frames in flight at healing have arrived.
     arrived_us: u64,
-    quiet: Option<convergence::IdleBaseline>,
+    idle_baseline: Option<convergence::IdleBaseline>,
     verification: Option<VerificationPhase>,
     /// The deadline of the final verification.
     verify_by_ms: u64,
@@ -226,7 +226,7 @@ impl World {
             coverage: Coverage::default(),
             trace: Trace::default(),
             violations: Vec::new(),
-            history: Vec::new(),
+            event_log: Vec::new(),
         };
         let mut world = Self {
             images: vec![None; env.plan.regions],
@@ -250,7 +250,7 @@ impl World {
             member_command_count: 0,
             healed: false,
             arrived_us: 0,
-            quiet: None,
+            idle_baseline: None,
             verification: None,
             verify_by_ms: 0,
             saved_rows: Vec::new(),
@@ -346,7 +346,7 @@ impl World {
             self.regions[region].disk.process_end();
             self.end_process(region, false);
         }
-        let WorldEnv { now_us, violations, mut trace, mut coverage, oracle, history, .. } =
+        let WorldEnv { now_us, violations, mut trace, mut coverage, oracle, event_log, .. } =
             self.env;
         self.handles.wire.with(|state| {
             coverage.add(&state.coverage);
@@ -363,7 +363,7 @@ impl World {
             events: self.events,
             changes: oracle.changes(),
             answered: self.answered,
-            history,
+            history: event_log,
         }
     }
 }

@@ -127,14 +127,14 @@ fn copy_items(
     tables.sort_unstable_by_key(|definition| definition.id);
     let (mut rows, mut bytes) = (Vec::<BulkRow>::new(), 0);
     for definition in tables {
-        let (table, forgets) = (definition.id, definition.collects_tombstones());
+        let (table, collects) = (definition.id, definition.collects_tombstones());
         for entry in view.scan(&table, &KeyRange::all())? {
             let (key, item) = entry?;
             let key = item_bytes(&ItemKey { table, key });
             digester.add(&key, &item);
             bytes += key.len() + weight(&item);
-            let remembers_removals = forgets && item.may_have_tombstones();
-            rows.push((key, item, remembers_removals));
+            let has_tombstones = collects && item.may_have_tombstones();
+            rows.push((key, item, has_tombstones));
             if bytes >= CHUNK_BYTES {
                 check_cancelled()?;
                 state.add_rows(&rows)?;

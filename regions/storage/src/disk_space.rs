@@ -256,7 +256,7 @@ mod tests {
     #[derive(Debug, Default)]
     struct BrieflyFullFile {
         writes: AtomicUsize,
-        growths: AtomicUsize,
+        resizes: AtomicUsize,
     }
 
     impl BrieflyFullFile {
@@ -275,7 +275,7 @@ mod tests {
         }
 
         fn set_len(&self, _: u64) -> io::Result<()> {
-            Self::count(&self.growths)
+            Self::count(&self.resizes)
         }
 
         fn len_bytes(&self) -> io::Result<u64> {
@@ -291,12 +291,12 @@ mod tests {
     fn writes_and_resizes_are_retried_but_syncs_are_not() {
         let disk_space = Arc::new(DiskSpace::default());
         disk_space.enable_waiting();
-        let scarce = Arc::new(BrieflyFullFile::default());
-        let file = WaitingFile { file: scarce.clone(), disk_space, alarm: ReadAlarm::default() };
+        let inner = Arc::new(BrieflyFullFile::default());
+        let file = WaitingFile { file: inner.clone(), disk_space, alarm: ReadAlarm::default() };
         file.write_all_at(b"a", 0).unwrap();
         file.set_len(1).unwrap();
-        assert_eq!(scarce.writes.load(Ordering::Relaxed), 3);
-        assert_eq!(scarce.growths.load(Ordering::Relaxed), 3);
+        assert_eq!(inner.writes.load(Ordering::Relaxed), 3);
+        assert_eq!(inner.resizes.load(Ordering::Relaxed), 3);
         assert!(is_full(&file.sync_data().unwrap_err()));
     }
 
@@ -315,9 +315,9 @@ mod tests {
         let waiting = {
             let disk_space = Arc::clone(&disk_space);
             std::thread::spawn(move || {
-                let gives_up = Arc::clone(&disk_space);
+                let shared = Arc::clone(&disk_space);
                 disk_space.retry(|| {
-                    gives_up.disable_waiting();
+                    shared.disable_waiting();
                     Err::<(), _>(full())
                 })
             })

@@ -47,10 +47,10 @@ mod tests {
 
     #[test]
     fn exhaustion_is_distinguished_from_other_errors() {
-        let by = |errno: Errno| Exhausted::from_error(&errno.into());
-        assert_eq!([Errno::NOSPC, Errno::DQUOT].map(by), [Some(Exhausted::Space); 2]);
-        assert_eq!([Errno::MFILE, Errno::NFILE].map(by), [Some(Exhausted::Descriptors); 2]);
-        assert_eq!([Errno::IO, Errno::ROFS, Errno::ACCESS, Errno::NOENT].map(by), [None; 4]);
+        let classify = |errno: Errno| Exhausted::from_error(&errno.into());
+        assert_eq!([Errno::NOSPC, Errno::DQUOT].map(classify), [Some(Exhausted::Space); 2]);
+        assert_eq!([Errno::MFILE, Errno::NFILE].map(classify), [Some(Exhausted::Descriptors); 2]);
+        assert_eq!([Errno::IO, Errno::ROFS, Errno::ACCESS, Errno::NOENT].map(classify), [None; 4]);
         assert_eq!(Exhausted::from_error(&io::Error::other("no space left")), None);
     }
 }

@@ -21,7 +21,7 @@ struct FailingFile {
 
 #[derive(Debug)]
 struct CallBudget {
-    calls: AtomicUsize,
+    remaining: AtomicUsize,
     /// The new budget after a refused call.
     calls_later: usize,
 }
@@ -29,10 +29,10 @@ struct CallBudget {
 impl CallBudget {
     fn spend(&self) -> io::Result<()> {
         let spend = |calls: usize| calls.checked_sub(1);
-        if self.calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, spend).is_ok() {
+        if self.remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, spend).is_ok() {
             return Ok(());
         }
-        self.calls.store(self.calls_later, Ordering::Relaxed);
+        self.remaining.store(self.calls_later, Ordering::Relaxed);
         Err(io::ErrorKind::StorageFull.into())
     }
 }
@@ -47,11 +47,14 @@ impl FailingDisk {
     }
 
     fn new(disk: Arc<dyn Disk>, calls: usize, calls_later: usize) -> Self {
-        Self { disk, budget: Arc::new(CallBudget { calls: AtomicUsize::new(calls), calls_later }) }
+        Self {
+            disk,
+            budget: Arc::new(CallBudget { remaining: AtomicUsize::new(calls), calls_later }),
+        }
     }
 
     pub(crate) fn allow(&self, calls: usize) {
-        self.budget.calls.store(calls, Ordering::Relaxed);
+        self.budget.remaining.store(calls, Ordering::Relaxed);
     }
 
     fn file(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {

@@ -130,9 +130,9 @@ impl StateImporter<'_> {
                 return self.import_items(table, items, &authority, local_horizon.as_ref());
             }
             PartContent::Requests(records) => {
-                for kept in records {
-                    self.overlay.stage_request(kept.clone())?;
-                    self.leader.insert_record(kept);
+                for record in records {
+                    self.overlay.stage_request(record.clone())?;
+                    self.leader.insert_record(record);
                 }
             }
             PartContent::NoSuchTable => {}

@@ -22,8 +22,8 @@ pub struct LastCaughtUp {
 impl LastCaughtUp {
     /// Reads the times. A missing file yields an empty map.
     pub fn read(disk: &dyn Disk) -> Result<Self, StorageError> {
-        let noted = small_file::read_toml(disk, FILE, "the file of when peers were level")?;
-        Ok(noted.unwrap_or_default())
+        let stored = small_file::read_toml(disk, FILE, "the file of when peers were level")?;
+        Ok(stored.unwrap_or_default())
     }
 
     /// Writes the times; durable at return.

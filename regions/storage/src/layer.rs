@@ -98,9 +98,9 @@ impl Layer {
         }
     }
 
-    pub(crate) fn add_request(&self, commit: u64, kept: LedgerRecord) {
+    pub(crate) fn add_request(&self, commit: u64, record: LedgerRecord) {
         self.add_weight(VERSION_BYTES);
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, kept));
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, record));
     }
 
     /// Marks idempotency records as expired. Materializing this layer deletes them from the state.
@@ -119,8 +119,8 @@ impl Layer {
         commit: u64,
     ) -> Vec<LedgerRecord> {
         let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-        let given = requests.iter().filter(|(given, _)| *given <= commit).map(|(_, kept)| kept);
-        given.filter(|kept| Some(RecordPosition::of(kept)) > after).cloned().collect()
+        let added = requests.iter().filter(|(added, _)| *added <= commit).map(|(_, record)| record);
+        added.filter(|record| Some(RecordPosition::of(record)) > after).cloned().collect()
     }
 
     /// Iterates in order over the keys of items that were ever contested, starting at `from`.

@@ -73,14 +73,14 @@ mod tests {
     fn a_power_cut_is_an_outage_and_a_kill_is_not() {
         let folder = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(folder.path()).unwrap());
-        let has_been = || has_occurred(&*disk).unwrap();
-        assert!(!has_been(), "nobody ran there before");
+        let had_outage = || has_occurred(&*disk).unwrap();
+        assert!(!had_outage(), "nobody ran there before");
         drop(RunMarker::create(&disk).unwrap());
-        assert!(!has_been(), "it was killed");
+        assert!(!had_outage(), "it was killed");
         small_file::replace(&*disk, MARKER, b"another start of the machine").unwrap();
-        assert!(has_been());
-        assert!(has_been(), "who was killed while it looked looks again");
+        assert!(had_outage());
+        assert!(had_outage(), "who was killed while it looked looks again");
         RunMarker::create(&disk).unwrap().clear();
-        assert!(!has_been(), "it has stopped in good order");
+        assert!(!had_outage(), "it has stopped in good order");
     }
 }

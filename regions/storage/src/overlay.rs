@@ -350,8 +350,8 @@ impl Overlay {
     }
 
     /// Replaces the oldest sealed layer with the new snapshot. Drop the result off the critical path.
-    pub fn install(&mut self, installed: MaterializedLayer) -> RetiredLayer {
-        self.snapshot = installed.snapshot;
+    pub fn install(&mut self, materialized: MaterializedLayer) -> RetiredLayer {
+        self.snapshot = materialized.snapshot;
         self.is_materializing = false;
         let layer = self.pending.pop_front().map(|pending| pending.layer);
         let view = self.view.load();

@@ -118,17 +118,20 @@ mod tests {
     /// An old copy may date from the log phase of a transfer. If peers have collected tombstones since, the
     /// log alone would resurrect deleted items, and no peer would accept the region's writes.
     #[test]
-    fn requiring_a_full_state_restarts_a_transfer_in_its_log_phase() {
+    fn an_adopted_transfer_restarts_for_a_full_state() {
         let [a, b] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
-        let taking = |from, is_adopted, millis| {
+        let transfer = |from, is_adopted, millis| {
             let stamp_floor = HybridTimestamp::new(millis, 0);
             let seen = CausalBound { stamp_floor, ..CausalBound::default() };
             PendingTransfer { from, goal: TransferGoal { seen, is_adopted } }
         };
-        assert_eq!(PendingTransfer::require_full_state(None, b), Some(taking(b, false, 0)));
-        let waits = taking(a, true, 5);
-        assert_eq!(PendingTransfer::require_full_state(Some(&waits), b), Some(taking(b, false, 5)));
-        assert_eq!(PendingTransfer::require_full_state(Some(&taking(a, false, 5)), b), None);
+        assert_eq!(PendingTransfer::require_full_state(None, b), Some(transfer(b, false, 0)));
+        let adopted = transfer(a, true, 5);
+        assert_eq!(
+            PendingTransfer::require_full_state(Some(&adopted), b),
+            Some(transfer(b, false, 5))
+        );
+        assert_eq!(PendingTransfer::require_full_state(Some(&transfer(a, false, 5)), b), None);
     }
 
     #[test]

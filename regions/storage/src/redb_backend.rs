@@ -63,7 +63,7 @@ impl RedbBackend {
     /// Creates a backend that needs exclusive use of `file`.
     pub fn new(file: Arc<dyn DiskFile>, options: WriteBufferOptions) -> io::Result<Self> {
         let pages = Arc::new(BufferedFile::new(file, options));
-        let begin = || {
+        let spawn = || {
             let pages = Arc::clone(&pages);
             thread::Builder::new().name("state".to_owned()).spawn(move || {
                 lower_thread_priority("what writes the state");
@@ -72,7 +72,7 @@ impl RedbBackend {
                 }
             })
         };
-        let writer = options.has_thread.then(begin).transpose()?;
+        let writer = options.has_thread.then(spawn).transpose()?;
         Ok(Self { pages, writer })
     }
 
@@ -215,10 +215,10 @@ mod tests {
         assert_eq!([0, 5, 6].map(read), [1, 1, 2]);
 
         let pages = backend.pages();
-        let waits = thread::spawn(move || pages.flush_excess());
-        assert!(!waits.is_finished());
+        let flusher = thread::spawn(move || pages.flush_excess());
+        assert!(!flusher.is_finished());
         drop(sender);
-        waits.join().unwrap().unwrap();
+        flusher.join().unwrap().unwrap();
         backend.sync_data().unwrap();
     }
 

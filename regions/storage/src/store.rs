@@ -276,7 +276,7 @@ impl Replay {
         )
         .with_exceptions(Exceptions::clone(&materialized.exceptions));
         let mut requests = Ledger::new(options.requests);
-        state.requests()?.into_iter().for_each(|kept| requests.insert(kept));
+        state.requests()?.into_iter().for_each(|record| requests.insert(record));
         let applier = applier.with_ledger(requests);
         let snapshot = Arc::new(state.snapshot()?);
         let catalog: Catalog = materialized.catalog.clone();

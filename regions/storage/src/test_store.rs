@@ -54,7 +54,7 @@ pub(crate) fn store_options(journal: JournalOptions, overlay: OverlayOptions) ->
 
 pub(crate) fn open(
     disk: &Arc<dyn Disk>,
-    begun: OpenMode,
+    mode: OpenMode,
     overlay: OverlayOptions,
 ) -> Result<Store, StorageError> {
     let journal = JournalOptions {
@@ -63,7 +63,7 @@ pub(crate) fn open(
         newest_bytes_max: 0,
         nonce: 7,
     };
-    Store::open(disk, begun, &store_options(journal, overlay))
+    Store::open(disk, mode, &store_options(journal, overlay))
 }
 
 pub(crate) fn item(table: TableId, key: &str) -> ItemKey {
@@ -103,12 +103,12 @@ impl TestStore {
     /// Closes the store, lets `tamper` change the directory, and returns the error from reopening it.
     pub(crate) fn reopen_error(
         self,
-        begun: OpenMode,
+        mode: OpenMode,
         tamper: impl FnOnce(&dyn Disk),
     ) -> (StorageError, Arc<dyn Disk>, TempDir) {
         let (disk, directory) = self.close();
         tamper(&*disk);
-        (open(&disk, begun, NEVER_SEALS).unwrap_err(), disk, directory)
+        (open(&disk, mode, NEVER_SEALS).unwrap_err(), disk, directory)
     }
 
     pub(crate) fn from_store(store: Store, disk: Arc<dyn Disk>, directory: TempDir) -> Self {
@@ -208,8 +208,8 @@ impl TestStore {
     /// Returns another region's leader, which knows the tables but has applied no changes.
     pub(crate) fn other_region(&self, name: &str) -> Leader {
         let catalog = Catalog::clone(self.leader.catalog());
-        let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
-        Leader::resume(replica(name), nothing)
+        let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
+        Leader::resume(replica(name), applier)
     }
 
     /// Stages an increment by another region.

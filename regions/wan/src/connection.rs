@@ -22,7 +22,7 @@ use crate::pump::{self, PumpOutcome, ResetArrived};
 use crate::timer::TimerQueue;
 
 /// Relays the connection until it closes or is severed.
-pub(crate) async fn carry(
+pub(crate) async fn relay(
     mut client: TcpStream,
     link: &WanLink,
     mut severed: watch::Receiver<u64>,
@@ -104,9 +104,9 @@ async fn exchange(
 ) -> Result<(), ResetArrived> {
     let (client_read, client_write) = client.split();
     let (upstream_read, upstream_write) = upstream.split();
-    let there = pump::pump(client_read, upstream_write, &link.path, early, timers);
+    let forward = pump::pump(client_read, upstream_write, &link.path, early, timers);
     let back = pump::pump(upstream_read, client_write, &link.return_path, Lane::default(), timers);
-    match tokio::try_join!(there, back)? {
+    match tokio::try_join!(forward, back)? {
         (PumpOutcome::Delivered, PumpOutcome::Delivered) => Ok(()),
         // The reset for a write to a closed peer takes the path's delay too.
         (PumpOutcome::ReceiverGone, _) => {

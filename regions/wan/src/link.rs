@@ -105,7 +105,7 @@ impl WanLink {
         let (link, timers) = (Arc::clone(self), Arc::clone(timers));
         let severed = link.severed.subscribe();
         tokio::spawn(async move {
-            connection::carry(client, &link, severed, &timers).await;
+            connection::relay(client, &link, severed, &timers).await;
             drop(slot);
         });
     }

@@ -70,7 +70,7 @@ impl WanPlan {
                 source,
             })?;
         }
-        match self.ports.keys().find(|ends| !self.paths.contains_key(ends)) {
+        match self.ports.keys().find(|pair| !self.paths.contains_key(pair)) {
             Some((from, to)) => Err(WanError::UnknownLink { from: from.clone(), to: to.clone() }),
             None => Ok(()),
         }

@@ -37,22 +37,22 @@ impl Wan {
         let paths: BTreeMap<&PlacePair, Arc<WanPath>> = plan
             .paths
             .iter()
-            .map(|(ends, shape)| (ends, Arc::new(WanPath::new(*shape, seeds.next_u64()))))
+            .map(|(pair, shape)| (pair, Arc::new(WanPath::new(*shape, seeds.next_u64()))))
             .collect();
         let mut links = BTreeMap::new();
         let mut served = Vec::new();
-        for (ends, path) in &paths {
-            let back = (ends.1.clone(), ends.0.clone());
+        for (pair, path) in &paths {
+            let back = (pair.1.clone(), pair.0.clone());
             // `check` has verified the place and the return path.
-            let (Some(upstream), Some(return_path)) = (plan.places.get(&ends.1), paths.get(&back))
+            let (Some(upstream), Some(return_path)) = (plan.places.get(&pair.1), paths.get(&back))
             else {
                 continue;
             };
-            let (listener, address) = listen(plan, ends)?;
+            let (listener, address) = listen(plan, pair)?;
             let link = WanLink::new(address, *upstream, Arc::clone(path), Arc::clone(return_path));
             let link = Arc::new(link);
             served.push((Arc::clone(&link), listener));
-            links.insert((*ends).clone(), link);
+            links.insert((*pair).clone(), link);
         }
         let timer_thread = TimerThread::start().map_err(|source| WanError::Run { source })?;
         let relay = RelayThread::start(served, timer_thread.timers())
@@ -133,10 +133,10 @@ impl Wan {
     }
 
     fn find_link(&self, from: &str, to: &str) -> Result<&WanLink, WanError> {
-        let ends = (from.to_owned(), to.to_owned());
-        match self.links.get(&ends) {
+        let pair = (from.to_owned(), to.to_owned());
+        match self.links.get(&pair) {
             Some(link) => Ok(link),
-            None => Err(WanError::UnknownLink { from: ends.0, to: ends.1 }),
+            None => Err(WanError::UnknownLink { from: pair.0, to: pair.1 }),
         }
     }
 
@@ -153,8 +153,8 @@ fn check(from: &str, to: &str, shape: LinkShape) -> Result<(), WanError> {
     })
 }
 
-fn listen(plan: &WanPlan, ends: &PlacePair) -> Result<(TcpListener, SocketAddr), WanError> {
-    let port = plan.ports.get(ends).copied().unwrap_or(0);
+fn listen(plan: &WanPlan, pair: &PlacePair) -> Result<(TcpListener, SocketAddr), WanError> {
+    let port = plan.ports.get(pair).copied().unwrap_or(0);
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let open = || {
         let listener = TcpListener::bind(address)?;
@@ -163,8 +163,8 @@ fn listen(plan: &WanPlan, ends: &PlacePair) -> Result<(TcpListener, SocketAddr),
         Ok((listener, address))
     };
     open().map_err(|source| WanError::Listen {
-        from: ends.0.clone(),
-        to: ends.1.clone(),
+        from: pair.0.clone(),
+        to: pair.1.clone(),
         address,
         source,
     })

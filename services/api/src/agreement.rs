@@ -48,16 +48,16 @@ pub(crate) struct Promotion {
 }
 
 impl From<AgreementReport> for Agreement {
-    fn from(now: AgreementReport) -> Self {
+    fn from(report: AgreementReport) -> Self {
         Self {
-            begun: now.has_begun,
-            leader: now.leader.map(|leader| leader.to_string()),
-            term: now.term,
-            voters: names(&now.voters),
-            learners: names(&now.learners),
-            witnesses: names(&now.witnesses),
-            silent: names(&now.silent),
-            upgrade_needed: names(&now.upgrade_needed),
+            begun: report.has_begun,
+            leader: report.leader.map(|leader| leader.to_string()),
+            term: report.term,
+            voters: names(&report.voters),
+            learners: names(&report.learners),
+            witnesses: names(&report.witnesses),
+            silent: names(&report.silent),
+            upgrade_needed: names(&report.upgrade_needed),
         }
     }
 }

@@ -57,9 +57,9 @@ struct Shared {
 impl Api {
     pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
         let settings = region.settings();
-        let [_, of_admin] = &connections;
+        let [_, admin_connections] = &connections;
         Self(Arc::new(Shared {
-            console: ConsoleMount::new(settings, of_admin.limit),
+            console: ConsoleMount::new(settings, admin_connections.limit),
             counts: Counts::new(),
             series: Series::default(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
@@ -120,8 +120,8 @@ impl Api {
 
     /// Answers the request and adds the updated session token.
     async fn reply(&self, request: &mut ApiRequest<'_>, own_host: IpAddr) -> HttpResponse {
-        let answered = self.handle(request, own_host).await;
-        let mut reply = answered.unwrap_or_else(|problem| problem.reply(&self.cx().responses));
+        let result = self.handle(request, own_host).await;
+        let mut reply = result.unwrap_or_else(|problem| problem.reply(&self.cx().responses));
         if reply.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && request.method == Method::PATCH {
             add_accept_patch(&mut reply);
         }
@@ -160,10 +160,10 @@ impl Api {
         let needs_data = route.needs_data();
         self.check_caught_up(needs_data)?;
         check_parameters(request.query(), route.class(), verb)?;
-        let answered = self.dispatch(request, route, verb).await;
+        let result = self.dispatch(request, route, verb).await;
         // A state transfer may have begun during the read, which then saw a partial state.
         self.check_caught_up(needs_data && verb.is_safe())?;
-        if needs_data { self.0.send_budget.admit(answered?, verb) } else { answered }
+        if needs_data { self.0.send_budget.admit(result?, verb) } else { result }
     }
 
     /// Refuses a request for data during a state transfer.

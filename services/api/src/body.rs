@@ -84,14 +84,15 @@ pub(crate) async fn read(
     if length.is_some_and(|length| length > limits.bytes_max) {
         return Err(Problem::TooLarge { bytes_max: limits.bytes_max });
     }
-    let gathered = tokio::time::timeout(limits.timeout, gather(payload, limits.bytes_max)).await;
-    let body = gathered.map_err(|_| Problem::BodyTimeout { timeout: limits.timeout })??;
+    let collected =
+        tokio::time::timeout(limits.timeout, collect_chunks(payload, limits.bytes_max)).await;
+    let body = collected.map_err(|_| Problem::BodyTimeout { timeout: limits.timeout })??;
     *payload = Payload::None;
     Ok(body)
 }
 
 /// Collects the chunks. Memory grows with the bytes received, never with the declared length.
-async fn gather(payload: &mut Payload, bytes_max: usize) -> Result<Bytes, Problem> {
+async fn collect_chunks(payload: &mut Payload, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut chunks = pin!(BodyStream::new(payload));
     // The first poll precedes the bytes that arrived with the head, and actix-http polls again at once. A
     // real waker would make it process the whole connection once more.

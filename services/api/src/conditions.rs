@@ -10,7 +10,7 @@ use crate::entity_tags::{self, EntityTag};
 use crate::problem::Problem;
 
 /// A function that decodes the version in an entity tag.
-type VersionOf<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
+type TagDecoder<'a> = &'a dyn Fn(&str) -> Option<VersionVector>;
 
 pub(crate) fn for_write(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     for_write_with(headers, &|tag| decode_version(tag).ok())
@@ -19,11 +19,11 @@ pub(crate) fn for_write(headers: &HeaderMap) -> Result<Option<Condition>, Proble
 /// Parses the condition of a write, decoding tags with `version_of`.
 pub(crate) fn for_write_with(
     headers: &HeaderMap,
-    version_of: VersionOf<'_>,
+    decode_tag: TagDecoder<'_>,
 ) -> Result<Option<Condition>, Problem> {
     match (headers.contains_key(IF_MATCH), headers.contains_key(IF_NONE_MATCH)) {
         (false, false) => Ok(None),
-        (true, false) => parse_if_match(headers, version_of).map(Some),
+        (true, false) => parse_if_match(headers, decode_tag).map(Some),
         (false, true) => match entity_tags::read(headers, &IF_NONE_MATCH).as_deref() {
             Ok([EntityTag::Any]) => Ok(Some(Condition::Absent)),
             _ => Err(bad(&IF_NONE_MATCH, "of a write it takes `*`")),
@@ -39,9 +39,9 @@ pub(crate) fn for_read(headers: &HeaderMap) -> Result<Option<Condition>, Problem
 /// Parses the `If-Match` of a read, decoding tags with `version_of`.
 pub(crate) fn for_read_with(
     headers: &HeaderMap,
-    version_of: VersionOf<'_>,
+    decode_tag: TagDecoder<'_>,
 ) -> Result<Option<Condition>, Problem> {
-    headers.contains_key(IF_MATCH).then(|| parse_if_match(headers, version_of)).transpose()
+    headers.contains_key(IF_MATCH).then(|| parse_if_match(headers, decode_tag)).transpose()
 }
 
 /// Returns true if `If-None-Match` matches the tag `current` (RFC 9110, section 13.1.2).
@@ -58,7 +58,7 @@ pub(crate) fn is_not_modified(headers: &HeaderMap, current: &str) -> bool {
 
 /// Parses `If-Match`. A tag that is no version never matches, but is no error: it may come from a store that
 /// served this address before. A weak tag never matches (RFC 9110, section 13.1.1).
-fn parse_if_match(headers: &HeaderMap, version_of: VersionOf<'_>) -> Result<Condition, Problem> {
+fn parse_if_match(headers: &HeaderMap, decode_tag: TagDecoder<'_>) -> Result<Condition, Problem> {
     let tags = entity_tags::read(headers, &IF_MATCH);
     let tags = tags.map_err(|_| bad(&IF_MATCH, "it is not ASCII"))?;
     match tags.len() {
@@ -68,7 +68,7 @@ fn parse_if_match(headers: &HeaderMap, version_of: VersionOf<'_>) -> Result<Cond
         _ => return Err(bad(&IF_MATCH, "it names more than 16 versions")),
     }
     let versions = tags.into_iter().filter_map(|tag| match tag {
-        EntityTag::Strong(tag) => version_of(tag),
+        EntityTag::Strong(tag) => decode_tag(tag),
         EntityTag::Any | EntityTag::Weak(_) => None,
     });
     Ok(Condition::Versions(versions.collect()))

@@ -54,8 +54,8 @@ pub(crate) async fn list(
 
     let permit = cx.conflict_page_permits.acquire().await?;
     request.client.session.record_read(view.vector());
-    let asked = page_query(&view, query)?;
-    let page = run_blocking(permit, move || page::page(&view, &asked)).await??;
+    let selection = page_query(&view, query)?;
+    let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
     let conflicts = page.found.iter().map(FoundConflict::record).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &List { conflicts, next }))
@@ -76,11 +76,11 @@ fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
     let outcome = query.get("state")?.map(|name| parse_outcome(&name)).transpose()?;
     let start = query.non_empty("cursor")?.map(|text| decode_conflict_cursor(&text)).transpose();
     let start = start.map_err(Problem::BadCursor)?;
-    let is_of_this_listing = start.as_ref().is_none_or(|cursor| {
+    let cursor_matches = start.as_ref().is_none_or(|cursor| {
         table.as_ref().is_none_or(|table| table.id == cursor.item.table)
             && key.as_ref().is_none_or(|key| *key == cursor.item.key)
     });
-    if !is_of_this_listing {
+    if !cursor_matches {
         return Err(Problem::ForeignCursor);
     }
     let limit = usize::try_from(limit).unwrap_or(1);

@@ -79,8 +79,8 @@ impl Counts {
             .map(|counter| counter.latest().filter(|_| is_consistent));
         let tables = view.catalog().iter().map(|table| TableCount {
             table: table.name.as_str().to_owned(),
-            items: items.as_ref().and_then(|count| count.of(&table.id)),
-            open_conflicts: conflicts.as_ref().and_then(|count| count.of(&table.id)),
+            items: items.as_ref().and_then(|count| count.for_table(&table.id)),
+            open_conflicts: conflicts.as_ref().and_then(|count| count.for_table(&table.id)),
         });
         let at_ms = items.iter().chain(&conflicts).map(|count| count.at_ms).min();
         let counted_at = at_ms.map(rfc3339::text);

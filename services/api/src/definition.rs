@@ -73,16 +73,16 @@ impl<'a> RequestedDefinition<'a> {
             return Err(Problem::FieldsMismatch { data_type: self.data_type.name });
         }
         self.strategy.map_or(Ok(()), |strategy| check_members(strategy, self.mode))?;
-        let named = self.regions.as_deref().unwrap_or_default();
-        if self.regions.is_some() && named.is_empty() {
+        let region_names = self.regions.as_deref().unwrap_or_default();
+        if self.regions.is_some() && region_names.is_empty() {
             return Err(Problem::RegionsMismatch { detail: "`regions` names none".to_owned() });
         }
-        for (at, name) in named.iter().enumerate() {
+        for (at, name) in region_names.iter().enumerate() {
             if !cluster.iter().any(|region| region.as_str() == *name) {
                 let detail = format!("{:?} is no region of this cluster", excerpt(name));
                 return Err(Problem::RegionsMismatch { detail });
             }
-            if named[..at].contains(name) {
+            if region_names[..at].contains(name) {
                 let detail = format!("`regions` names {name:?} twice");
                 return Err(Problem::RegionsMismatch { detail });
             }
@@ -103,7 +103,7 @@ impl<'a> RequestedDefinition<'a> {
         if !consistency.fits(strategy) {
             return Err(Problem::StrongNeedsHome);
         }
-        if self.regions.as_ref().is_some_and(|named| named.len() < cluster.len()) {
+        if self.regions.as_ref().is_some_and(|region_names| region_names.len() < cluster.len()) {
             return Err(not_yet("a table that only some regions hold"));
         }
         Ok(TableShape { data_type, resolver, strategy, consistency })

@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn empty_elements_and_line_ends_only_separate_tags() {
-        for (given, tags) in [
+        for (input, tags) in [
             (&["\"a\", \"b\""][..], &[Strong("a"), Strong("b")][..]),
             (&[",, \"a\" ,\t, b,"], &[Strong("a"), Strong("b")]),
             (&["\"a\"", "", " , ", "W/\"b\""], &[Strong("a"), Weak("b")]),
@@ -94,7 +94,7 @@ mod tests {
             (&["", ","], &[]),
             (&[], &[]),
         ] {
-            assert_eq!(read(&lines(given), &IF_MATCH).unwrap(), tags, "{given:?}");
+            assert_eq!(read(&lines(input), &IF_MATCH).unwrap(), tags, "{input:?}");
         }
     }
 

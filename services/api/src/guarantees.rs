@@ -24,12 +24,12 @@ pub(crate) struct WaitLimits {
 }
 
 /// Parses the guarantees of a read in a cluster of `regions`.
-pub(crate) fn check_read(
+pub(crate) fn parse_read(
     query: Query<'_>,
     limits: WaitLimits,
     regions: impl FnOnce() -> usize,
 ) -> Result<Guarantees, Problem> {
-    let requested = common(query, limits)?;
+    let requested = parse_common(query, limits)?;
     if query.0.is_empty() {
         return Ok(requested);
     }
@@ -39,12 +39,12 @@ pub(crate) fn check_read(
 }
 
 /// Parses the guarantees of a write in a cluster of `regions`.
-pub(crate) fn check_write(
+pub(crate) fn parse_write(
     query: Query<'_>,
     limits: WaitLimits,
     regions: impl FnOnce() -> usize,
 ) -> Result<Guarantees, Problem> {
-    let requested = common(query, limits)?;
+    let requested = parse_common(query, limits)?;
     if query.0.is_empty() {
         return Ok(requested);
     }
@@ -57,7 +57,7 @@ pub(crate) fn check_write(
     Ok(Guarantees { w, is_global, ..requested })
 }
 
-fn common(query: Query<'_>, limits: WaitLimits) -> Result<Guarantees, Problem> {
+fn parse_common(query: Query<'_>, limits: WaitLimits) -> Result<Guarantees, Problem> {
     let mut requested = Guarantees::default();
     if !query.0.is_empty() {
         requested.consistency = level(query)?;
@@ -122,11 +122,11 @@ mod tests {
         WaitLimits { wait_max: Duration::from_secs(10), timeout_max: Duration::from_secs(20) };
 
     fn read(query: &str) -> Result<Guarantees, &'static str> {
-        check_read(Query(query), LIMITS, || 3).map_err(|problem| problem.entry().code)
+        parse_read(Query(query), LIMITS, || 3).map_err(|problem| problem.entry().code)
     }
 
     fn write(query: &str) -> Result<Guarantees, &'static str> {
-        check_write(Query(query), LIMITS, || 3).map_err(|problem| problem.entry().code)
+        parse_write(Query(query), LIMITS, || 3).map_err(|problem| problem.entry().code)
     }
 
     #[test]

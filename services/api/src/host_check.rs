@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_that_call_the_listener_by_its_address_are_let_in() {
+    fn the_listeners_own_address_is_accepted() {
         for host in
             ["localhost:7402", "LOCALHOST", "127.0.0.1:7402", "127.1.2.3", "[::1]:7402", "10.0.0.5"]
         {

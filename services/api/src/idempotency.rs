@@ -20,7 +20,7 @@ use crate::route::{KeyLocation, ListenerKind, Route};
 
 pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-const KEY_LETTERS_MAX: usize = 255;
+const KEY_CHARS_MAX: usize = 255;
 
 /// Identifies a request, if it has an idempotency key.
 pub(crate) fn read(
@@ -32,9 +32,9 @@ pub(crate) fn read(
     let mut keys = headers.get_all(&IDEMPOTENCY_KEY);
     let Some(key) = keys.next() else { return Ok(None) };
     let key = key.as_bytes();
-    let fits = (1..=KEY_LETTERS_MAX).contains(&key.len()) && key.iter().all(u8::is_ascii_graphic);
+    let fits = (1..=KEY_CHARS_MAX).contains(&key.len()) && key.iter().all(u8::is_ascii_graphic);
     if !fits || keys.next().is_some() {
-        let detail = format!("it is one text of 1 to {KEY_LETTERS_MAX} visible ASCII letters");
+        let detail = format!("it is one text of 1 to {KEY_CHARS_MAX} visible ASCII letters");
         return Err(Problem::BadHeader { name: "idempotency-key".to_owned(), detail });
     }
     let method = method.as_str().as_bytes();
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_that_is_escaped_in_another_way_has_a_legacy_name() {
+    fn a_non_canonical_target_has_a_legacy_key() {
         let [escaped, literal] = ["user%3A17", "user:17"].map(|key| {
             let target = format!("/v1/tables/t/items/{key}");
             identity(&Method::PATCH, &target, "k", b"1").unwrap()
@@ -173,13 +173,13 @@ mod tests {
 
     /// These hashes are in the logs of running clusters, so they must never change.
     #[test]
-    fn canonical_and_legacy_names_are_stable() {
+    fn canonical_and_legacy_keys_are_stable() {
         let plain = identity(&Method::PATCH, ITEM, "k", b"1").unwrap();
         assert_eq!(plain.legacy_key, None);
         assert_eq!(hex(plain.request.key), "8178a3270b773056fed228622eef611c");
-        let asked = identity(&Method::PATCH, &format!("{ITEM}?w=2"), "k", b"1").unwrap();
-        assert_eq!(asked.request, plain.request);
-        let legacy = asked.legacy_key.map(hex);
+        let with_query = identity(&Method::PATCH, &format!("{ITEM}?w=2"), "k", b"1").unwrap();
+        assert_eq!(with_query.request, plain.request);
+        let legacy = with_query.legacy_key.map(hex);
         assert_eq!(legacy.as_deref(), Some("904e9d7a236fe3de4258924c87e69d34"));
     }
 

@@ -33,9 +33,9 @@ const OVERHEAD_BYTES: usize = 256;
 
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
 /// replace the value. Returns `None` if no value is visible.
-pub(crate) fn read(key: &Key, shown: VisibleItem<'_>, version: &Version) -> Option<Vec<u8>> {
-    let mut out = begin(key, shown_bytes(shown));
-    let latest = add_shown(&mut out, shown)?;
+pub(crate) fn read(key: &Key, visible: VisibleItem<'_>, version: &Version) -> Option<Vec<u8>> {
+    let mut out = begin(key, visible_bytes(visible));
+    let latest = add_visible(&mut out, visible)?;
     add_text(&mut out, "version", version.text.as_bytes());
     add_written(&mut out, latest);
     Some(end(out, version))
@@ -49,9 +49,13 @@ pub(crate) fn version_only(key: &Key, version: &Version) -> Vec<u8> {
 }
 
 /// Writes `{"key":…,"value":…,"version":…}` for an operation. Returns `None` if no value is visible.
-pub(crate) fn with_value(key: &Key, shown: VisibleItem<'_>, version: &Version) -> Option<Vec<u8>> {
-    let mut out = begin(key, shown_bytes(shown));
-    add_shown(&mut out, shown)?;
+pub(crate) fn with_value(
+    key: &Key,
+    visible: VisibleItem<'_>,
+    version: &Version,
+) -> Option<Vec<u8>> {
+    let mut out = begin(key, visible_bytes(visible));
+    add_visible(&mut out, visible)?;
     add_text(&mut out, "version", version.text.as_bytes());
     Some(end(out, version))
 }
@@ -94,16 +98,16 @@ fn begin(key: &Key, value_bytes: usize) -> Vec<u8> {
 }
 
 /// Returns the value's length if it is known cheaply, else 0.
-fn shown_bytes(shown: VisibleItem<'_>) -> usize {
-    match shown {
+fn visible_bytes(visible: VisibleItem<'_>) -> usize {
+    match visible {
         VisibleItem::Value(VisibleValue::Json(text), _) => text.as_str().len(),
         _ => 0,
     }
 }
 
 /// Adds the value or the siblings. Returns the latest write among them.
-fn add_shown(out: &mut Vec<u8>, shown: VisibleItem<'_>) -> Option<WriteId> {
-    match shown {
+fn add_visible(out: &mut Vec<u8>, visible: VisibleItem<'_>) -> Option<WriteId> {
+    match visible {
         VisibleItem::Absent => None,
         VisibleItem::Value(value, written) => {
             out.extend_from_slice(b",\"value\":");

@@ -39,8 +39,8 @@ pub(crate) async fn get(
     // The session records deletions too, so that the item cannot reappear.
     request.client.session.record_read(state.context());
     let resolver = table.shape.resolver.resolver();
-    let (shown, version) = (resolver.visible(&state), Version::from_state(&state, resolver)?);
-    let body = item_json::read(&item.key, shown, &version).ok_or(Problem::NoSuchItem)?;
+    let (visible, version) = (resolver.visible(&state), Version::from_state(&state, resolver)?);
+    let body = item_json::read(&item.key, visible, &version).ok_or(Problem::NoSuchItem)?;
     if let Some(Condition::Versions(versions)) = &condition {
         let horizon = view.catalog().horizon_in(&item.table);
         if !versions.iter().any(|version| state.has_version(version, horizon)) {
@@ -125,17 +125,17 @@ fn reply(
     let (answer, responses) = (&written.answer, &cx.responses);
     let version = Version::new(answer.context(), answer.conflicts())?;
     let key = &answer.item.key;
-    let shown = || item_json::with_value(key, answer.shown(), &version);
+    let visible = || item_json::with_value(key, answer.shown(), &version);
     let reply = match *method {
         Method::PUT => {
             let status = if answer.existed { StatusCode::OK } else { StatusCode::CREATED };
             // The written value may not be the winning one.
-            let body = if answer.returns_value { shown() } else { None };
+            let body = if answer.returns_value { visible() } else { None };
             let body = body.unwrap_or_else(|| item_json::version_only(key, &version));
             with_etag(responses.json(status, body), &version.text)
         }
         Method::PATCH => {
-            let body = shown().ok_or(Problem::NoSuchItem)?;
+            let body = visible().ok_or(Problem::NoSuchItem)?;
             with_etag(responses.json(StatusCode::OK, body), &version.text)
         }
         _ => responses.no_content(),

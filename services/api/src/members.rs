@@ -59,7 +59,7 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let orderer = members.sequencer().unwrap_or(cx.region.name());
     let removed =
         members.removed().iter().zip(left).map(|(removed, (unconfirmed, convergence))| {
-            let ends = convergence.ends.into_iter();
+            let ends = convergence.last_seqs.into_iter();
             RemovedMember {
                 region: removed.region.to_string(),
                 unconfirmed_by: names(&unconfirmed),

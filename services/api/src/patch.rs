@@ -29,8 +29,8 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
     }
     // A document's operations have the same names but take paths: `{"increment":{"/views":1}}`.
     let has_paths = |(name, operand): &(&String, &&RawValue)| {
-        let is_of_both = ["increment", "add", "remove"].contains(&name.as_str());
-        is_of_both && operand.get().starts_with('{')
+        let is_shared = ["increment", "add", "remove"].contains(&name.as_str());
+        is_shared && operand.get().starts_with('{')
     };
     if let Some((name, _)) = members.iter().find(has_paths) {
         return wrong(name);

@@ -66,11 +66,11 @@ impl<'a> ApiRequest<'a> {
     }
 
     pub(crate) fn read_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
-        guarantees::check_read(self.query(), cx.wait_limits, || cx.regions().len())
+        guarantees::parse_read(self.query(), cx.wait_limits, || cx.regions().len())
     }
 
     pub(crate) fn write_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
-        guarantees::check_write(self.query(), cx.wait_limits, || cx.regions().len())
+        guarantees::parse_write(self.query(), cx.wait_limits, || cx.regions().len())
     }
 
     /// Identifies the request, if it has an idempotency key.

@@ -71,8 +71,8 @@ fn range(query: Query<'_>) -> Result<KeyRange, Problem> {
 }
 
 fn cursor(query: Query<'_>) -> Result<Option<ScanCursor>, Problem> {
-    let given = query.non_empty("cursor")?;
-    given.map(|text| decode_cursor(&text)).transpose().map_err(Problem::BadCursor)
+    let encoded = query.non_empty("cursor")?;
+    encoded.map(|text| decode_cursor(&text)).transpose().map_err(Problem::BadCursor)
 }
 
 fn limit(query: Query<'_>) -> Result<usize, Problem> {

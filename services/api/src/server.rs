@@ -59,7 +59,7 @@ pub struct RunningServers {
     handles: [ServerHandle; 2],
     tasks: [JoinHandle<io::Result<()>>; 2],
     /// Forwarded requests are answered while this lives.
-    _answerer: Arc<dyn ForwardHandler>,
+    _forward_handler: Arc<dyn ForwardHandler>,
     api: Api,
     statistics: JoinHandle<()>,
 }
@@ -77,13 +77,13 @@ pub struct StartingServers {
 ///
 /// It must be called within a tokio runtime. The servers ignore signals, so the caller must stop them.
 pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<StartingServers> {
-    let Capacity { workers, api, admin } = Capacity::of_process(settings)?;
+    let Capacity { workers, api, admin } = Capacity::for_process(settings)?;
     let connections = [api, admin].map(Connections::new);
     let gate = StartupGate::new(settings);
-    let [of_api, of_admin] = connections.each_ref();
+    let [api_connections, admin_connections] = connections.each_ref();
     let servers = [
-        server(listeners.api, &gate, ListenerKind::Api, &settings.http, workers, of_api)?,
-        server(listeners.admin, &gate, ListenerKind::Admin, &settings.http, 1, of_admin)?,
+        server(listeners.api, &gate, ListenerKind::Api, &settings.http, workers, api_connections)?,
+        server(listeners.admin, &gate, ListenerKind::Admin, &settings.http, 1, admin_connections)?,
     ];
     let handles = servers.each_ref().map(Server::handle);
     Ok(StartingServers { handles, tasks: servers.map(tokio::spawn), gate, connections })
@@ -106,11 +106,11 @@ impl StartingServers {
     pub fn serve(self, region: Region) -> io::Result<RunningServers> {
         let Self { handles, tasks, gate, connections } = self;
         let api = Api::new(region, connections);
-        let answerer: Arc<dyn ForwardHandler> = Arc::new(api.clone());
-        api.cx().region.set_forward_handler(&answerer);
+        let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
+        api.cx().region.set_forward_handler(&forward_handler);
         gate.open(api.clone());
         let statistics = tokio::spawn(api.clone().gather_statistics());
-        Ok(RunningServers { handles, tasks, _answerer: answerer, api, statistics })
+        Ok(RunningServers { handles, tasks, _forward_handler: forward_handler, api, statistics })
     }
 }
 

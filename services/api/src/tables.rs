@@ -143,8 +143,8 @@ pub(crate) async fn get(
     if conditions::is_not_modified(request.headers, &tag) {
         return Ok(with_region_scope(with_etag(cx.responses.not_modified(), &tag)));
     }
-    let shown = respond(cx, StatusCode::OK, table)?;
-    Ok(if condition.is_some() { with_region_scope(shown) } else { shown })
+    let response = respond(cx, StatusCode::OK, table)?;
+    Ok(if condition.is_some() { with_region_scope(response) } else { response })
 }
 
 /// Answers `PUT`, `PATCH` and `DELETE` of a table.
@@ -217,10 +217,10 @@ async fn drop_table(
         session.record_write(done.dot);
         region.holders(&done.dot)
     } else {
-        let may_wait = region.wait_permit().ok_or(SubmitError::Overloaded)?;
+        let permit = region.wait_permit().ok_or(SubmitError::Overloaded)?;
         let done = region.call_table(command, ConfirmationScope::Here).await?;
         session.record_write(done.dot);
-        let held = region.wait_for_copies(done.dot, w, guarantees.timeout, may_wait).await;
+        let held = region.wait_for_copies(done.dot, w, guarantees.timeout, permit).await;
         held.map_err(|shortfall| RequestError::ConcernUnmet {
             shortfall,
             is_leaderless: false,
@@ -240,8 +240,8 @@ fn respond(
     let regions = cx.regions();
     let regions = names(&regions);
     let tag = RegionsTag::new(&regions).tag(&table.version())?;
-    let shown = cx.responses.serialize(status, &Definition::new(table, &regions));
-    Ok(with_etag(shown, &tag))
+    let response = cx.responses.serialize(status, &Definition::new(table, &regions));
+    Ok(with_etag(response, &tag))
 }
 
 fn names(regions: &[RegionId]) -> Vec<&str> {

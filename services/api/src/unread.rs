@@ -13,7 +13,7 @@ use actix_web::web::Bytes;
 
 struct BodyWithPayload {
     body: BoxBody,
-    _request: Payload,
+    _payload: Payload,
 }
 
 impl MessageBody for BodyWithPayload {
@@ -36,7 +36,7 @@ pub(crate) fn close_if_unread(reply: HttpResponse, payload: Payload) -> HttpResp
     match payload {
         Payload::None => reply,
         payload => {
-            reply.map_body(|_, body| BoxBody::new(BodyWithPayload { body, _request: payload }))
+            reply.map_body(|_, body| BoxBody::new(BodyWithPayload { body, _payload: payload }))
         }
     }
 }

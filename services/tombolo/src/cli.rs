@@ -193,12 +193,12 @@ mod tests {
             ["tombolo", "--url", "a:1", "-o", "json", "links", "pause", "b"],
             ["tombolo", "links", "pause", "b", "--url", "a:1", "-o", "json"],
         ] {
-            let asking = Cli::parse_from(arguments).asking;
+            let client_args = Cli::parse_from(arguments).asking;
             assert_eq!(
-                (asking.url.to_string(), asking.output),
+                (client_args.url.to_string(), client_args.output),
                 ("http://a:1".into(), Format::Json)
             );
-            assert_eq!(asking.admin().to_string(), "http://a:2");
+            assert_eq!(client_args.admin().to_string(), "http://a:2");
         }
         let admin = ["tombolo", "links", "--url", "a:1", "--admin-url", "b:9"];
         assert_eq!(Cli::parse_from(admin).asking.admin().to_string(), "http://b:9");

@@ -130,11 +130,11 @@ impl CliClient {
             url: url.clone(),
             detail: "the request cannot be written".to_owned(),
         };
-        let answered = match call.body {
+        let result = match call.body {
             Some(body) => self.run(request.body(body).map_err(malformed)?, call.timeout),
             None => self.run(request.body(()).map_err(malformed)?, call.timeout),
         };
-        let response = answered.map_err(|error| CliError::from_transport(&url, is_read, error))?;
+        let response = result.map_err(|error| CliError::from_transport(&url, is_read, error))?;
         self.receive((url, is_read), response)
     }
 

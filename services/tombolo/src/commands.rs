@@ -52,7 +52,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     let session = CliSession::load(options.session.as_ref())?;
     let client = CliClient::new(session, load::JOBS);
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
-    let done = match command {
+    let result = match command {
         CliCommand::Get(arguments) => items::get(&mut cx, arguments),
         CliCommand::Put(arguments) => items::put(&mut cx, arguments),
         CliCommand::Patch(arguments) => items::patch(&mut cx, arguments),
@@ -81,7 +81,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     let flushed = cx.printer.flush().map_err(CliError::Output);
     // Save the session even if the command failed halfway.
     let saved = cx.client.session().save();
-    done.and(flushed).and(saved)
+    result.and(flushed).and(saved)
 }
 
 /// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.

@@ -8,8 +8,10 @@ use tracing_subscriber::EnvFilter;
 
 pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
     // actix logs invalid HTTP as an error, which would let any client fill the log.
-    let of_clients = if settings.level < LogLevel::Debug { "off" } else { settings.level.as_str() };
-    let filter = format!("{},actix_http::h1::dispatcher={of_clients}", settings.level.as_str());
+    let dispatcher_level =
+        if settings.level < LogLevel::Debug { "off" } else { settings.level.as_str() };
+    let filter =
+        format!("{},actix_http::h1::dispatcher={dispatcher_level}", settings.level.as_str());
     let filter = EnvFilter::try_new(filter)?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
     let started = match settings.format {

@@ -132,40 +132,40 @@ fn many(
     let bar = count_bar(count, "worlds, {eta} left, {msg}");
     let began = Instant::now();
     let stop = AtomicBool::new(false);
-    let mut tally = CampaignSummary::default();
+    let mut summary = CampaignSummary::default();
     let jobs = arguments.jobs.map_or_else(cores, usize::from);
     if arguments.swarm {
         bar.set_message("first those that once broke something");
-        tally.merge(campaign(known_seeds().into_iter(), jobs, plan, &stop, &|_| {}));
+        summary.merge(campaign(known_seeds().into_iter(), jobs, plan, &stop, &|_| {}));
     }
     let last = Mutex::new((Instant::now(), 0));
-    let report = |tally: &CampaignSummary| {
+    let report = |summary: &CampaignSummary| {
         let Ok(mut last) = last.lock() else { return };
         // Report failures at once, so that the user can follow a long run and stop it.
-        for failed in &tally.failed[last.1..] {
+        for failed in &summary.failed[last.1..] {
             let found = brief(&failed.violation.to_string());
             // If standard error is closed, the final report still counts the failure.
             bar.suspend(|| writeln!(io::stderr(), "seed {}: {found}", failed.seed)).ok();
         }
-        last.1 = tally.failed.len();
+        last.1 = summary.failed.len();
         if last.0.elapsed() > Duration::from_millis(100) {
             last.0 = Instant::now();
-            bar.set_position(tally.worlds);
-            bar.set_message(format!("{} broken", tally.failed.len()));
+            bar.set_position(summary.worlds);
+            bar.set_message(format!("{} broken", summary.failed.len()));
         }
     };
-    tally.merge(campaign(seeds, jobs, plan, &stop, &report));
+    summary.merge(campaign(seeds, jobs, plan, &stop, &report));
     bar.finish_and_clear();
-    print_summary(&tally, began.elapsed())?;
-    let missing = missing(arguments, &tally, count);
+    print_summary(&summary, began.elapsed())?;
+    let missing = missing(arguments, &summary, count);
     let complete = missing.is_empty();
     if !complete {
         writeln!(io::stdout().lock(), "never in {count} worlds: {}", missing.join(", "))?;
     }
-    for failed in tally.failed.iter().take(FAILURES_REPORTED_MAX) {
+    for failed in summary.failed.iter().take(FAILURES_REPORTED_MAX) {
         explain(arguments, &plan(failed.seed), failed)?;
     }
-    Ok(tally.failed.is_empty() && complete)
+    Ok(summary.failed.is_empty() && complete)
 }
 
 /// Creates a progress bar up to `count` on standard error, if that is a terminal.
@@ -179,9 +179,9 @@ fn cores() -> usize {
 }
 
 /// The faults and paths that `count` worlds should have met, and did not.
-fn missing(arguments: &Simulate, tally: &CampaignSummary, count: u64) -> Vec<&'static str> {
-    let faults = tally.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f.name());
-    let paths = tally.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
+fn missing(arguments: &Simulate, summary: &CampaignSummary, count: u64) -> Vec<&'static str> {
+    let faults = summary.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f.name());
+    let paths = summary.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
     let paths =
         paths.filter(|path| path.is_strategies_only() == arguments.strategies).map(PathKind::name);
     match count {
@@ -191,25 +191,25 @@ fn missing(arguments: &Simulate, tally: &CampaignSummary, count: u64) -> Vec<&'s
     }
 }
 
-fn print_summary(tally: &CampaignSummary, took: Duration) -> io::Result<()> {
+fn print_summary(summary: &CampaignSummary, took: Duration) -> io::Result<()> {
     let mut out = io::stdout().lock();
     let mut grid = Grid::new(["WHAT WENT WRONG", "TIMES"]);
-    tally.coverage.faults().for_each(|(fault, n)| grid.row([fault.name().into(), n.to_string()]));
+    summary.coverage.faults().for_each(|(fault, n)| grid.row([fault.name().into(), n.to_string()]));
     grid.write(&mut out)?;
     writeln!(out)?;
     let mut grid = Grid::new(["HOW REGIONS WENT ON", "TIMES"]);
-    tally.coverage.paths().for_each(|(path, n)| grid.row([path.name().into(), n.to_string()]));
+    summary.coverage.paths().for_each(|(path, n)| grid.row([path.name().into(), n.to_string()]));
     grid.write(&mut out)?;
-    let hours = tally.simulated().as_secs_f64() / 3_600.0;
+    let hours = summary.simulated().as_secs_f64() / 3_600.0;
     writeln!(
         out,
         "\n{} worlds, {} broken; {hours:.1} simulated hours in {}, {:.0} a minute; {} changes, {} events",
-        tally.worlds,
-        tally.failed.len(),
+        summary.worlds,
+        summary.failed.len(),
         format_duration(took),
         hours / (took.as_secs_f64() / 60.0),
-        tally.changes,
-        tally.events
+        summary.changes,
+        summary.events
     )
 }
 

@@ -107,8 +107,8 @@ fn voter_id(nonce: u64) -> VoterId {
 
 impl Node {
     /// Starts from a valid record. If the record has no log, the node takes a new id.
-    pub fn new(options: Options, stored: VoterRecord) -> Result<Self, AgreementError> {
-        let VoterRecord { revision, term, log } = stored;
+    pub fn new(options: Options, record: VoterRecord) -> Result<Self, AgreementError> {
+        let VoterRecord { revision, term, log } = record;
         let own = PacketOrigin {
             region: options.region,
             id: log.as_ref().map_or(voter_id(options.nonce), |log| log.id),
@@ -215,8 +215,8 @@ impl Node {
         self.advance()?;
         if self.effects.must_sync {
             let log = self.group.as_ref().map(RaftGroup::log).transpose()?;
-            let stored = VoterRecord { revision: self.own.revision + 1, term: self.term(), log };
-            return Ok(NodeStep::Persist(Box::new(stored)));
+            let record = VoterRecord { revision: self.own.revision + 1, term: self.term(), log };
+            return Ok(NodeStep::Persist(Box::new(record)));
         }
         self.last_leader = self.leadership().map(|it| it.leader).or(self.last_leader);
         Ok(NodeStep::Proceed(self.packets(), Box::new(self.status())))
@@ -286,11 +286,11 @@ impl Node {
 
     /// Returns the next applicable agreed change. A joining region needs a state transfer first.
     fn next_to_apply(&self) -> Option<&Proposal> {
-        let (snapshot, shown) = (self.snapshot()?, &self.facts.applied);
+        let (snapshot, applied) = (self.snapshot()?, &self.facts.applied);
         let seat = snapshot.seats.get(&self.own.id)?;
-        let next = snapshot.recent.iter().find(|proposal| !shown.contains(&proposal.dot))?;
-        let has_joined = seat.since.is_none_or(|since| shown.contains(&since));
-        (has_joined && shown.descends(&next.basis)).then_some(next)
+        let next = snapshot.recent.iter().find(|proposal| !applied.contains(&proposal.dot))?;
+        let has_joined = seat.since.is_none_or(|since| applied.contains(&since));
+        (has_joined && applied.descends(&next.basis)).then_some(next)
     }
 
     fn is_up_to_date(&self) -> bool {

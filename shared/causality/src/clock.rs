@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_grow_while_the_wall_clock_stands_still_or_goes_back_a_little() {
+    fn stamps_grow_while_the_wall_clock_stalls_or_slips_back() {
         let mut clock = HybridClock::resume(HybridTimestamp::ZERO);
         let stamps: Vec<_> = [1_000, 1_000, 10, 1_001].map(|now| clock.stamp(now, None)).into();
         assert_eq!(stamps[0], HybridTimestamp::new(1_000, 0));

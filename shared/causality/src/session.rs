@@ -73,13 +73,13 @@ impl Session {
     }
 
     /// Caps each listed stream at its final sequence. Returns how many streams it shortened.
-    pub fn truncate(&mut self, ends: &BTreeMap<ReplicaId, u64>) -> usize {
+    pub fn truncate(&mut self, final_seqs: &BTreeMap<ReplicaId, u64>) -> usize {
         let knows_more = |(replica, end): &(&ReplicaId, &u64)| {
             self.written.get(replica).max(self.read.get(replica)) > **end
         };
-        let lost = ends.iter().filter(knows_more).count();
-        self.written.truncate(ends);
-        self.read.truncate(ends);
+        let lost = final_seqs.iter().filter(knows_more).count();
+        self.written.truncate(final_seqs);
+        self.read.truncate(final_seqs);
         lost
     }
 }
@@ -131,12 +131,13 @@ mod tests {
     fn truncation_counts_the_shortened_streams() {
         let mut session =
             Session::from_parts(vector(&[("a", 7), ("b", 2)]), vector(&[("a", 9), ("c", 1)]));
-        let ends = [("a", 8), ("b", 2), ("c", 0), ("d", 0)].map(|(name, end)| (replica(name), end));
-        assert_eq!(session.truncate(&ends.into()), 2);
+        let final_seqs =
+            [("a", 8), ("b", 2), ("c", 0), ("d", 0)].map(|(name, end)| (replica(name), end));
+        assert_eq!(session.truncate(&final_seqs.into()), 2);
         assert_eq!(
             session,
             Session::from_parts(vector(&[("a", 7), ("b", 2)]), vector(&[("a", 8)]))
         );
-        assert_eq!(session.truncate(&ends.into()), 0);
+        assert_eq!(session.truncate(&final_seqs.into()), 0);
     }
 }

@@ -91,9 +91,9 @@ impl VersionVector {
     }
 
     /// Caps each stream listed in `ends` at its final sequence.
-    pub fn truncate(&mut self, ends: &BTreeMap<ReplicaId, u64>) {
+    pub fn truncate(&mut self, final_seqs: &BTreeMap<ReplicaId, u64>) {
         self.0.retain_mut(|(replica, seq)| {
-            *seq = ends.get(replica).map_or(*seq, |end| (*seq).min(*end));
+            *seq = final_seqs.get(replica).map_or(*seq, |end| (*seq).min(*end));
             *seq > 0
         });
     }

@@ -206,20 +206,20 @@ mod tests {
 
     #[test]
     fn every_referenced_dot_is_checked() {
-        let named = dot(7);
+        let referenced = dot(7);
         let delta = |ctx: &[Dot], body| Delta::new(ctx.to_vec(), body);
         let flag = || DeltaBody::Flag(FlagDelta(Some(true)));
-        let generation = Some(Box::new(WriteId { dot: named, stamp: HybridTimestamp::ZERO }));
+        let generation = Some(Box::new(WriteId { dot: referenced, stamp: HybridTimestamp::ZERO }));
         let write = Write { value: Some(JsonText::from(1)), generation };
-        let touch = ElementDelta { replaced: vec![named], presence: None };
+        let touch = ElementDelta { replaced: vec![referenced], presence: None };
         let element = Element::new(&JsonText::from(1)).unwrap();
         let touched = BTreeMap::from([(element, touch)]);
-        let tallies = BTreeMap::from([(named.replica, Tally { up: 1, ..Tally::default() })]);
+        let tallies = BTreeMap::from([(referenced.replica, Tally { up: 1, ..Tally::default() })]);
         let mut settles = delta(&[], flag());
-        settles.settle(None, named, Outcome::Dismissed);
+        settles.settle(None, referenced, Outcome::Dismissed);
         let seen = |seq: u64| move |dot: &Dot| dot.seq <= seq;
         for (delta, seq) in [
-            (delta(&[dot(1), named], flag()), 7),
+            (delta(&[dot(1), referenced], flag()), 7),
             (delta(&[], DeltaBody::Register(RegisterDelta(Some(write)))), 7),
             (delta(&[], DeltaBody::Set(SetDelta { touched, exists: true })), 7),
             (delta(&[], DeltaBody::Counter(CounterDelta::Reset(tallies))), 1),

@@ -155,9 +155,10 @@ impl ItemState {
                 let theirs = theirs.and_then(Self::set).map(|theirs| &theirs.elements);
                 for (element, live) in &mut set.elements {
                     // One write may have added several elements, only some of which were removed since.
-                    let there = theirs.and_then(|theirs| theirs.get(element));
-                    let is_there = |dot| there.is_some_and(|t| t.all().any(|e| e.dot == dot));
-                    live.retain(|entry| !horizon.contains(&entry.dot) || is_there(entry.dot));
+                    let their_live = theirs.and_then(|theirs| theirs.get(element));
+                    let is_in_theirs =
+                        |dot| their_live.is_some_and(|t| t.all().any(|e| e.dot == dot));
+                    live.retain(|entry| !horizon.contains(&entry.dot) || is_in_theirs(entry.dot));
                 }
                 set.elements.retain(|_, live| live.all().len() > 0);
                 set.live.retain(|entry| stays(entry.written()));

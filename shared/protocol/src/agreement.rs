@@ -15,9 +15,9 @@ const RECORD: &str = "voter's record";
 const PACKET: &str = "agreement packet";
 
 /// Encodes a voter's record.
-pub fn encode_voter_record(stored: &VoterRecord) -> Result<Vec<u8>, EncodeError> {
-    require(RECORD, stored.is_valid())?;
-    let mut out = append(RECORD, vec![VERSION], stored)?;
+pub fn encode_voter_record(record: &VoterRecord) -> Result<Vec<u8>, EncodeError> {
+    require(RECORD, record.is_valid())?;
+    let mut out = append(RECORD, vec![VERSION], record)?;
     out.extend(crc32c::crc32c(&out).to_le_bytes());
     Ok(out)
 }
@@ -26,9 +26,9 @@ pub fn encode_voter_record(stored: &VoterRecord) -> Result<Vec<u8>, EncodeError>
 pub fn decode_voter_record(bytes: &[u8]) -> Result<VoterRecord, DecodeError> {
     let (content, checksum) = bytes.split_last_chunk().ok_or(DecodeError::EndsEarly)?;
     require(RECORD, crc32c::crc32c(content) == u32::from_le_bytes(*checksum))?;
-    let stored: VoterRecord = decode_exact(RECORD, strip_version(RECORD, VERSION, content)?)?;
-    require(RECORD, stored.is_valid())?;
-    Ok(stored)
+    let record: VoterRecord = decode_exact(RECORD, strip_version(RECORD, VERSION, content)?)?;
+    require(RECORD, record.is_valid())?;
+    Ok(record)
 }
 
 pub(crate) fn encode_packet(out: Vec<u8>, packet: &Packet) -> Result<Vec<u8>, EncodeError> {

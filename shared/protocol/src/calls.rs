@@ -150,8 +150,9 @@ mod tests {
         for operation in operations {
             let plain = command(operation);
             let condition = Some(Condition::Present);
-            let named = TableCommand { condition, request: Some(request.into()), ..plain.clone() };
-            for command in [plain, named] {
+            let idempotent =
+                TableCommand { condition, request: Some(request.into()), ..plain.clone() };
+            for command in [plain, idempotent] {
                 assert_eq!(
                     TableRequest::from_command(command.clone()).unwrap().into_command(),
                     Some(command)

@@ -347,7 +347,7 @@ pub(crate) struct OfferV1<'a> {
     pub(crate) table: Dot,
     pub(crate) authority: Vec<RegionId>,
     #[serde(borrow)]
-    pub(crate) items: Vec<(&'a str, HeldV1<'a>)>,
+    pub(crate) items: Vec<(&'a str, ItemCopyV1<'a>)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -355,11 +355,11 @@ pub(crate) struct OfferedV1<'a> {
     pub(crate) request: u64,
     pub(crate) vector: VectorV1,
     #[serde(borrow)]
-    pub(crate) items: Vec<HeldV1<'a>>,
+    pub(crate) items: Vec<ItemCopyV1<'a>>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) enum HeldV1<'a> {
+pub(crate) enum ItemCopyV1<'a> {
     Nothing,
     State(&'a [u8]),
     TooLarge,

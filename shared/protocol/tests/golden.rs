@@ -204,9 +204,9 @@ fn versions() {
 
 #[test]
 fn request_records() {
-    let kept = stored::ledger_record();
-    let bytes = golden("request-record", &encode_ledger_record(&kept).unwrap());
-    assert_eq!(decode_ledger_record(&bytes), Ok(kept));
+    let record = stored::ledger_record();
+    let bytes = golden("request-record", &encode_ledger_record(&record).unwrap());
+    assert_eq!(decode_ledger_record(&bytes), Ok(record));
 }
 
 #[test]
@@ -237,13 +237,13 @@ fn session_tokens() {
 
 #[test]
 fn every_golden_file_is_checked() {
-    let named = changes::all().into_iter().chain(strategies::changes()).map(|(name, _)| name);
-    let named = named.chain(rows::all().into_iter().map(|(name, _)| name));
-    let named =
-        named.chain(frames::all().into_iter().chain(strategies::frames()).map(|(name, _)| name));
-    let named =
-        named.chain(["journal-frame", "position", "catalog", "version", "cursor", "session"]);
-    let named = named.chain([
+    let names = changes::all().into_iter().chain(strategies::changes()).map(|(name, _)| name);
+    let names = names.chain(rows::all().into_iter().map(|(name, _)| name));
+    let names =
+        names.chain(frames::all().into_iter().chain(strategies::frames()).map(|(name, _)| name));
+    let names =
+        names.chain(["journal-frame", "position", "catalog", "version", "cursor", "session"]);
+    let names = names.chain([
         "cursor-in-place",
         "cursor-beside",
         "request-record",
@@ -262,8 +262,8 @@ fn every_golden_file_is_checked() {
         "probe",
         "probe-reply",
     ]);
-    let named: BTreeSet<_> = named.map(|name| format!("{name}.hex")).collect();
+    let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");
-    assert_eq!(files.collect::<BTreeSet<_>>(), named);
+    assert_eq!(files.collect::<BTreeSet<_>>(), names);
 }

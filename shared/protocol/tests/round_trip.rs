@@ -51,11 +51,11 @@ fn rebuilt(state: &ItemState) -> ItemState {
 }
 
 /// Adds a zero tally for `silent` to a counter. Returns `None` for other types.
-fn with_zero_tally(state: &ItemState, silent: ReplicaId) -> Option<ItemState> {
+fn with_zero_tally(state: &ItemState, replica: ReplicaId) -> Option<ItemState> {
     let TypeState::Counter(counter) = state.value() else { return None };
     let mut counter = counter.clone();
-    counter.totals.entry(silent).or_insert(Tally::default());
-    counter.bases.entry(silent).or_insert(Tally::default());
+    counter.totals.entry(replica).or_insert(Tally::default());
+    counter.bases.entry(replica).or_insert(Tally::default());
     Some(ItemState::from_parts(state.context().clone(), TypeState::Counter(counter)))
 }
 
@@ -107,9 +107,9 @@ proptest! {
     fn the_contested_flag_is_readable_without_decoding(state in values::state()) {
         let row = encode_row(&state).unwrap();
         prop_assert_eq!(row_is_contested(&row), state.is_contested());
-        let mut lying = row;
-        lying[1] ^= 1;
-        prop_assert!(decode_row(&lying).is_err());
+        let mut corrupt = row;
+        corrupt[1] ^= 1;
+        prop_assert!(decode_row(&corrupt).is_err());
     }
 
     #[test]
@@ -127,9 +127,9 @@ proptest! {
     #[test]
     fn a_row_omits_zero_tallies(
         state in values::state(),
-        silent in values::replica(),
+        replica in values::replica(),
     ) {
-        if let Some(other) = with_zero_tally(&state, silent) {
+        if let Some(other) = with_zero_tally(&state, replica) {
             prop_assert_eq!(encode_row(&other), encode_row(&state));
         }
     }

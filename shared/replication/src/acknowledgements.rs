@@ -146,10 +146,12 @@ impl PeerProgress {
         (region, living): (RegionId, &BTreeSet<ReplicaId>),
         visible: &VersionVector,
     ) -> bool {
-        let is_over = |replica: &ReplicaId| replica.region == region || !living.contains(replica);
-        let mut theirs = self.direct.iter().filter(|(replica, _)| is_over(replica));
-        let is_heard = self.replica.is_some() || !self.direct.is_empty();
-        let is_confirmed = is_heard && theirs.all(|(replica, seq)| seq <= visible.get(&replica));
+        let is_sequencer_stream =
+            |replica: &ReplicaId| replica.region == region || !living.contains(replica);
+        let mut theirs = self.direct.iter().filter(|(replica, _)| is_sequencer_stream(replica));
+        let has_reported = self.replica.is_some() || !self.direct.is_empty();
+        let is_confirmed =
+            has_reported && theirs.all(|(replica, seq)| seq <= visible.get(&replica));
         !self.denies_membership && (is_confirmed || (self.is_lost && contact == PeerContact::Cut))
     }
 

@@ -222,18 +222,18 @@ mod tests {
     fn a_name_clash_resolves_alike_in_either_order() {
         let (one, mut other) = (definition(8, "a"), definition(1, "a"));
         other.id.0.replica.incarnation = Incarnation(2);
-        let [mut here, mut there] = [Catalog::default(), Catalog::default()];
-        for (catalog, tables) in [(&mut here, [&one, &other]), (&mut there, [&other, &one])] {
+        let [mut left, mut right] = [Catalog::default(), Catalog::default()];
+        for (catalog, tables) in [(&mut left, [&one, &other]), (&mut right, [&other, &one])] {
             for table in tables {
                 catalog.define(table.clone());
             }
         }
-        assert_eq!(here, there);
-        assert_eq!(here.by_name("a").map(|table| table.id), Some(other.id));
+        assert_eq!(left, right);
+        assert_eq!(left.by_name("a").map(|table| table.id), Some(other.id));
         // The shadowed table keeps its items.
-        assert!(here.by_id(&one.id).is_some());
-        assert!(here.remove(&other.id));
-        assert_eq!(here.by_name("a").map(|table| table.id), Some(one.id));
+        assert!(left.by_id(&one.id).is_some());
+        assert!(left.remove(&other.id));
+        assert_eq!(left.by_name("a").map(|table| table.id), Some(one.id));
     }
 
     #[test]
@@ -281,12 +281,12 @@ mod tests {
     fn a_merge_keeps_the_additions_of_both_sides() {
         let mut other = definition(1, "c");
         other.id.0.replica.incarnation = Incarnation(2);
-        let there = [(other.id.0.replica, StreamPosition { seq: 1, ..StreamPosition::default() })];
+        let right = [(other.id.0.replica, StreamPosition { seq: 1, ..StreamPosition::default() })];
         let (ours, mut theirs) = (of(&[(1, "a")]), Catalog::default());
         theirs.define(other);
-        let there = there.into_iter().collect();
-        let joined = ours.joined(&at(1), &theirs, &there);
-        assert_eq!(joined, theirs.joined(&there, &ours, &at(1)));
+        let right = right.into_iter().collect();
+        let joined = ours.joined(&at(1), &theirs, &right);
+        assert_eq!(joined, theirs.joined(&right, &ours, &at(1)));
         assert_eq!(joined.iter().map(|table| table.name.as_str()).collect::<Vec<_>>(), ["a", "c"]);
     }
 

@@ -168,9 +168,9 @@ mod tests {
                 if of == region("b") { Some(vector(&[("a", 4), ("b", 8)])) } else { c.clone() }
             }
         };
-        let away =
+        let proposed =
             horizon(region("a"), &visible, &list, reports(Some(vector(&[("a", 7), ("b", 2)]))));
-        assert_eq!(away, Some(vector(&[("a", 4), ("b", 2)])));
+        assert_eq!(proposed, Some(vector(&[("a", 4), ("b", 2)])));
         assert_eq!(horizon(region("a"), &visible, &list, reports(None)), None);
         assert_eq!(horizon(region("a"), &visible, &founding(&["a"]), |_| None), Some(visible));
     }

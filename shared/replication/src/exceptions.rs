@@ -105,13 +105,13 @@ pub(crate) fn truncate_before<'a>(
     vector: &VersionVector,
     dots: impl IntoIterator<Item = &'a Dot>,
 ) -> VersionVector {
-    let mut ends = BTreeMap::new();
+    let mut first_seqs = BTreeMap::new();
     for Dot { replica, seq } in dots {
-        let end = ends.entry(*replica).or_insert(*seq);
-        *end = (*end).min(*seq);
+        let first_seq = first_seqs.entry(*replica).or_insert(*seq);
+        *first_seq = (*first_seq).min(*seq);
     }
     let truncated = vector.iter().map(|(replica, seq)| {
-        let last = ends.get(&replica).map_or(u64::MAX, |first| first.saturating_sub(1));
+        let last = first_seqs.get(&replica).map_or(u64::MAX, |first| first.saturating_sub(1));
         (replica, seq.min(last))
     });
     truncated.collect()

@@ -67,7 +67,7 @@ pub enum RecordedBody {
         /// The number of open conflicts, at least 1.
         conflicts: u64,
         /// The visible value, if the response included it.
-        shown: Option<JsonText>,
+        visible: Option<JsonText>,
     },
     /// The sibling values.
     Siblings(Box<RegisterState>),
@@ -82,7 +82,7 @@ impl RecordedBody {
     pub fn has_value(&self) -> bool {
         match self {
             Self::Value(_) | Self::Clamped(_) | Self::Siblings(_) => true,
-            Self::Contested { shown, .. } => shown.is_some(),
+            Self::Contested { visible, .. } => visible.is_some(),
             Self::Empty | Self::Settled(_) | Self::Table(_) => false,
         }
     }
@@ -110,10 +110,10 @@ pub struct LedgerRecord {
 
 impl LedgerRecord {
     /// Returns the item's value as the response reported it.
-    pub fn shown(&self) -> VisibleItem<'_> {
+    pub fn visible(&self) -> VisibleItem<'_> {
         let written = WriteId { dot: self.dot, stamp: self.stamp };
         match &self.record.response.body {
-            RecordedBody::Value(text) | RecordedBody::Contested { shown: Some(text), .. } => {
+            RecordedBody::Value(text) | RecordedBody::Contested { visible: Some(text), .. } => {
                 VisibleItem::Value(VisibleValue::Json(text), written)
             }
             RecordedBody::Clamped(nearest) => {

@@ -44,10 +44,10 @@ pub enum IncarnationVerdict {
 }
 
 /// Compares the local position `local` with a peer's position `theirs`.
-pub fn evidence(here: StreamPosition, theirs: StreamPosition) -> PeerEvidence {
-    if theirs.seq > here.seq {
+pub fn evidence(local: StreamPosition, theirs: StreamPosition) -> PeerEvidence {
+    if theirs.seq > local.seq {
         PeerEvidence::KnowsMore
-    } else if theirs.seq == here.seq && theirs.hash != here.hash {
+    } else if theirs.seq == local.seq && theirs.hash != local.hash {
         PeerEvidence::KnowsOtherwise
     } else {
         PeerEvidence::Confirms
@@ -81,11 +81,12 @@ impl PeerEvidence {
             incarnations
                 .any(|(replica, seq)| replica.is_agreed() == is_agreed && seq > ours.get(&replica))
         };
-        let has_named = theirs.iter().any(|(replica, _)| replica.incarnation == own.incarnation);
+        let knows_incarnation =
+            theirs.iter().any(|(replica, _)| replica.incarnation == own.incarnation);
         match self {
             Self::Confirms if has_more(false) && ours.get(&own) > 0 => Self::KnowsMore,
             // Others may apply an agreed change before its leader does, so this proves no loss.
-            Self::Confirms if has_more(true) && has_named => Self::Silent,
+            Self::Confirms if has_more(true) && knows_incarnation => Self::Silent,
             _ => self,
         }
     }
@@ -108,11 +109,11 @@ pub fn verdict(reports: impl IntoIterator<Item = PeerEvidence>) -> IncarnationVe
 /// Returns true if the peer's history of this stream differs from the local one. `local_hash` is the local
 /// running hash at the peer's sequence, or `None` if the log no longer has it.
 pub fn is_forked(
-    here: StreamPosition,
+    local: StreamPosition,
     theirs: StreamPosition,
-    here_then: Option<RunningHash>,
+    local_hash: Option<RunningHash>,
 ) -> bool {
-    theirs.seq > here.seq || here_then.is_some_and(|hash| hash != theirs.hash)
+    theirs.seq > local.seq || local_hash.is_some_and(|hash| hash != theirs.hash)
 }
 
 #[cfg(test)]
@@ -146,8 +147,8 @@ mod tests {
         };
         let ours = vector(&[(own, 1, 3)]);
         let check_as = |incarnation, evidence: PeerEvidence, theirs: &[(RegionId, u64, u64)]| {
-            let here = ReplicaId::new(own, Incarnation(incarnation));
-            evidence.across_incarnations(here, &ours, &vector(theirs))
+            let local = ReplicaId::new(own, Incarnation(incarnation));
+            evidence.across_incarnations(local, &ours, &vector(theirs))
         };
         let check =
             |evidence: PeerEvidence, theirs: &[(RegionId, u64, u64)]| check_as(1, evidence, theirs);

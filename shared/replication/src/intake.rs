@@ -288,8 +288,8 @@ impl Intake {
         let was_full = self.held_bytes() > half;
         let first = batch.changes.first().map_or(0, |sealed| sealed.change.dot.seq);
         let stream = self.streams.entry(origin).or_default();
-        let here = stream.accepted().seq;
-        if first > here + 1 {
+        let local_seq = stream.accepted().seq;
+        if first > local_seq + 1 {
             // A batch after a gap cannot be verified, so drop it and request the whole range.
             self.gaps += 1;
             let last = first - 1 + batch.changes.len() as u64;
@@ -297,7 +297,7 @@ impl Intake {
             self.request(now_ms, peer, origin, last, out);
             return;
         }
-        let known = batch.changes.iter().take_while(|s| s.change.dot.seq <= here).count();
+        let known = batch.changes.iter().take_while(|s| s.change.dot.seq <= local_seq).count();
         self.duplicates += known as u64;
         if known < batch.changes.len() {
             self.refused.remove(&origin);
@@ -317,7 +317,7 @@ impl Intake {
         if has_moved && was_full && self.held_bytes() <= half {
             self.request_all_dropped(now_ms, out);
         }
-        self.continue_request(now_ms, peer, origin, here, out);
+        self.continue_request(now_ms, peer, origin, local_seq, out);
         self.request_dependencies(now_ms, out);
     }
 

@@ -94,7 +94,7 @@ impl Leader {
     ) -> Result<Option<Arc<LedgerRecord>>, WriteRefusal> {
         match self.applier.recognize(request) {
             LedgerLookup::New => Ok(None),
-            LedgerLookup::Done(kept) => Ok(Some(kept)),
+            LedgerLookup::Done(record) => Ok(Some(record)),
             LedgerLookup::Reused => Err(WriteRefusal::IdempotencyKeyReused),
             LedgerLookup::Full { retry_after_ms } => {
                 Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms })
@@ -238,8 +238,8 @@ impl Leader {
     }
 
     /// Adds an idempotency record from another region.
-    pub fn insert_record(&mut self, kept: LedgerRecord) {
-        self.applier.insert_record(kept);
+    pub fn insert_record(&mut self, record: LedgerRecord) {
+        self.applier.insert_record(record);
     }
 
     /// Returns the quarantined changes, including staged ones.

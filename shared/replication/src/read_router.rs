@@ -82,7 +82,7 @@ pub struct ReadRouter {
     required: VersionVector,
     staleness_ms_max: Option<u64>,
     /// The last surviving sequence of each stream with lost required changes.
-    ends: BTreeMap<ReplicaId, u64>,
+    last_seqs: BTreeMap<ReplicaId, u64>,
     until_ms: u64,
     hop: Hop,
     /// The peers that failed to serve the request.
@@ -92,8 +92,8 @@ pub struct ReadRouter {
 impl ReadRouter {
     /// Creates a router that waits locally for `required` until `until_ms`.
     pub fn new(required: VersionVector, until_ms: u64, hop: Hop) -> Self {
-        let (staleness_ms_max, ends, tried) = (None, BTreeMap::new(), Vec::new());
-        Self { required, staleness_ms_max, ends, until_ms, hop, tried }
+        let (staleness_ms_max, last_seqs, tried) = (None, BTreeMap::new(), Vec::new());
+        Self { required, staleness_ms_max, last_seqs, until_ms, hop, tried }
     }
 
     /// Requires a staleness of `staleness_ms_max` or less as well.

@@ -43,7 +43,7 @@ pub enum Input {
         /// The stream read.
         origin: ReplicaId,
         /// The end and size of the batch.
-        read: BatchExtent,
+        extent: BatchExtent,
     },
     /// The answer to [`Output::Load`] if the journal does not hold the changes.
     Released {
@@ -101,15 +101,15 @@ struct Window {
 }
 
 impl Window {
-    fn send(&mut self, read: BatchExtent) {
-        self.sent = self.sent.max(read.last);
-        self.in_flight.push_back(read);
-        self.in_flight_bytes += read.bytes;
+    fn send(&mut self, extent: BatchExtent) {
+        self.sent = self.sent.max(extent.last);
+        self.in_flight.push_back(extent);
+        self.in_flight_bytes += extent.bytes;
     }
 
     fn acknowledge(&mut self, seq: u64) {
-        while let Some(read) = self.in_flight.pop_front_if(|read| read.last <= seq) {
-            self.in_flight_bytes -= read.bytes;
+        while let Some(extent) = self.in_flight.pop_front_if(|extent| extent.last <= seq) {
+            self.in_flight_bytes -= extent.bytes;
         }
     }
 }
@@ -157,10 +157,10 @@ impl Shipper {
             Input::Requested { origin, after, up_to } => {
                 return self.serve_request(origin, after, up_to);
             }
-            Input::Loaded { origin, read } => {
+            Input::Loaded { origin, extent } => {
                 // Relayed streams need no window, because the peer requests each batch.
                 if origin.region == self.region {
-                    self.windows.entry(origin).or_default().send(read);
+                    self.windows.entry(origin).or_default().send(extent);
                 }
             }
             Input::Released { origin, after } if origin.region == self.region => {
@@ -269,7 +269,7 @@ mod tests {
     }
 
     fn loaded(region: &str, last: u64, bytes: usize) -> Input {
-        Input::Loaded { origin: replica(region), read: BatchExtent { last, bytes } }
+        Input::Loaded { origin: replica(region), extent: BatchExtent { last, bytes } }
     }
 
     #[test]
@@ -300,8 +300,8 @@ mod tests {
         let tail = [(later, 9), (earlier, 5)].into_iter().collect();
         let load = |origin, after, up_to| Some(Output::Load { origin, after, up_to });
         let loaded = |origin, last| {
-            let read = BatchExtent { last, bytes: 100 };
-            Input::Loaded { origin, read }
+            let extent = BatchExtent { last, bytes: 100 };
+            Input::Loaded { origin, extent }
         };
         assert_eq!(shipper.handle(Input::Appended { vector: tail }), load(later, 0, 9));
         assert_eq!(shipper.handle(loaded(later, 4)), load(earlier, 0, 5));

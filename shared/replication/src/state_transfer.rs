@@ -226,8 +226,8 @@ impl StateTransfer {
     fn pulled(&mut self, pulled: Pulled) -> Result<(), UnexpectedResponse> {
         let unexpected = UnexpectedResponse { what: "a part" };
         let Pulled { request, until, content, is_last } = pulled;
-        let (asked, part) = self.pulling.take().ok_or(unexpected)?;
-        if asked != request {
+        let (expected, part) = self.pulling.take().ok_or(unexpected)?;
+        if expected != request {
             return Err(unexpected);
         }
         let mut whole = None;
@@ -253,12 +253,13 @@ impl StateTransfer {
             // The table was dropped meanwhile. The log delivers the drop.
             (PartSelector::Items(_), PartContent::NoSuchTable) => None,
             (PartSelector::Requests { after }, PartContent::Requests(records)) => {
-                let mut places = records.iter().map(RecordPosition::of);
-                if !places.clone().is_sorted() || places.clone().any(|at| Some(at) <= after) {
+                let mut positions = records.iter().map(RecordPosition::of);
+                if !positions.clone().is_sorted() || positions.clone().any(|at| Some(at) <= after) {
                     return Err(unexpected);
                 }
-                let rest =
-                    places.next_back().map(|after| PartSelector::Requests { after: Some(after) });
+                let rest = positions
+                    .next_back()
+                    .map(|after| PartSelector::Requests { after: Some(after) });
                 if is_last { None } else { Some(rest.ok_or(unexpected)?) }
             }
             _ => return Err(unexpected),
@@ -329,12 +330,12 @@ impl StateHead {
         }
         let mut adopted = Adopted::default();
         for (origin, theirs) in self.streams.iter() {
-            let here = ours.get(&origin);
-            let is_other = theirs.seq == here.seq && theirs.hash != here.hash;
-            if is_other || (origin == own && theirs.seq > here.seq) {
+            let local = ours.get(&origin);
+            let is_other = theirs.seq == local.seq && theirs.hash != local.hash;
+            if is_other || (origin == own && theirs.seq > local.seq) {
                 return Err(AdoptionError::Forked { origin });
             }
-            if theirs.seq > here.seq {
+            if theirs.seq > local.seq {
                 adopted.streams.set(origin, theirs);
             }
         }

@@ -106,7 +106,7 @@ impl LatencyResults {
         for link in &self.links {
             let name = format!("{} → {}", self.regions[link.from], self.regions[link.to]);
             let [p50, p90, p99, p999, max] = in_ms(&link.times);
-            let beyond = [&link.times, &link.bytes].map(|times| link.beyond_ms(times));
+            let beyond = [&link.times, &link.probes].map(|times| link.beyond_ms(times));
             let count = quotient(link.times.len(), 1);
             let row = [link.one_way_ms(), p50, p90, p99, p999, max].into_iter();
             let row = row.chain(beyond.into_iter().flatten()).chain([count]);
@@ -176,7 +176,7 @@ impl LatencyResults {
 
     fn read_caption(&self) -> String {
         let [p50, _, p99, ..] = in_ms(&self.at_once);
-        let percent = 100.0 * quotient(self.at_once_shown, self.at_once.len());
+        let percent = 100.0 * quotient(self.at_once_visible, self.at_once.len());
         format!(
             "A client writes, reads in its own region and then, with its session, in the others, \
              which wait until they show the write; told is what is beyond the one-way delay. \

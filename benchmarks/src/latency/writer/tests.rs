@@ -41,7 +41,7 @@ impl Stub {
 }
 
 #[test]
-fn a_stall_is_seen_by_all_writes_that_were_due_and_not_only_by_those_under_way() {
+fn a_stall_delays_all_due_writes() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

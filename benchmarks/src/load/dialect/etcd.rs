@@ -244,9 +244,9 @@ mod tests {
             ])
         };
         // A header of one field, then the item with its key, two numbers and its value.
-        let there = answer(b"\x0a\x02\x08\x07\x12\x0b\x0a\x01k\x10\x96\x01\x18\x02\x2a\x01\x37");
-        assert!(etcd.answer(&there).unwrap().unwrap().is_done);
-        assert_eq!(etcd.value(&there).unwrap(), 7);
+        let present = answer(b"\x0a\x02\x08\x07\x12\x0b\x0a\x01k\x10\x96\x01\x18\x02\x2a\x01\x37");
+        assert!(etcd.answer(&present).unwrap().unwrap().is_done);
+        assert_eq!(etcd.value(&present).unwrap(), 7);
         let absent = answer(b"\x0a\x02\x08\x07");
         assert!(!etcd.answer(&absent).unwrap().unwrap().is_done);
     }

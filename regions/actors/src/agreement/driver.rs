@@ -90,8 +90,8 @@ impl Driver {
     async fn perform(&mut self) -> Result<(), DriverError> {
         loop {
             match self.node.poll()? {
-                NodeStep::Persist(stored) => {
-                    self.persist(stored.into()).await?;
+                NodeStep::Persist(record) => {
+                    self.persist(record.into()).await?;
                     self.node.synced();
                 }
                 NodeStep::Proceed(packets, status) => {
@@ -105,10 +105,10 @@ impl Driver {
         }
     }
 
-    async fn persist(&mut self, stored: Arc<VoterRecord>) -> Result<(), DriverError> {
+    async fn persist(&mut self, record: Arc<VoterRecord>) -> Result<(), DriverError> {
         loop {
-            let (disk, stored) = (Arc::clone(&self.disk), Arc::clone(&stored));
-            match host::blocking(move || voter_record::write(&*disk, &stored)).await? {
+            let (disk, record) = (Arc::clone(&self.disk), Arc::clone(&record));
+            match host::blocking(move || voter_record::write(&*disk, &record)).await? {
                 Err(error) if error.exhausted().is_some() => {
                     let before = Status::clone(&self.agreement.status());
                     self.publish_status(Status { leadership: None, stream: None, ..before });

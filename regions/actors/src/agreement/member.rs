@@ -67,16 +67,16 @@ impl AgreementHandle {
                 .await
                 .map(|it| it.next_to_apply.clone());
             let Ok(Some(due)) = due else { return };
-            let taken = match batch_of(&due) {
+            let result = match batch_of(&due) {
                 Ok(batch) => {
                     match deliver_to_intake(&intake, Input::Received { peer: own, batch }).await {
-                        Some(taken) => taken.map_err(|refusal| refusal.to_string()),
+                        Some(result) => result.map_err(|refusal| refusal.to_string()),
                         None => return,
                     }
                 }
                 Err(error) => Err(error.to_string()),
             };
-            if let Err(reason) = taken {
+            if let Err(reason) = result {
                 tracing::error!(dot = %due.dot, reason, "an agreed change cannot be applied");
             }
             timeout(

@@ -97,7 +97,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let peer_wait = if is_local { Duration::ZERO } else { self.guarantees.timeout };
         loop {
             let found = self.region.route(&mut router).await;
-            self.truncate_session(router.ends().clone());
+            self.truncate_session(router.last_seqs().clone());
             let Routed::There(peer) = found? else { return Ok(None) };
             if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
                 && reply.status != NOT_DONE

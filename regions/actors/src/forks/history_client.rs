@@ -23,8 +23,8 @@ pub(crate) struct HistoryClient {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StreamPositions {
     pub(crate) replica: ReplicaId,
-    pub(crate) here: StreamPosition,
-    pub(crate) there: StreamPosition,
+    pub(crate) local: StreamPosition,
+    pub(crate) remote: StreamPosition,
 }
 
 /// Returns every incarnation of `region` in `view`, with its position.
@@ -35,10 +35,10 @@ pub(crate) fn incarnations(view: &View, region: RegionId) -> Vec<(ReplicaId, Str
 /// Returns the local running hash at `seq` of a stream that ends at `local`.
 pub(crate) fn local_hash(
     log: &mut LogReader,
-    (replica, here): (ReplicaId, StreamPosition),
+    (replica, local): (ReplicaId, StreamPosition),
     seq: u64,
 ) -> Result<Option<RunningHash>, StorageError> {
-    if seq == here.seq { Ok(Some(here.hash)) } else { log.hash_at(replica, seq) }
+    if seq == local.seq { Ok(Some(local.hash)) } else { log.hash_at(replica, seq) }
 }
 
 impl HistoryClient {
@@ -68,8 +68,8 @@ impl HistoryClient {
     }
 
     /// Returns the last sequence that both sides have in a stream.
-    pub(crate) fn shared_seq(&self, replica: ReplicaId, here: StreamPosition) -> u64 {
-        here.seq.min(self.remote_seq(&replica))
+    pub(crate) fn shared_seq(&self, replica: ReplicaId, local: StreamPosition) -> u64 {
+        local.seq.min(self.remote_seq(&replica))
     }
 
     /// Returns the peer's running hash at each dot, or `None` if its log no longer has it.
@@ -77,15 +77,15 @@ impl HistoryClient {
         &mut self,
         up_to: &[Dot],
     ) -> Result<Vec<Option<RunningHash>>, ConnectionError> {
-        let yours = self.welcome.dialer_position;
-        let is_in_welcome = |dot: &Dot| *dot == Dot::new(self.own, yours.seq);
+        let position = self.welcome.dialer_position;
+        let is_in_welcome = |dot: &Dot| *dot == Dot::new(self.own, position.seq);
         for Dot { replica, seq } in up_to.iter().filter(|dot| !is_in_welcome(dot)).copied() {
             self.writer.write(&Frame::RequestHistory { origin: replica, seq }).await?;
         }
         let mut hashes = Vec::with_capacity(up_to.len());
         for dot in up_to {
             if is_in_welcome(dot) {
-                hashes.push(Some(yours.hash));
+                hashes.push(Some(position.hash));
                 continue;
             }
             match self.reader.read(HELLO_BYTES_MAX, core::time::Duration::MAX).await? {
@@ -107,16 +107,16 @@ impl HistoryClient {
         incarnations: &[(ReplicaId, StreamPosition)],
         log: LogReader,
     ) -> Result<(LogReader, Option<Dot>), ConnectionError> {
-        let known = |(replica, here): &(ReplicaId, StreamPosition)| {
-            let seq = self.shared_seq(*replica, *here);
-            (seq > 0).then_some((*here, Dot::new(*replica, seq)))
+        let known = |(replica, local): &(ReplicaId, StreamPosition)| {
+            let seq = self.shared_seq(*replica, *local);
+            (seq > 0).then_some((*local, Dot::new(*replica, seq)))
         };
-        let (here, up_to): (Vec<_>, Vec<_>) = incarnations.iter().filter_map(known).unzip();
+        let (local, up_to): (Vec<_>, Vec<_>) = incarnations.iter().filter_map(known).unzip();
         let theirs = self.hashes(&up_to).await?;
         let positions =
-            here.into_iter().zip(up_to).zip(theirs).filter_map(|((here, dot), hash)| {
-                let there = StreamPosition { seq: dot.seq, hash: hash? };
-                Some(StreamPositions { replica: dot.replica, here, there })
+            local.into_iter().zip(up_to).zip(theirs).filter_map(|((local, dot), hash)| {
+                let remote = StreamPosition { seq: dot.seq, hash: hash? };
+                Some(StreamPositions { replica: dot.replica, local, remote })
             });
         first_forked(log, positions.collect()).await
     }
@@ -131,12 +131,12 @@ pub(crate) async fn first_forked(
     incarnations: Vec<StreamPositions>,
 ) -> Result<(LogReader, Option<Dot>), ConnectionError> {
     let search = host::blocking(move || {
-        for StreamPositions { replica, here, there } in incarnations {
-            let is_here = there.seq <= here.seq;
+        for StreamPositions { replica, local, remote } in incarnations {
+            let is_local = remote.seq <= local.seq;
             let then =
-                if is_here { local_hash(&mut log, (replica, here), there.seq)? } else { None };
-            if is_forked(here, there, then) {
-                return Ok((log, Some(Dot::new(replica, there.seq))));
+                if is_local { local_hash(&mut log, (replica, local), remote.seq)? } else { None };
+            if is_forked(local, remote, then) {
+                return Ok((log, Some(Dot::new(replica, remote.seq))));
             }
         }
         Ok::<_, StorageError>((log, None))

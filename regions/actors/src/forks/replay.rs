@@ -118,12 +118,12 @@ fn remainder(
     } else {
         let mut others_applied = applied.clone();
         others_applied.truncate(&own_stream);
-        let after_all = left().map(|sealed| {
+        let rebased = left().map(|sealed| {
             let mut change = sealed.change.clone();
             Arc::make_mut(&mut change.deps).join(&others_applied);
             seal(change)
         });
-        after_all.collect::<Result<_, _>>()?
+        rebased.collect::<Result<_, _>>()?
     };
     Ok(Batch { origin: batch.origin, hash_before: at.hash, changes })
 }
@@ -159,8 +159,8 @@ mod tests {
         assert_eq!((unchanged.hash_before, &*unchanged.changes), (at.hash, &batch.changes[1..]));
         let held_back = remainder(&batch, at, (&vector(2), &vector(4))).unwrap();
         assert_eq!(held_back, unchanged);
-        let after_all = remainder(&batch, at, (&applied, &vector(4))).unwrap();
+        let rebased = remainder(&batch, at, (&applied, &vector(4))).unwrap();
         let renewed = [2, 3].map(|seq| Change { deps: Arc::new(vector(9)), ..change(seq) });
-        assert_eq!(after_all.changes, renewed.map(|change| seal(change).unwrap()));
+        assert_eq!(rebased.changes, renewed.map(|change| seal(change).unwrap()));
     }
 }

@@ -43,7 +43,7 @@ struct Inconclusive {
     peer: RegionId,
     replica: ReplicaId,
     /// The peer's position in the stream, if it reports one.
-    there: Option<StreamPosition>,
+    remote: Option<StreamPosition>,
     /// The bounds of the possible fork point.
     between: (u64, u64),
 }
@@ -56,10 +56,10 @@ impl Inconclusive {
         other: &mut HistoryClient,
         wait: Duration,
     ) -> Result<bool, ForkRecoveryError> {
-        let Some(there) = self.there else { return Ok(false) };
-        let up_to = [Dot::new(self.replica, there.seq)];
+        let Some(remote) = self.remote else { return Ok(false) };
+        let up_to = [Dot::new(self.replica, remote.seq)];
         let theirs = hashes_of(other, &up_to, wait).await?;
-        Ok(theirs == [Some(there.hash)])
+        Ok(theirs == [Some(remote.hash)])
     }
 }
 
@@ -71,13 +71,13 @@ pub(super) async fn find(
     (store, view): (&Store, &View),
 ) -> Result<Fork, ForkRecoveryError> {
     let membership = MembershipView::new(settings, store.overlay.views());
-    let mut asked = membership.peers();
-    let is_asked = |region: &&RegionId| asked.iter().any(|member| member.region == **region);
-    if let Some(region) = without.iter().find(|region| !is_asked(region)) {
+    let mut peers = membership.peers();
+    let is_peer = |region: &&RegionId| peers.iter().any(|member| member.region == **region);
+    if let Some(region) = without.iter().find(|region| !is_peer(region)) {
         return Err(ForkRecoveryError::NoSuchMember { region: *region });
     }
-    asked.retain(|member| !without.contains(&member.region));
-    if asked.is_empty() {
+    peers.retain(|member| !without.contains(&member.region));
+    if peers.is_empty() {
         return Err(ForkRecoveryError::NoPeers { own });
     }
     let (mut reports, mut known) = (BTreeMap::<_, Reports>::new(), VersionVector::new());
@@ -94,13 +94,13 @@ pub(super) async fn find(
         called.map_err(|error| unanswered(error.to_string()))
     };
     let mut inconclusive = Vec::new();
-    for member in &asked {
+    for member in &peers {
         let client = call(member).await?;
         known.join(&client.welcome.vector);
         let mut comparison = HistoryComparison { client, wait, log: store.reader.log() };
-        for (replica, here) in incarnations(view, own.region) {
+        for (replica, local) in incarnations(view, own.region) {
             let compared =
-                comparison.compare((replica, here), reports.entry(replica).or_default()).await;
+                comparison.compare((replica, local), reports.entry(replica).or_default()).await;
             match compared {
                 Err(ForkRecoveryError::LogTooShort { from, to, .. }) => {
                     inconclusive.push(comparison.inconclusive(replica, (from, to)).await?);
@@ -115,7 +115,7 @@ pub(super) async fn find(
             of_it.all(|other| other.peer != member.region)
         };
         let mut is_covered = false;
-        for member in asked.iter().filter(is_conclusive) {
+        for member in peers.iter().filter(is_conclusive) {
             is_covered = is_covered || one.is_covered_by(&mut call(member).await?, wait).await?;
         }
         if !is_covered {
@@ -209,8 +209,8 @@ impl HistoryComparison {
         let peer = self.client.peer;
         let seq = self.client.remote_seq(&replica);
         let theirs = hashes_of(&mut self.client, &[Dot::new(replica, seq)], self.wait).await?;
-        let there = theirs.into_iter().flatten().next().map(|hash| StreamPosition { seq, hash });
-        Ok(Inconclusive { peer, replica, there, between })
+        let remote = theirs.into_iter().flatten().next().map(|hash| StreamPosition { seq, hash });
+        Ok(Inconclusive { peer, replica, remote, between })
     }
 }
 
@@ -246,8 +246,8 @@ mod tests {
             ReplicaId::new(region, Incarnation(1))
         });
         let hash = |byte| RunningHash([byte; 16]);
-        let (here, there) = duplex(1 << 10);
-        let ((reading, writing), (input, output)) = (split(here), split(there));
+        let (local, remote) = duplex(1 << 10);
+        let ((reading, writing), (input, output)) = (split(local), split(remote));
         let welcome = Welcome {
             replica: peer,
             protocol: 1,
@@ -259,13 +259,13 @@ mod tests {
         let (reader, writer) =
             (FrameReader::new(Box::new(reading)), FrameWriter::new(Box::new(writing)));
         let mut other = HistoryClient::from_connection(peer, welcome, (reader, writer));
-        let there = Some(StreamPosition { seq: 7, hash: hash(ours) });
-        let inconclusive = Inconclusive { peer: replica.region, replica, there, between: (0, 7) };
+        let remote = Some(StreamPosition { seq: 7, hash: hash(ours) });
+        let inconclusive = Inconclusive { peer: replica.region, replica, remote, between: (0, 7) };
         let answers = async {
             let (mut input, mut output) =
                 (FrameReader::new(Box::new(input)), FrameWriter::new(Box::new(output)));
-            let question = input.read(HELLO_BYTES_MAX, WAIT).await.unwrap();
-            assert_eq!(question, Frame::RequestHistory { origin: replica, seq: 7 });
+            let request = input.read(HELLO_BYTES_MAX, WAIT).await.unwrap();
+            assert_eq!(request, Frame::RequestHistory { origin: replica, seq: 7 });
             output.write(&Frame::History { seq: 7, hash: theirs.map(hash) }).await.unwrap();
         };
         tokio::join!(inconclusive.is_covered_by(&mut other, WAIT), answers).0.unwrap()

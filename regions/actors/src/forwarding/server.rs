@@ -131,9 +131,9 @@ impl ForwardServer {
             actix_rt::spawn(async move {
                 let Forward { request, method, target, headers, body, .. } = forward;
                 let oversize_status = if is_safe(&method) { NOT_DONE } else { UNKNOWN };
-                let asked = ForwardRequest { method, target, headers, body, timeout: wait };
+                let incoming = ForwardRequest { method, target, headers, body, timeout: wait };
                 let answered =
-                    async { Some(handlers.get(&asked.method)?.answer(from, asked).await) };
+                    async { Some(handlers.get(&incoming.method)?.answer(from, incoming).await) };
                 // After the timeout no answer is sent. Work that has begun is not undone.
                 if let Ok(reply) = timeout(wait, answered).await {
                     let reply = match reply {

@@ -45,25 +45,25 @@ pub enum ItemAfterWrite {
 
 impl WriteAnswer {
     /// Builds the answer to a repeated request that settled a conflict. Returns `None` for other requests.
-    pub(crate) fn recalled(kept: Arc<LedgerRecord>) -> Option<Self> {
-        let RecordedBody::Settled(given) = &kept.record.response.body else { return None };
-        let item = given.item.clone();
-        Some(Self::repeated(item, kept))
+    pub(crate) fn recalled(entry: Arc<LedgerRecord>) -> Option<Self> {
+        let RecordedBody::Settled(settlement) = &entry.record.response.body else { return None };
+        let item = settlement.item.clone();
+        Some(Self::repeated(item, entry))
     }
 
     /// Builds the answer to a repeated request.
-    pub(super) fn repeated(item: ItemKey, kept: Arc<LedgerRecord>) -> Self {
-        let answer = &kept.record.response;
+    pub(super) fn repeated(item: ItemKey, entry: Arc<LedgerRecord>) -> Self {
+        let answer = &entry.record.response;
         let settled = match &answer.body {
-            RecordedBody::Settled(given) => Some(Box::new(given.record.clone())),
+            RecordedBody::Settled(settlement) => Some(Box::new(settlement.record.clone())),
             _ => None,
         };
         Self {
-            dot: kept.dot,
+            dot: entry.dot,
             item,
             existed: answer.existed,
             returns_value: answer.body.has_value(),
-            after: ItemAfterWrite::Repeated(kept),
+            after: ItemAfterWrite::Repeated(entry),
             settled,
             times: None,
         }
@@ -78,7 +78,7 @@ impl WriteAnswer {
     pub fn context(&self) -> &VersionVector {
         match &self.after {
             ItemAfterWrite::Written { state, .. } => state.context(),
-            ItemAfterWrite::Repeated(kept) => &kept.record.response.context,
+            ItemAfterWrite::Repeated(entry) => &entry.record.response.context,
         }
     }
 
@@ -88,7 +88,7 @@ impl WriteAnswer {
             ItemAfterWrite::Written { state, resolver } => {
                 resolver.resolver().conflict_count(state)
             }
-            ItemAfterWrite::Repeated(kept) => match kept.record.response.body {
+            ItemAfterWrite::Repeated(entry) => match entry.record.response.body {
                 RecordedBody::Contested { conflicts, .. } => {
                     usize::try_from(conflicts).unwrap_or(usize::MAX)
                 }
@@ -101,7 +101,7 @@ impl WriteAnswer {
     pub fn shown(&self) -> VisibleItem<'_> {
         match &self.after {
             ItemAfterWrite::Written { state, resolver } => resolver.resolver().visible(state),
-            ItemAfterWrite::Repeated(kept) => kept.shown(),
+            ItemAfterWrite::Repeated(entry) => entry.visible(),
         }
     }
 }

@@ -143,8 +143,8 @@ impl Handler<DecideTable> for LeaderActor {
         if let Some(request) = &command.request {
             match self.machine.repeated(request) {
                 Ok(None) => {}
-                Ok(Some(kept)) => {
-                    let decision = TableDecision::Existing(kept.dot);
+                Ok(Some(record)) => {
+                    let decision = TableDecision::Existing(record.dot);
                     return self.when_durable(move |result| {
                         super::send_reply(reply, result.map(|()| decision));
                     });
@@ -212,8 +212,8 @@ impl Handler<ProposeHorizon> for LeaderActor {
 impl Handler<Expire> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, Expire(aged): Expire, _: &mut Self::Context) {
-        let gone = self.machine.expire(aged);
+    fn handle(&mut self, Expire(expired): Expire, _: &mut Self::Context) {
+        let gone = self.machine.expire(expired);
         self.overlay.expire_requests(gone);
     }
 }
@@ -231,9 +231,9 @@ impl Handler<Recall> for LeaderActor {
             Ok(None) | Err(WriteRefusal::TooManyIdempotencyKeys { .. }) => {
                 super::send_reply(reply, Ok(None));
             }
-            Ok(Some(kept)) => {
+            Ok(Some(record)) => {
                 self.when_durable(move |result| {
-                    super::send_reply(reply, result.map(|()| Some(kept)));
+                    super::send_reply(reply, result.map(|()| Some(record)));
                 });
             }
             Err(refusal) => self.refuse(refusal, reply),

@@ -98,12 +98,12 @@ impl LeaderActor {
             TransferStep::Begin => self.is_catching_up = true,
             TransferStep::End => self.is_catching_up = false,
             TransferStep::JoinPart { content, donor } => {
-                let taken = self.states().import(content, &donor).inspect_err(|error| {
+                let joined = self.states().import(content, &donor).inspect_err(|error| {
                     if error.is_refused() {
                         self.metrics.states_refused.inc();
                     }
                 })?;
-                self.metrics.states_joined.inc_by(taken);
+                self.metrics.states_joined.inc_by(joined);
             }
             TransferStep::Adopt(head) => return Ok(self.states().adopt(&head)?),
             TransferStep::GiveUp(seen) => return Ok(self.states().skip_lost_changes(&seen)?),

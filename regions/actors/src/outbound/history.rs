@@ -18,8 +18,8 @@ impl OutboundConnection {
         log: LogReader,
         welcome: &Welcome,
     ) -> Result<LogReader, ConnectionError> {
-        let here = self.views.load().position().streams.get(&self.own);
-        let own = StreamPositions { replica: self.own, here, there: welcome.dialer_position };
+        let local = self.views.load().position().streams.get(&self.own);
+        let own = StreamPositions { replica: self.own, local, remote: welcome.dialer_position };
         let (log, forked) = match first_forked(log, vec![own]).await? {
             (log, None) => self.find_earlier_fork(log, welcome).await?,
             found => found,
@@ -60,11 +60,11 @@ impl OutboundConnection {
         let vector = (**self.views.load().vector()).clone();
         let hello = hello(&self.cluster, self.own, vector, Purpose::History);
         let (host, port) = &link.address;
-        let asked = timeout(self.dial_timeout, async {
+        let search = timeout(self.dial_timeout, async {
             let mut client = HistoryClient::connect(hello, link.peer, (host, *port)).await?;
             client.find_divergence(&earlier, log).await
         });
-        let (log, forked) = asked.await.unwrap_or(Err(ConnectionError::Silent))?;
+        let (log, forked) = search.await.unwrap_or(Err(ConnectionError::Silent))?;
         if forked.is_none() {
             link.facts().confirmed_by = Some(welcome.replica);
         }

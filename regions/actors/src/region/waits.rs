@@ -64,8 +64,8 @@ impl Region {
             answered.mark_seen();
             let view = self.view();
             let staleness = self.staleness(router, view.vector());
-            let shown = LocalView { vector: view.vector(), staleness_ms: staleness.ms };
-            match router.route(monotonic_ms(), shown, self.peers()) {
+            let local = LocalView { vector: view.vector(), staleness_ms: staleness.ms };
+            match router.route(monotonic_ms(), local, self.peers()) {
                 RoutingDecision::Serve => return Ok(Routed::Here),
                 RoutingDecision::Forward { to } => return Ok(Routed::There(to)),
                 RoutingDecision::Refuse if self.drop_lost(router, view.vector()) => {}

@@ -56,22 +56,22 @@ impl TransferRecipient {
     /// Resumes `pending`, then runs a transfer whenever the peers' logs cannot supply missing changes.
     pub(crate) async fn run(
         mut self,
-        begun: Option<PendingTransfer>,
-        ends: mpsc::Receiver<EndOfLog>,
+        pending: Option<PendingTransfer>,
+        gaps: mpsc::Receiver<EndOfLog>,
     ) {
-        let begun = begun.map(|PendingTransfer { from, goal }| (from, goal));
+        let pending = pending.map(|PendingTransfer { from, goal }| (from, goal));
         // The task ends only with the region: dropping the failure guard ensures that.
-        self.drive(TransferCoordinator::resume(STREAMS_MAX, begun), ends).await.ok();
+        self.drive(TransferCoordinator::resume(STREAMS_MAX, pending), gaps).await.ok();
     }
 
     async fn drive(
         &mut self,
         mut machine: TransferCoordinator,
-        mut ends: mpsc::Receiver<EndOfLog>,
+        mut gaps: mpsc::Receiver<EndOfLog>,
     ) -> Result<core::convert::Infallible, Stopped> {
         let mut in_progress = InProgress::default();
         loop {
-            let event = self.next(&machine, &mut in_progress, &mut ends).await?;
+            let event = self.next(&machine, &mut in_progress, &mut gaps).await?;
             for action in self.decide(&mut machine, event) {
                 self.perform(action, &mut in_progress).await?;
             }
@@ -82,14 +82,14 @@ impl TransferRecipient {
         &mut self,
         machine: &TransferCoordinator,
         in_progress: &mut InProgress,
-        ends: &mut mpsc::Receiver<EndOfLog>,
+        gaps: &mut mpsc::Receiver<EndOfLog>,
     ) -> Result<TransferEvent, Stopped> {
         let InProgress { connection, step } = in_progress;
         let due_ms = machine.due_ms();
         let due = due_ms.map_or(0, |due_ms| due_ms.saturating_sub(monotonic_ms()));
         tokio::select! {
             biased;
-            end = ends.recv() => end.map(TransferEvent::OutOfLog).ok_or(Stopped),
+            end = gaps.recv() => end.map(TransferEvent::OutOfLog).ok_or(Stopped),
             received = async { Some(connection.as_mut()?.receive().await) }, if connection.is_some() => {
                 Ok(match received {
                     Some(Ok(event)) => event,
@@ -118,10 +118,10 @@ impl TransferRecipient {
         event: TransferEvent,
     ) -> Vec<TransferAction> {
         let (view, peers) = (self.donors.views.load_full(), self.donors.peers());
-        let mut told = self.transfer.locked();
-        let here = TransferContext {
+        let mut knowledge = self.transfer.locked();
+        let context = TransferContext {
             now_ms: monotonic_ms(),
-            starts: told.starts,
+            starts: knowledge.starts,
             visible: view.vector(),
             peers: &peers,
             adoptable: &|head| {
@@ -129,8 +129,8 @@ impl TransferRecipient {
                 head.adoptable(self.donors.own, ours).map(drop)
             },
         };
-        let actions = machine.handle(&here, event);
-        told.seen = machine.reported();
+        let actions = machine.handle(&context, event);
+        knowledge.seen = machine.reported();
         actions
     }
 
@@ -151,8 +151,8 @@ impl TransferRecipient {
                 }
             }
             TransferAction::Persist { from, goal } => {
-                let begun = PendingTransfer { from, goal };
-                self.write(move |disk| begun.write(disk)).await?;
+                let pending = PendingTransfer { from, goal };
+                self.write(move |disk| pending.write(disk)).await?;
             }
             TransferAction::Suspend => {
                 tracing::warn!("catching up by state: nothing is answered");
@@ -192,8 +192,8 @@ impl TransferRecipient {
     fn start_step(&self, step: TransferStep, done: TransferEvent) -> Step {
         let (step, intake) = (self.step(step), self.intake.clone());
         Box::pin(async move {
-            let taken = step.await?;
-            let streams = match &taken {
+            let result = step.await?;
+            let streams = match &result {
                 Ok(_) if done == TransferEvent::Merged => None,
                 Ok(streams) => Some(streams.clone()),
                 Err(error) => error.needs_log().then(Streams::default),
@@ -203,7 +203,7 @@ impl TransferRecipient {
                 // The intake never refuses this input.
                 sent.ok_or(Stopped)?.ok();
             }
-            Ok(event(taken, done))
+            Ok(event(result, done))
         })
     }
 

@@ -88,8 +88,8 @@ impl PeerComparison {
             let view = self.initiator.local_data.view();
             let tables = view.catalog().iter().map(|table| table.id);
             let limits = Limits { spans_max: SPANS_MAX, rounds_max: ROUNDS_MAX };
-            let here = (view.vector(), view.exceptions());
-            let progress = ComparisonContext::new(here, (welcome.vector, quarantined));
+            let local = (view.vector(), view.exceptions());
+            let progress = ComparisonContext::new(local, (welcome.vector, quarantined));
             let machine = Reconciler::new(limits, tables, authority_over.to_vec());
             let machine = machine.with_peer_only_quarantined(progress.peer_only_quarantined());
             drop(view);
@@ -187,10 +187,10 @@ impl PeerComparison {
                 None => Some(self.receive(reader, &run.progress).await?),
             };
             if let Some(input) = input {
-                let misfit = |error: tombolo_replication::reconciler::UnexpectedResponse| {
+                let to_error = |error: tombolo_replication::reconciler::UnexpectedResponse| {
                     ConnectionError::Unexpected { what: error.what }
                 };
-                outputs.extend(machine.handle(input).map_err(misfit)?);
+                outputs.extend(machine.handle(input).map_err(to_error)?);
             }
         }
     }

@@ -98,7 +98,11 @@ impl LocalData {
         let limits = self.limits(chunk);
         let load = move |view: &View| {
             let (vector, horizon) = (view.vector(), view.catalog().horizon_in(&table));
-            Ok((VersionVector::clone(vector), horizon.clone(), view.held(table, keys, limits)?))
+            Ok((
+                VersionVector::clone(vector),
+                horizon.clone(),
+                view.item_copies(table, keys, limits)?,
+            ))
         };
         self.read(load).await
     }

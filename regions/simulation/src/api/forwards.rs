@@ -34,10 +34,10 @@ impl ForwardTable {
     }
 
     pub(super) fn register(&self, request: &Request, timeout: Duration) -> ForwardRequest {
-        let mut kept = self.lock();
-        kept.count += 1;
-        let body = kept.count.to_le_bytes().to_vec();
-        kept.requests.insert(body.clone(), Request { hop: Hop::Forwarded, ..request.clone() });
+        let mut entries = self.lock();
+        entries.count += 1;
+        let body = entries.count.to_le_bytes().to_vec();
+        entries.requests.insert(body.clone(), Request { hop: Hop::Forwarded, ..request.clone() });
         let method =
             if matches!(request.kind, ClientOperation::Read { .. }) { "GET" } else { "POST" };
         ForwardRequest {
@@ -56,9 +56,9 @@ impl ForwardTable {
 }
 
 impl ForwardHandler for SimulatedApi {
-    fn answer(self: Arc<Self>, _: RegionId, asked: ForwardRequest) -> ForwardAnswer {
+    fn answer(self: Arc<Self>, _: RegionId, forwarded: ForwardRequest) -> ForwardAnswer {
         Box::pin(async move {
-            let Some(request) = self.forwards.lock().requests.remove(&asked.body) else {
+            let Some(request) = self.forwards.lock().requests.remove(&forwarded.body) else {
                 // The network has replayed the frame on another connection.
                 return ForwardReply { status: DONE, headers: Vec::new(), body: Vec::new() };
             };
@@ -75,8 +75,8 @@ impl ForwardHandler for SimulatedApi {
                     | SimulatedReply::Unreachable
             );
             let status = if is_done { DONE } else { NOT_DONE };
-            self.forwards.lock().replies.insert(asked.body.clone(), reply);
-            ForwardReply { status, headers: Vec::new(), body: asked.body }
+            self.forwards.lock().replies.insert(forwarded.body.clone(), reply);
+            ForwardReply { status, headers: Vec::new(), body: forwarded.body }
         })
     }
 }

@@ -16,16 +16,16 @@ struct GateState {
 
 impl Gate {
     pub(super) fn new() -> Self {
-        let passage = GateState { reached: false, open: false };
-        Self { shared: Arc::new((Mutex::new(passage), Condvar::new())) }
+        let state = GateState { reached: false, open: false };
+        Self { shared: Arc::new((Mutex::new(state), Condvar::new())) }
     }
 
     /// Blocks until a sync reaches the gate.
     pub fn wait_until_reached(&self) {
         let (_, changed) = &*self.shared;
-        let mut passage = self.lock();
-        while !passage.reached {
-            passage = changed.wait(passage).unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.lock();
+        while !state.reached {
+            state = changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
     }
 
@@ -37,11 +37,11 @@ impl Gate {
 
     pub(super) fn pass(&self) {
         let (_, changed) = &*self.shared;
-        let mut passage = self.lock();
-        passage.reached = true;
+        let mut state = self.lock();
+        state.reached = true;
         changed.notify_all();
-        while !passage.open {
-            passage = changed.wait(passage).unwrap_or_else(PoisonError::into_inner);
+        while !state.open {
+            state = changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
     }
 

@@ -22,7 +22,7 @@ fn unmet(
     let before = item.latest(&write.seen);
     let is_uncertain = item.uncertain(write.operation).next().is_some()
         || item.may_be_settled(&write.seen, write.operation);
-    let removes = |place: &usize| *item.asked(*place) == RecordedRequest::Delete;
+    let removes = |index: &usize| *item.request(*index) == RecordedRequest::Delete;
     match condition {
         // For siblings, the version only selects the values to replace.
         RecordedCondition::Version(_) if item.resolver == ResolverKind::Siblings => None,
@@ -32,8 +32,8 @@ fn unmet(
         }
         _ if is_uncertain => None,
         RecordedCondition::Absent => {
-            let is_there = !before.is_empty() && !before.iter().any(removes);
-            is_there.then(|| "something was there".to_owned())
+            let exists = !before.is_empty() && !before.iter().any(removes);
+            exists.then(|| "something was there".to_owned())
         }
         RecordedCondition::Present => {
             before.iter().all(removes).then(|| "nothing was there".to_owned())

@@ -63,7 +63,7 @@ fn unlisted(
     {
         return None;
     }
-    let mut values = observed.latest.iter().filter_map(|index| match item.asked(*index) {
+    let mut values = observed.latest.iter().filter_map(|index| match item.request(*index) {
         RecordedRequest::Put(value) => Some(value),
         _ => None,
     });

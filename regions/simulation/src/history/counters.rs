@@ -29,9 +29,9 @@ impl<'a> CounterChecker<'a> {
             return None;
         }
         let mut deleted = SeenWrites::default();
-        item.deletions(&observed.seen).for_each(|place| deleted.join(&item.writes[place].seen));
+        item.deletions(&observed.seen).for_each(|index| deleted.join(&item.writes[index].seen));
         let counted = item.difference(&observed.seen, &deleted);
-        let amounts = counted.filter_map(|place| amount(item.asked(place)));
+        let amounts = counted.filter_map(|index| amount(item.request(index)));
         let (count, sum) = amounts.fold((0, 0), |(count, sum), by| (count + 1, sum + by));
         let is_certain = item.uncertain(observed.operation).next().is_none();
         match shown {
@@ -50,8 +50,8 @@ impl<'a> CounterChecker<'a> {
     }
 }
 
-fn amount(asked: &RecordedRequest) -> Option<i64> {
-    match asked {
+fn amount(request: &RecordedRequest) -> Option<i64> {
+    match request {
         RecordedRequest::Increment(by) => Some(*by),
         _ => None,
     }

@@ -97,12 +97,12 @@ impl<'a> ItemHistory<'a> {
             operations,
         };
         item.index_writes();
-        let asks = |asked: RecordedRequest| {
+        let indexes_of = |asked: RecordedRequest| {
             let indexes = item.writes.iter().enumerate();
             indexes.filter(|(_, write)| write.operation.asked == asked).map(|(at, _)| at).collect()
         };
         (item.deletions, item.settlements) =
-            (asks(RecordedRequest::Delete), asks(RecordedRequest::Settle));
+            (indexes_of(RecordedRequest::Delete), indexes_of(RecordedRequest::Settle));
         let answers = item.operations.iter().filter_map(|operation| {
             let seen = item.contained(operation.answer()?.version.as_ref()?);
             let latest = item.latest(&seen);
@@ -225,7 +225,7 @@ impl<'a> ItemHistory<'a> {
         self.difference(needed, seen).next()
     }
 
-    pub(super) fn asked(&self, index: usize) -> &'a RecordedRequest {
+    pub(super) fn request(&self, index: usize) -> &'a RecordedRequest {
         &self.writes[index].operation.asked
     }
 
@@ -262,7 +262,7 @@ impl Stream {
 /// A request without a session is never forwarded. So its outcome is known once the same region answers a
 /// retry with the same idempotency key.
 fn unanswered<'a>(history: &ClientHistory, operations: &[&'a Operation]) -> Vec<&'a Operation> {
-    let has_forgotten = |first: &Operation, again: &Operation| {
+    let has_lost_data = |first: &Operation, again: &Operation| {
         history.events.iter().any(|event| match event {
             HistoryEvent::Forgot { region, at } => {
                 *region == first.region && (first.began.order..again.ended.order).contains(at)
@@ -276,7 +276,7 @@ fn unanswered<'a>(history: &ClientHistory, operations: &[&'a Operation]) -> Vec<
             is_answered && again.name == first.name && again.served_by == first.region
         });
         let is_idempotent = first.name.is_some() && first.session.is_none();
-        is_idempotent && again.is_some_and(|again| !has_forgotten(first, again))
+        is_idempotent && again.is_some_and(|again| !has_lost_data(first, again))
     };
     let unknown = operations.iter().copied().filter(|operation| {
         operation.outcome == RecordedOutcome::Unknown && !operation.asked.is_read()

@@ -94,8 +94,8 @@ impl<'a> RegisterChecker<'a> {
     }
 }
 
-fn wrote(asked: &RecordedRequest, value: &str) -> bool {
-    matches!(asked, RecordedRequest::Put(written) if written == value)
+fn wrote(request: &RecordedRequest, value: &str) -> bool {
+    matches!(request, RecordedRequest::Put(written) if written == value)
 }
 
 fn wrote_any(operations: &[&Operation], value: &str) -> bool {
@@ -104,7 +104,7 @@ fn wrote_any(operations: &[&Operation], value: &str) -> bool {
 
 /// Returns the indexes of the writes of `value` in `seen`.
 fn authors(item: &ItemHistory<'_>, seen: &SeenWrites, value: &str) -> Vec<usize> {
-    item.all_of(seen).filter(|index| wrote(item.asked(*index), value)).collect()
+    item.all_of(seen).filter(|index| wrote(item.request(*index), value)).collect()
 }
 
 /// Reports `value` if neither a write in the answer's version nor an unanswered one explains it.
@@ -142,7 +142,7 @@ fn missing(
     {
         return None;
     }
-    let mut values = observed.latest.iter().filter_map(|index| match item.asked(*index) {
+    let mut values = observed.latest.iter().filter_map(|index| match item.request(*index) {
         RecordedRequest::Put(value) => Some(value),
         _ => None,
     });
@@ -150,7 +150,11 @@ fn missing(
         ResolverKind::Siblings => values.find(|value| !shown.contains(value)),
         _ if !shown.is_empty() => None,
         // The deletion may be the winner.
-        _ if observed.latest.iter().any(|index| *item.asked(*index) == RecordedRequest::Delete) => {
+        _ if observed
+            .latest
+            .iter()
+            .any(|index| *item.request(*index) == RecordedRequest::Delete) =>
+        {
             None
         }
         _ => values.next(),

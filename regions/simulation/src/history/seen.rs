@@ -19,8 +19,8 @@ impl SeenWrites {
         if self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);
         }
-        for (here, there) in self.0.iter_mut().zip(&other.0) {
-            *here = (*here).max(*there);
+        for (ours, theirs) in self.0.iter_mut().zip(&other.0) {
+            *ours = (*ours).max(*theirs);
         }
     }
 }

@@ -56,7 +56,7 @@ enum Moment<'a> {
 struct SessionChecker<'a> {
     sessions: BTreeMap<(usize, usize), Session>,
     regions: BTreeMap<RegionId, VersionVector>,
-    begun: BTreeMap<u64, PendingOperation>,
+    pending: BTreeMap<u64, PendingOperation>,
     /// The past of each write: by dot, by idempotency key, or by start moment if it got no dot.
     by_dot: BTreeMap<Dot, CausalPast>,
     by_key: BTreeMap<&'a str, CausalPast>,
@@ -141,7 +141,7 @@ impl<'a> SessionChecker<'a> {
     /// Discards the region's earlier answers and exempts the answers in flight.
     fn on_data_loss(&mut self, region: RegionId) {
         self.regions.remove(&region);
-        self.begun.values_mut().for_each(|begun| begun.shown = None);
+        self.pending.values_mut().for_each(|pending| pending.shown = None);
     }
 
     fn session(&mut self, operation: &Operation) -> Option<&mut Session> {
@@ -157,7 +157,7 @@ impl<'a> SessionChecker<'a> {
         let earlier = name.and_then(|name| self.by_key.get(name)).cloned();
         let is_repeated = earlier.is_some();
         let shown = Some(self.shown_by(operation.served_by));
-        self.begun.insert(operation.began.order, PendingOperation { shown, is_repeated });
+        self.pending.insert(operation.began.order, PendingOperation { shown, is_repeated });
         if operation.asked.is_read() {
             return;
         }
@@ -180,7 +180,7 @@ impl<'a> SessionChecker<'a> {
     }
 
     fn on_end(&mut self, operation: &Operation, item: &ItemHistory<'_>) {
-        let Some(begun) = self.begun.remove(&operation.began.order) else { return };
+        let Some(pending) = self.pending.remove(&operation.began.order) else { return };
         let Some(answer) = operation.answer() else { return };
         let at = item.answers.binary_search_by_key(&operation.began.order, |observed| {
             observed.operation.began.order
@@ -190,8 +190,8 @@ impl<'a> SessionChecker<'a> {
         else {
             return self.check_empty_answer(operation, item);
         };
-        if !begun.is_repeated {
-            self.compare(observed, item, &begun);
+        if !pending.is_repeated {
+            self.compare(observed, item, &pending);
         }
         let before = self.before(observed, item);
         if let Some(dot) = answer.dot
@@ -204,7 +204,7 @@ impl<'a> SessionChecker<'a> {
             session.read.join(version);
             session.before.join(&before);
         }
-        if begun.shown.is_none() {
+        if pending.shown.is_none() {
             return;
         }
         let shown = self.regions.entry(operation.served_by).or_default();
@@ -252,12 +252,12 @@ impl<'a> SessionChecker<'a> {
         &mut self,
         observed: &VersionedAnswer<'_>,
         item: &ItemHistory<'_>,
-        begun: &PendingOperation,
+        pending: &PendingOperation,
     ) {
         let operation = observed.operation;
         let session = self.session(operation).cloned().unwrap_or_default();
         let mut requirements = session.requirements(operation);
-        requirements.extend(begun.shown.iter().map(|shown| (Promise::Causality, shown)));
+        requirements.extend(pending.shown.iter().map(|shown| (Promise::Causality, shown)));
         let found = requirements.into_iter().find_map(|(promise, needed)| {
             let missing = item.first_missing(&observed.seen, &item.contained(needed))?;
             let detail = format!("it lacks {:?}", item.writes[missing].operation);

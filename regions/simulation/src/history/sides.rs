@@ -45,7 +45,7 @@ pub(super) fn check_flag(
     {
         return None;
     }
-    let side = |index| match item.asked(index) {
+    let side = |index| match item.request(index) {
         RecordedRequest::Switch(on) => Some(*on),
         RecordedRequest::Put(value) => Some(value == "true"),
         _ => None,
@@ -83,7 +83,7 @@ impl<'a> SetChecker<'a> {
                 let side = side.or_else(|| {
                     // A put or delete removes the visible elements that it does not list.
                     let clears = matches!(
-                        item.asked(index),
+                        item.request(index),
                         RecordedRequest::Put(_) | RecordedRequest::Delete
                     );
                     let seen = &item.writes[index].seen;
@@ -124,7 +124,7 @@ impl<'a> SetChecker<'a> {
             return None;
         }
         let exists =
-            observed.latest.iter().any(|index| *item.asked(*index) != RecordedRequest::Delete);
+            observed.latest.iter().any(|index| *item.request(*index) != RecordedRequest::Delete);
         let Some(text) = shown.first() else {
             let detail = || "a set that was written is not there".to_owned();
             return exists.then(|| (Promise::NothingLost, detail()));
@@ -160,9 +160,9 @@ impl<'a> SetChecker<'a> {
 }
 
 /// Returns the elements that a write lists, with true for added ones.
-fn named(asked: &RecordedRequest) -> Vec<(Element, bool)> {
+fn named(request: &RecordedRequest) -> Vec<(Element, bool)> {
     let element = |text: &String| Element::from_checked(text);
-    match asked {
+    match request {
         RecordedRequest::Elements { added, removed } => {
             let removed = removed.iter().map(element).map(|element| (element, false));
             added.iter().map(element).map(|element| (element, true)).chain(removed).collect()

@@ -159,8 +159,8 @@ fn a_history_is_read_as_it_was_written() {
     let lines: Vec<_> = str::from_utf8(&text).unwrap().lines().collect();
     assert_eq!(lines[0], r#"{"table":{"name":"t","resolver":"add_wins"}}"#);
     assert_eq!(lines[5], r#"{"forgot":{"region":"a","at":10}}"#);
-    let told = r#""outcome":{"done":{"version":{"a:0000000000000001:0":1},"shown":["[1]"]}}}}"#;
-    assert!(lines[2].ends_with(told), "{}", lines[2]);
+    let expected = r#""outcome":{"done":{"version":{"a:0000000000000001:0":1},"shown":["[1]"]}}}}"#;
+    assert!(lines[2].ends_with(expected), "{}", lines[2]);
     assert!(matches!(ClientHistory::read_lines(&b"\n"[..]), Err(LineError::Event { line: 1, .. })));
 }
 

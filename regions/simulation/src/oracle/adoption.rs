@@ -53,14 +53,14 @@ impl Oracle {
         if !self.lost.contains(&dot) {
             return Ok(Some(change));
         }
-        let Some(decision) = self.decisions.get(&dot) else {
+        let Some(submission) = self.submission_by_dot.get(&dot) else {
             self.lost.remove(&dot);
             self.memberships.learn(&change)?;
             self.learn(&change)?;
             return Ok(Some(change));
         };
         // An item's context covers all earlier writes of each replica in it.
-        let state = view.get(&decision.item).ok().flatten();
+        let state = view.get(&submission.item).ok().flatten();
         if state.is_some_and(|state| state.context().contains(&dot)) {
             self.lost.remove(&dot);
             self.revive(&change)?;
@@ -70,8 +70,8 @@ impl Oracle {
 
     /// Restores the effect of a change that was counted as lost.
     pub(super) fn revive(&mut self, change: &Change) -> Result<(), Violation> {
-        match self.decisions.get(&change.dot) {
-            Some(decision) => self.rebuild_item(&decision.item.clone()),
+        match self.submission_by_dot.get(&change.dot) {
+            Some(submission) => self.rebuild_item(&submission.item.clone()),
             None => self.learn(change),
         }
     }
@@ -80,12 +80,12 @@ impl Oracle {
     fn rebuild_item(&mut self, item: &ItemKey) -> Result<(), Violation> {
         self.items.remove(item);
         let all = self.streams.values().flatten().map(|known| &known.change);
-        let is_of_it = |change: &&Arc<Change>| {
-            let decision = self.decisions.get(&change.dot);
-            decision.is_some_and(|decision| decision.item == *item)
+        let touches_item = |change: &&Arc<Change>| {
+            let submission = self.submission_by_dot.get(&change.dot);
+            submission.is_some_and(|submission| submission.item == *item)
                 && !self.lost.contains(&change.dot)
         };
-        let mut changes: Vec<_> = all.filter(is_of_it).cloned().collect();
+        let mut changes: Vec<_> = all.filter(touches_item).cloned().collect();
         // Sort causally, regardless of stamps.
         let seen = |change: &Change| -> u128 {
             seen_by(change).iter().map(|(_, seq)| u128::from(seq)).sum()
@@ -96,12 +96,12 @@ impl Oracle {
 
     /// Checks that a region which resumes serving has the dependencies of all its changes.
     pub(crate) fn check_dependencies(&self, region: RegionIndex) -> Result<(), Violation> {
-        let shown = &self.promised[region].vector;
-        for (replica, seq) in shown.iter() {
+        let applied = &self.promised[region].vector;
+        for (replica, seq) in applied.iter() {
             let index = usize::try_from(seq - 1).unwrap_or(usize::MAX);
             let last = self.streams.get(&replica).and_then(|stream| stream.get(index));
             // The dependencies of a stream's last change cover those of the earlier ones.
-            if let Some(last) = last.filter(|last| !shown.descends(&last.change.deps)) {
+            if let Some(last) = last.filter(|last| !applied.descends(&last.change.deps)) {
                 let (dot, deps) = (last.change.dot, &last.change.deps);
                 let detail = format!("{dot} is shown without {deps:?}, which its author had seen");
                 return Err(Invariant::I12.violated(detail));

@@ -46,16 +46,16 @@ impl Oracle {
     pub(crate) fn record_fork(
         &mut self,
         region: RegionIndex,
-        ends: &ForkPoints,
+        fork_points: &ForkPoints,
     ) -> Result<(), Violation> {
         let mut left = self.promised[region].vector.clone();
-        left.truncate(ends);
+        left.truncate(fork_points);
         self.recovered(region, &left, true)
     }
 
     /// Returns true if any region has changes beyond `fork_points`.
-    pub(crate) fn goes_beyond(&self, ends: &ForkPoints) -> bool {
-        ends.iter().any(|(replica, end)| {
+    pub(crate) fn goes_beyond(&self, fork_points: &ForkPoints) -> bool {
+        fork_points.iter().any(|(replica, end)| {
             self.streams.get(replica).is_some_and(|stream| stream.len() as u64 > *end)
         })
     }
@@ -67,16 +67,16 @@ impl Oracle {
         change: &Change,
         incarnations: &BTreeMap<ReplicaId, ForkedReplica>,
     ) -> bool {
-        let parted = incarnations.get(&change.dot.replica);
-        let parted = parted.filter(|parted| change.dot.seq > parted.common);
-        if let Some(ForkedReplica { common, successor, .. }) = parted {
+        let forked = incarnations.get(&change.dot.replica);
+        let forked = forked.filter(|forked| change.dot.seq > forked.common);
+        if let Some(ForkedReplica { common, successor, .. }) = forked {
             let seen = renamed(&seen_by(change), incarnations);
             let now = Dot::new(*successor, change.dot.seq - common);
             let renamed =
                 Renamed { seen, incarnations: incarnations.clone(), owed_by: Some(region) };
             self.renamed.insert(now, renamed);
         }
-        parted.is_some()
+        forked.is_some()
     }
 
     /// Cancels the pending rewrites of a region that lost its directory.

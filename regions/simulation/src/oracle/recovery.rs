@@ -70,8 +70,8 @@ impl Oracle {
             if self.tables.contains_key(&TableId(dot)) {
                 self.items.retain(|item, _| item.table != TableId(dot));
             }
-            if let Some(decision) = self.decisions.get(&dot)
-                && let Some(item) = self.items.get_mut(&decision.item)
+            if let Some(submission) = self.submission_by_dot.get(&dot)
+                && let Some(item) = self.items.get_mut(&submission.item)
             {
                 item.forget(dot);
             }

@@ -39,7 +39,7 @@ impl<'a> Operator<'a> {
             TableShape { data_type, resolver, strategy, consistency: Consistency::Eventual };
         loop {
             let region = self.random.index(names.len());
-            match self.order(region, call(table, TableOperation::Define(shape.clone()))).await {
+            match self.send(region, call(table, TableOperation::Define(shape.clone()))).await {
                 // A retry is refused if the home has moved meanwhile.
                 SimulatedReply::Ordered | SimulatedReply::Refused(_) => return Ok(()),
                 _ => self.workload.wait_to_retry(table, region).await?,
@@ -55,7 +55,7 @@ impl<'a> Operator<'a> {
             let (table, to) = (self.random.pick(tables), self.random.pick(names));
             let region = self.random.index(names.len());
             if let Some(takeover) = table.any_takeover(&mut self.random) {
-                let (order, path) = if self.random.one_in(3) {
+                let (command, path) = if self.random.one_in(3) {
                     let strategy = table.any_strategy(plan, to, &mut self.random);
                     let change = Box::new(Reconfiguration::Strategy(strategy, None));
                     (call(table, TableOperation::Reconfigure(change)), PathKind::StrategyChanged)
@@ -65,7 +65,7 @@ impl<'a> Operator<'a> {
                         PathKind::HomeMoved,
                     )
                 };
-                if matches!(self.order(region, order).await, SimulatedReply::Ordered) {
+                if matches!(self.send(region, command).await, SimulatedReply::Ordered) {
                     self.workload.record_path(path);
                 }
             }
@@ -73,13 +73,13 @@ impl<'a> Operator<'a> {
         }
     }
 
-    async fn order(&self, region: RegionIndex, order: ClusterCommand) -> SimulatedReply {
+    async fn send(&self, region: RegionIndex, command: ClusterCommand) -> SimulatedReply {
         self.workload
             .send(
                 region,
                 Session::new(),
                 Consistency::Eventual,
-                ClientOperation::ClusterCommand(order),
+                ClientOperation::ClusterCommand(command),
             )
             .await
     }

@@ -85,24 +85,24 @@ impl Drop for EndpointGuard {
 
 #[derive(Debug)]
 struct ReadHalf {
-    end: Rc<ReceiveBuffer>,
+    buffer: Rc<ReceiveBuffer>,
     _guard: Rc<EndpointGuard>,
 }
 
 #[derive(Debug)]
 struct WriteHalf {
-    end: Rc<ReceiveBuffer>,
+    buffer: Rc<ReceiveBuffer>,
     guard: Rc<EndpointGuard>,
 }
 
 pub(super) fn split(
     wire: &Rc<Wire>,
-    end: &Rc<ReceiveBuffer>,
+    buffer: &Rc<ReceiveBuffer>,
     (connection, region): (ConnectionId, RegionIndex),
 ) -> Connection {
     let guard = Rc::new(EndpointGuard { wire: Rc::clone(wire), connection, region });
-    let reading = ReadHalf { end: Rc::clone(end), _guard: Rc::clone(&guard) };
-    (Box::new(reading), Box::new(WriteHalf { end: Rc::clone(end), guard }))
+    let reading = ReadHalf { buffer: Rc::clone(buffer), _guard: Rc::clone(&guard) };
+    (Box::new(reading), Box::new(WriteHalf { buffer: Rc::clone(buffer), guard }))
 }
 
 impl AsyncRead for ReadHalf {
@@ -111,11 +111,11 @@ impl AsyncRead for ReadHalf {
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.end.unread.get() == 0 && !self.end.is_closed.get() {
-            self.end.reader.replace(Some(context.waker().clone()));
+        if self.buffer.unread.get() == 0 && !self.buffer.is_closed.get() {
+            self.buffer.reader.replace(Some(context.waker().clone()));
             return Poll::Pending;
         }
-        self.end.read(into);
+        self.buffer.read(into);
         Poll::Ready(Ok(()))
     }
 }
@@ -127,12 +127,12 @@ impl AsyncWrite for WriteHalf {
         frame: &[u8],
     ) -> Poll<io::Result<usize>> {
         let EndpointGuard { wire, connection, region } = &*self.guard;
-        if self.end.is_closed.get() {
+        if self.buffer.is_closed.get() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         let other = wire.with(|state| {
             let other = state.network.other_end(*connection, *region)?;
-            state.ends.get(&(*connection, other)).cloned()
+            state.endpoints.get(&(*connection, other)).cloned()
         });
         if let Some(other) = other.filter(|other| other.unread.get() > WINDOW_BYTES) {
             other.writer.replace(Some(context.waker().clone()));
@@ -155,7 +155,7 @@ impl Drop for WriteHalf {
     fn drop(&mut self) {
         let EndpointGuard { wire, connection, region } = &*self.guard;
         // A machine without power sends no close.
-        if wire.with(|state| state.ends.contains_key(&(*connection, *region))) {
+        if wire.with(|state| state.endpoints.contains_key(&(*connection, *region))) {
             wire.close(*connection, *region);
         }
     }

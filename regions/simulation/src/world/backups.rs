@@ -33,21 +33,21 @@ impl World {
     pub(super) fn restore_backup(&mut self, region: RegionIndex) {
         let copied = self.backups.remove(&region);
         let copied = copied.and_then(|copied| self.usable(region, copied));
-        let Some((backup, ends)) = copied else { return };
+        let Some((backup, fork_points)) = copied else { return };
         if self.may_lose_membership(region) {
             return;
         }
         self.erase_directory(region, true);
-        self.record_fork(region, ends);
+        self.record_fork(region, fork_points);
         let Self { regions, env, .. } = self;
         let restored = &mut regions[region];
-        let restoring = RestoreOptions {
+        let options = RestoreOptions {
             region: Some((CLUSTER.to_owned(), restored.name)),
             allows_foreign: false,
             incarnation: Incarnation(env.random.next_u64()),
             store: store_options(env),
         };
-        match backup::restore_disk(&backup, &restored.disk(), &restoring) {
+        match backup::restore_disk(&backup, &restored.disk(), &options) {
             Ok((manifest, _)) => {
                 let name = restored.name;
                 env.log(|| format!("{name} goes on from a backup of {:?}", manifest.vector));

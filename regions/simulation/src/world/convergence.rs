@@ -90,33 +90,34 @@ impl World {
             return false;
         }
         self.next_poll_us = self.env.now_us + 500_000;
-        if self.quiet.is_none() {
+        if self.idle_baseline.is_none() {
             self.repair_joining_regions();
         }
-        match self.quiet.clone() {
+        match self.idle_baseline.clone() {
             None => {
                 let now_us = self.env.now_us;
                 if !self.are_equal() {
                     self.equal_since_us = None;
                 } else if *self.equal_since_us.get_or_insert(now_us) + IDLE_DELAY_US <= now_us {
                     let (since_us, frames) = (now_us, self.frames());
-                    self.quiet = Some(IdleBaseline { since_us, applied: self.applied(), frames });
+                    self.idle_baseline =
+                        Some(IdleBaseline { since_us, applied: self.applied(), frames });
                 }
                 false
             }
-            Some(quiet) => {
+            Some(baseline) => {
                 let watched_us = IDLE_HEARTBEATS * self.env.plan.tuning.heartbeat_ms * 1_000;
-                if self.env.now_us < quiet.since_us + watched_us {
+                if self.env.now_us < baseline.since_us + watched_us {
                     return false;
                 }
                 // Restart the idle check if a collection horizon was agreed, or a comparison began after a
                 // state transfer.
                 let compares = self.members().any(SimulatedRegion::is_verifying);
-                if compares || self.applied() != quiet.applied {
-                    self.quiet = None;
+                if compares || self.applied() != baseline.applied {
+                    self.idle_baseline = None;
                     return false;
                 }
-                self.check_idle(&quiet);
+                self.check_idle(&baseline);
                 let checked = self.env.oracle.check_renamed();
                 self.env.check(checked);
                 self.check_all();
@@ -196,12 +197,12 @@ impl World {
         })
     }
 
-    fn check_idle(&mut self, quiet: &IdleBaseline) {
-        let passed_us = self.env.now_us - quiet.since_us;
+    fn check_idle(&mut self, baseline: &IdleBaseline) {
+        let passed_us = self.env.now_us - baseline.since_us;
         let beats = passed_us / (self.env.plan.tuning.heartbeat_ms * 1_000) + 1;
         // Each beat allows a heartbeat and a reply. One more frame may have been in flight.
         let allowed = 2 * beats + 1;
-        for (from, to, before) in &quiet.frames {
+        for (from, to, before) in &baseline.frames {
             let sent = self.handles.wire.with(|s| s.network.frames(*from, *to));
             // The agreement beats at most half as often, with a report and a heartbeat or its reply.
             let sent = (sent[0] - before[0]).max(sent[1] - before[1]);

@@ -35,15 +35,15 @@ impl World {
         DiskCopy { disk, vector, assigned }: DiskCopy,
     ) -> Option<(SimulatedDisk, ForkPoints)> {
         let assigned_since = &self.env.oracle.assigned()[assigned..];
-        let mut ends = ForkPoints::new();
+        let mut fork_points = ForkPoints::new();
         for dot in assigned_since.iter().filter(|dot| vector.contains(dot)) {
-            let end = ends.entry(dot.replica).or_insert(u64::MAX);
+            let end = fork_points.entry(dot.replica).or_insert(u64::MAX);
             *end = (*end).min(dot.seq - 1);
         }
         let own = self.regions[region].name;
         let may_fork = self.env.plan.allows(FaultKind::HistoryForked);
-        let is_usable = ends.keys().all(|replica| may_fork && replica.region == own);
-        is_usable.then_some((disk, ends))
+        let is_usable = fork_points.keys().all(|replica| may_fork && replica.region == own);
+        is_usable.then_some((disk, fork_points))
     }
 
     /// Takes an image of a region's directory.
@@ -55,9 +55,9 @@ impl World {
     /// Restores the region's saved image.
     pub(super) fn restore_directory(&mut self, region: RegionIndex) {
         let copied = self.images[region].take().filter(|_| !self.may_lose_membership(region));
-        if let Some((image, ends)) = copied.and_then(|copied| self.usable(region, copied)) {
+        if let Some((image, fork_points)) = copied.and_then(|copied| self.usable(region, copied)) {
             self.restore_image(region, &image);
-            self.record_fork(region, ends);
+            self.record_fork(region, fork_points);
         }
     }
 

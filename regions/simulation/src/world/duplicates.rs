@@ -30,7 +30,7 @@ pub(super) struct Duplicate {
 /// The running duplicate processes, by number.
 #[derive(Default)]
 pub(super) struct DuplicateProcesses {
-    begun: u64,
+    started: u64,
     running: BTreeMap<u64, Duplicate>,
 }
 
@@ -50,8 +50,8 @@ impl World {
         let first = &self.regions[region];
         let (disk, hardware) = (first.disk.image(), Rc::new(Hardware::new(&self.env.plan)));
         let (original, name) = (first.process(), first.name);
-        self.duplicates.begun += 1;
-        let (number, seed) = (self.duplicates.begun, self.env.random.next_u64());
+        self.duplicates.started += 1;
+        let (number, seed) = (self.duplicates.started, self.env.random.next_u64());
         let process = ProcessId { region: secondary_of(region), generation: number };
         let on = (&hardware, &self.handles.wire);
         let machine = Machine::new(process, on, &self.handles.tasks, &self.env.plan, seed);
@@ -64,8 +64,10 @@ impl World {
         self.duplicates
             .running
             .insert(number, Duplicate { original, machine, disk, region: None, faults_at_start });
-        let ends_us = 3_000_000 + self.env.random.below(15_000_000);
-        self.env.queue.schedule(self.env.now_us + ends_us, ScheduledEvent::EndDuplicate { number });
+        let lifetime_us = 3_000_000 + self.env.random.below(15_000_000);
+        self.env
+            .queue
+            .schedule(self.env.now_us + lifetime_us, ScheduledEvent::EndDuplicate { number });
         true
     }
 
@@ -153,9 +155,9 @@ impl World {
     /// Ends all duplicates of `region`, or of all regions for `None`.
     pub(super) fn end_duplicates(&mut self, region: Option<RegionIndex>) {
         let running = self.duplicates.running.iter();
-        let of_it = running
+        let matching = running
             .filter(|(_, duplicate)| region.is_none_or(|it| duplicate.original.region == it));
-        let numbers: Vec<_> = of_it.map(|(number, _)| *number).collect();
+        let numbers: Vec<_> = matching.map(|(number, _)| *number).collect();
         for number in numbers {
             self.end_duplicate(number);
         }

@@ -96,7 +96,7 @@ impl World {
         let alone = self.regions.len() == 1;
         match fault {
             FaultKind::ProcessKilled | FaultKind::PowerCut => {
-                if matches!(self.regions[region].running, ProcessState::Down) {
+                if matches!(self.regions[region].state, ProcessState::Down) {
                     return false;
                 }
                 self.end_process(region, fault == FaultKind::PowerCut);
@@ -225,16 +225,16 @@ impl World {
 
     fn inject_link_fault(&mut self, fault: FaultKind, region: RegionIndex) {
         let peer = self.any_other(region);
-        let there = FaultFollowUp::Link { from: region, to: peer };
+        let forward = FaultFollowUp::Link { from: region, to: peer };
         let back = FaultFollowUp::Link { from: peer, to: region };
         match fault {
             FaultKind::LinkCutOneWay => {
                 self.cut(region, peer);
-                self.schedule_follow_up(500, 30_000, there);
+                self.schedule_follow_up(500, 30_000, forward);
             }
             FaultKind::LinkCut => {
                 self.cut_both_ways(region, peer);
-                self.schedule_follow_up(500, 30_000, there);
+                self.schedule_follow_up(500, 30_000, forward);
                 self.schedule_follow_up(500, 30_000, back);
             }
             FaultKind::LinkFlapped => {
@@ -248,7 +248,7 @@ impl World {
             FaultKind::LinkSlow => {
                 let times = 2 + self.env.random.below(30);
                 self.handles.wire.with(|state| state.network.slow_down(region, peer, times));
-                self.schedule_follow_up(2_000, 20_000, there);
+                self.schedule_follow_up(2_000, 20_000, forward);
             }
             _ => {
                 for other in (0..self.regions.len()).filter(|other| *other != region) {
@@ -278,7 +278,7 @@ impl World {
     }
 
     fn set_paused(&mut self, region: RegionIndex, peer: RegionIndex, paused: bool) {
-        let ProcessState::Open(machine, opened) = &self.regions[region].running else {
+        let ProcessState::Open(machine, opened) = &self.regions[region].state else {
             if !paused {
                 // The operator retries until the region is open.
                 let at_us = self.env.now_us + 1_000_000;

@@ -44,30 +44,31 @@ impl World {
         let Some(before) = self.images[region].take() else { return };
         let is_up = self.regions[region].open().is_some();
         if is_up && !self.may_lose_membership(region) {
-            let Some((image, ends)) = self.usable(region, before) else { return };
+            let Some((image, fork_points)) = self.usable(region, before) else { return };
             self.copy_directory(region);
             self.restore_image(region, &image);
-            self.record_fork(region, ends);
+            self.record_fork(region, fork_points);
             self.schedule_follow_up(5_000, 30_000, FaultFollowUp::Image { region });
         }
     }
 
     /// Records any fork after the directory of `region` was replaced.
-    pub(super) fn record_fork(&mut self, region: RegionIndex, ends: ForkPoints) {
+    pub(super) fn record_fork(&mut self, region: RegionIndex, fork_points: ForkPoints) {
         self.forks.remove(&region);
-        if !ends.is_empty() {
+        if !fork_points.is_empty() {
             let name = self.regions[region].name;
-            self.env.log(|| format!("{name} has another history than it had, from {ends:?} on"));
+            self.env
+                .log(|| format!("{name} has another history than it had, from {fork_points:?} on"));
             self.env.coverage.fault(FaultKind::HistoryForked);
-            let checked = self.env.oracle.record_fork(region, &ends);
+            let checked = self.env.oracle.record_fork(region, &fork_points);
             self.env.check(checked);
-            self.forks.insert(region, ends);
+            self.forks.insert(region, fork_points);
         }
     }
 
     /// Returns true if another region holds the other history.
     pub(super) fn has_forked(&self, region: RegionIndex) -> bool {
-        self.forks.get(&region).is_some_and(|ends| self.env.oracle.goes_beyond(ends))
+        self.forks.get(&region).is_some_and(|fork_points| self.env.oracle.goes_beyond(fork_points))
     }
 
     /// Starts rewriting the changes that only this history has, as an operator would.
@@ -89,7 +90,7 @@ impl World {
             };
             events.push(ObservedEvent::Rewritten(process, result, new));
         });
-        recovering.running = ProcessState::Starting(machine);
+        recovering.state = ProcessState::Starting(machine);
     }
 
     pub(super) fn on_fork_rewritten(

@@ -50,7 +50,7 @@ impl World {
         let Some(view) = target.view().filter(|_| target.is_serving()) else { return false };
         let members = Arc::clone(self.env.oracle.members());
         let is_down = |other: &&crate::region::SimulatedRegion| {
-            let is_down = matches!(other.running, crate::region::ProcessState::Down);
+            let is_down = matches!(other.state, crate::region::ProcessState::Down);
             is_down && other.index != region && !self.has_duplicate(other.index)
         };
         let Some((down, name)) = self.members().find(is_down).map(|peer| (peer.index, peer.name))

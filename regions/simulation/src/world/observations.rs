@@ -58,7 +58,7 @@ impl World {
                 self.env.log(|| format!("a machine beside {name} says: {line}"));
             }
             ObservedEvent::Committed(region, payload) => self.on_committed(region, &payload),
-            ObservedEvent::Submitted(decision) => self.env.oracle.submitted(decision),
+            ObservedEvent::Submitted(submission) => self.env.oracle.submitted(submission),
             ObservedEvent::Read { item, shown, vector } => {
                 let expected = self.env.oracle.visible_at(&item, &vector);
                 if shown != expected && !self.env.oracle.has_partial_streams {
@@ -142,8 +142,8 @@ impl World {
             // A comparison may start by itself after a state transfer. Its frames are not idle traffic.
             PathKind::Compared | PathKind::NotCompared => {
                 let name = self.regions[region].name;
-                self.quiet =
-                    self.quiet.take().filter(|_| !self.env.oracle.members().contains(name));
+                self.idle_baseline =
+                    self.idle_baseline.take().filter(|_| !self.env.oracle.members().contains(name));
             }
             PathKind::RemovalTold => self.regions[region].knows_removal = true,
             PathKind::CaughtUp => {

@@ -61,8 +61,8 @@ impl World {
             return;
         };
         let region = self.any_region();
-        let asked = self.regions[region].name;
-        if !matches!(command, MemberCommand::Remove { region, .. } if region == asked) {
+        let recipient = self.regions[region].name;
+        if !matches!(command, MemberCommand::Remove { region, .. } if region == recipient) {
             let request = Request {
                 client: OPERATOR,
                 number,

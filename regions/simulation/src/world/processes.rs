@@ -52,26 +52,28 @@ impl World {
             self.env.violations.push(Invariant::Alive.violated(detail));
             return;
         }
-        let power = self.env.random.one_in(2);
-        self.end_process(region, power);
+        let is_power_cut = self.env.random.one_in(2);
+        self.end_process(region, is_power_cut);
         self.restart_later(region);
     }
 
-    pub(super) fn end_process(&mut self, region: RegionIndex, power: bool) {
+    pub(super) fn end_process(&mut self, region: RegionIndex, is_power_cut: bool) {
         // A power cut loses the data that the disk lied about. Skip it if `may_lose_membership` holds.
-        let power =
-            power && !(self.regions[region].disk_has_lied && self.may_lose_membership(region));
+        let is_power_cut = is_power_cut
+            && !(self.regions[region].disk_has_lied && self.may_lose_membership(region));
         let Self { regions, env, handles, .. } = self;
         let ending = &mut regions[region];
-        let running = replace(&mut ending.running, ProcessState::Down);
+        let running = replace(&mut ending.state, ProcessState::Down);
         count_work(env, &running);
         let name = ending.name;
-        env.log(|| format!("{name} is down{}", if power { ", the power is cut" } else { "" }));
+        env.log(|| {
+            format!("{name} is down{}", if is_power_cut { ", the power is cut" } else { "" })
+        });
         ending.generation += 1;
         ending.hardware.stopped_until.set(None);
-        handles.wire.on_process_end(region, power);
+        handles.wire.on_process_end(region, is_power_cut);
         // Invalidate the disk first, so that dropping the process and its database writes nothing.
-        if power {
+        if is_power_cut {
             let has_lied = take(&mut ending.disk_has_lied);
             ending.disk_is_excused |= has_lied;
             ending.disk_may_be_damaged |= has_lied;
@@ -98,7 +100,7 @@ impl World {
     }
 
     pub(super) fn restart(&mut self, region: RegionIndex) {
-        if !matches!(self.regions[region].running, ProcessState::Down) {
+        if !matches!(self.regions[region].state, ProcessState::Down) {
             return;
         }
         if self.is_decommissioned(region) {
@@ -156,7 +158,7 @@ impl World {
             Err(error) => return self.on_start_failed(region, &error),
         };
         let starting = &mut self.regions[region];
-        let ProcessState::Starting(machine) = replace(&mut starting.running, ProcessState::Down)
+        let ProcessState::Starting(machine) = replace(&mut starting.state, ProcessState::Down)
         else {
             return;
         };
@@ -168,7 +170,7 @@ impl World {
         starting.knows_removal =
             Removal::read(&*starting.disk()).is_ok_and(|removal| removal.is_some());
         let (journal, view) = (opened.region.journal().clone(), opened.region.view());
-        starting.running = ProcessState::Open(machine, opened);
+        starting.state = ProcessState::Open(machine, opened);
         if self.has_forked(region) {
             // Too few peers were reachable to detect the fork. The operator notices it before any write.
             return self.recover_fork(region);

@@ -30,7 +30,7 @@ pub(super) struct HistoryRecorder {
     pending: BTreeMap<usize, Operation>,
     /// The session of each client.
     sessions: BTreeMap<usize, usize>,
-    begun: usize,
+    session_count: usize,
 }
 
 impl HistoryRecorder {
@@ -40,13 +40,19 @@ impl HistoryRecorder {
             resolver: *resolver,
         });
         let history = ClientHistory { events: tables.collect() };
-        Self { history, moments: 0, pending: BTreeMap::new(), sessions: BTreeMap::new(), begun: 0 }
+        Self {
+            history,
+            moments: 0,
+            pending: BTreeMap::new(),
+            sessions: BTreeMap::new(),
+            session_count: 0,
+        }
     }
 
     fn session(&mut self, client: usize) -> usize {
         *self.sessions.entry(client).or_insert_with(|| {
-            self.begun += 1;
-            self.begun
+            self.session_count += 1;
+            self.session_count
         })
     }
 

@@ -25,9 +25,9 @@ impl World {
         }
         let request = if index == 0 && !self.tables_left.is_empty() {
             let table = self.tables_left.last().copied().unwrap_or(0);
-            let Some(order) = definition(table) else { return };
+            let Some(command) = definition(table) else { return };
             let (kind, consistency) =
-                (ClientOperation::ClusterCommand(order), Consistency::Eventual);
+                (ClientOperation::ClusterCommand(command), Consistency::Eventual);
             self.clients[0].request(PendingRequest { number: 0, kind, consistency, retries: 0 })
         } else {
             self.clients[index].next(&mut self.env)
@@ -47,7 +47,7 @@ impl World {
     }
 
     pub(super) fn dispatch(&mut self, region: RegionIndex, request: Request) {
-        let ProcessState::Open(machine, opened) = &self.regions[region].running else {
+        let ProcessState::Open(machine, opened) = &self.regions[region].state else {
             let (client, number, reply) =
                 (request.client, request.number, SimulatedReply::Unreachable);
             return self.handles.events.push(ObservedEvent::Replied { client, number, reply });

@@ -43,7 +43,7 @@ impl World {
         if self.regions[region].is_verifying() {
             return false;
         }
-        let ProcessState::Open(machine, opened) = &self.regions[region].running else {
+        let ProcessState::Open(machine, opened) = &self.regions[region].state else {
             return false;
         };
         let (initiator, events) = (opened.region.clone(), self.handles.events.clone());

@@ -170,13 +170,13 @@ impl StateSource for Arc<dyn DiskFile> {
 }
 
 fn identity(manifest: &BackupManifest, options: &RestoreOptions) -> Result<Identity, RestoreError> {
-    let of_backup = (manifest.cluster.clone(), manifest.author.region);
-    let (cluster, region) = options.region.clone().unwrap_or_else(|| of_backup.clone());
-    if !options.allows_foreign && (&cluster, &region) != (&of_backup.0, &of_backup.1) {
-        let named = |cluster: &str, region| format!("{region} of cluster {cluster}");
+    let source = (manifest.cluster.clone(), manifest.author.region);
+    let (cluster, region) = options.region.clone().unwrap_or_else(|| source.clone());
+    if !options.allows_foreign && (&cluster, &region) != (&source.0, &source.1) {
+        let describe = |cluster: &str, region| format!("{region} of cluster {cluster}");
         return Err(RestoreError::Foreign {
-            found: named(&of_backup.0, of_backup.1),
-            expected: named(&cluster, region),
+            found: describe(&source.0, source.1),
+            expected: describe(&cluster, region),
         });
     }
     Ok(Identity { cluster, replica: ReplicaId::new(region, options.incarnation) })
@@ -216,8 +216,8 @@ fn copy(
         on_chunk(&chunk[..part], at)?;
         at += part as u64;
     }
-    let is_right = *hasher.finalize().as_bytes() == manifest.state_hash;
-    if is_right { Ok(()) } else { Err(RestoreError::Damaged) }
+    let is_intact = *hasher.finalize().as_bytes() == manifest.state_hash;
+    if is_intact { Ok(()) } else { Err(RestoreError::Damaged) }
 }
 
 pub(super) fn install(
@@ -256,12 +256,12 @@ fn create_journal(
     in_another_cluster: bool,
 ) -> Result<(), StorageError> {
     let state = StateDatabase::open(&**disk, OpenMode::Existing, (options.cache_bytes, false))?;
-    let materialized = state.checkpoint()?;
-    let head = encode_position(&materialized.position)?;
+    let checkpoint = state.checkpoint()?;
+    let head = encode_position(&checkpoint.position)?;
     if in_another_cluster {
-        state.clear_members(materialized)?;
+        state.clear_members(checkpoint)?;
     }
-    let begun: Result<_, OpenError> = Journal::open(Arc::clone(disk), &options.journal, || head);
-    begun?;
+    let opened: Result<_, OpenError> = Journal::open(Arc::clone(disk), &options.journal, || head);
+    opened?;
     Ok(())
 }

@@ -92,9 +92,13 @@ fn a_restore_into_another_cluster_clears_the_members() {
     back_up_into(&region.view(), &from);
     for (cluster, has_members) in [(CLUSTER, true), ("other", false)] {
         let to = directories.path().join(cluster);
-        let of = Some((cluster.to_owned(), RegionId::new("elsewhere").unwrap()));
-        restore(&from, &to, &RestoreOptions { region: of, allows_foreign: true, ..same_region() })
-            .unwrap();
+        let owner = Some((cluster.to_owned(), RegionId::new("elsewhere").unwrap()));
+        restore(
+            &from,
+            &to,
+            &RestoreOptions { region: owner, allows_foreign: true, ..same_region() },
+        )
+        .unwrap();
         let view = open(&to).0.overlay.views().load_full();
         assert_eq!(view.catalog().members().is_some(), has_members, "{cluster}");
         assert!(view.catalog().by_name("notes").is_some());
@@ -231,8 +235,8 @@ fn a_foreign_backup_needs_explicit_permission() {
     let (here, there) = (author().region, RegionId::new("there").unwrap());
     for (cluster, region) in [("other", here), (CLUSTER, there)] {
         let to = tempfile::tempdir().unwrap();
-        let named = Some((cluster.to_owned(), region));
-        let restoring = RestoreOptions { region: named, ..same_region() };
+        let owner = Some((cluster.to_owned(), region));
+        let restoring = RestoreOptions { region: owner, ..same_region() };
         let refused = restore(backup.path(), to.path(), &restoring);
         assert!(matches!(refused, Err(RestoreError::Foreign { .. })), "{refused:?}");
         let allowed = RestoreOptions { allows_foreign: true, ..restoring };
@@ -252,17 +256,16 @@ fn a_half_restored_directory_does_not_open() {
         let to = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
         let failing: Arc<dyn Disk> = Arc::new(FailingDisk::after(Arc::clone(&disk), calls));
-        let put = restoring::install(&state, &manifest, &identity, &failing, &options());
+        let installed = restoring::install(&state, &manifest, &identity, &failing, &options());
         drop(failing);
-        let begun =
-            Identity::read(&*disk).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
+        let mode = Identity::read(&*disk).unwrap().map_or(OpenMode::Create, |_| OpenMode::Existing);
         let has_state = disk.exists(FILE).unwrap();
-        match Store::open(&disk, begun, &options()) {
+        match Store::open(&disk, mode, &options()) {
             Err(StorageError::HalfRestored) => half += 1,
-            Ok(_) => assert!(begun == OpenMode::Existing || !has_state, "after {calls} calls"),
+            Ok(_) => assert!(mode == OpenMode::Existing || !has_state, "after {calls} calls"),
             Err(error) => panic!("after {calls} calls: {error}"),
         }
-        if put.is_ok() {
+        if installed.is_ok() {
             break;
         }
         calls += 1;
@@ -275,17 +278,17 @@ fn a_half_restored_directory_does_not_open() {
 fn a_full_disk_leaves_no_partial_backup() {
     let (region, root) = (region_with_everything(), tempfile::tempdir().unwrap());
     let (view, path, mut calls) = (region.view(), root.path().join("a/b"), 0);
-    let of = (CLUSTER, author(), TAKEN_AT_MS);
+    let owner = (CLUSTER, author(), TAKEN_AT_MS);
     loop {
-        let place = BackupTarget::create(root.path(), &path).unwrap();
-        let disk = FailingDisk::after(Arc::new(place.open().unwrap()), calls);
-        let written = back_up(&view, &disk, of, &|| true);
+        let target = BackupTarget::create(root.path(), &path).unwrap();
+        let disk = FailingDisk::after(Arc::new(target.open().unwrap()), calls);
+        let written = back_up(&view, &disk, owner, &|| true);
         drop(disk);
         if written.is_ok() {
             break;
         }
         assert!(matches!(written, Err(BackupWriteError::Full)), "after {calls} calls: {written:?}");
-        place.remove();
+        target.remove();
         assert_eq!(fs::read_dir(root.path()).unwrap().count(), 0);
         calls += 1;
     }
@@ -297,13 +300,13 @@ fn a_full_disk_leaves_no_partial_backup() {
 fn a_cancelled_backup_has_no_manifest() {
     let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
     let disk = RealDisk::open(directory.path()).unwrap();
-    let asked = core::cell::Cell::new(0);
+    let checks = core::cell::Cell::new(0);
     let should_continue = || {
-        asked.set(asked.get() + 1);
-        asked.get() < 3
+        checks.set(checks.get() + 1);
+        checks.get() < 3
     };
-    let of = (CLUSTER, author(), TAKEN_AT_MS);
-    let cancelled = back_up(&region.view(), &disk, of, &should_continue);
+    let owner = (CLUSTER, author(), TAKEN_AT_MS);
+    let cancelled = back_up(&region.view(), &disk, owner, &should_continue);
     assert!(matches!(cancelled, Err(BackupWriteError::Cancelled)), "{cancelled:?}");
     assert!(!disk.exists(manifest::FILE).unwrap());
 }

@@ -109,8 +109,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("opt");
         let other = directory.path().join("other");
-        for made in [&path, &path.join("journal"), &path.join("bin")] {
-            fs::create_dir(made).unwrap();
+        for entry in [&path, &path.join("journal"), &path.join("bin")] {
+            fs::create_dir(entry).unwrap();
         }
         let files = ["state.redb", "identity", "tombolo", "bin/tool"].map(|name| path.join(name));
         for file in files.iter().chain([&other]) {
@@ -118,8 +118,8 @@ mod tests {
         }
         symlink(&other, path.join("removed")).unwrap();
         let names = ["", "journal", "state.redb", "identity", "tombolo", "bin", "bin/tool"];
-        for made in names.map(|name| path.join(name)).iter().chain([&other]) {
-            fs::set_permissions(made, Permissions::from_mode(0o755)).unwrap();
+        for entry in names.map(|name| path.join(name)).iter().chain([&other]) {
+            fs::set_permissions(entry, Permissions::from_mode(0o755)).unwrap();
         }
 
         let disk = RealDisk::open(&path).unwrap();

@@ -54,8 +54,8 @@ impl StateImporter<'_> {
         }
         let view = self.overlay.views().load_full();
         // An unknown table has no local items.
-        let Some((held, is_all)) = view.states(&span, CHUNK_LIMITS)? else { return Ok(None) };
-        let last = held.last().filter(|_| !is_all);
+        let Some((held, is_last)) = view.states(&span, CHUNK_LIMITS)? else { return Ok(None) };
+        let last = held.last().filter(|_| !is_last);
         let rest = last.and_then(|(last, _)| span.split_after(last));
         let is_listed = |key: &Key| items.binary_search_by(|(listed, _)| listed.cmp(key)).is_ok();
         for (key, _) in held.into_iter().filter(|(key, _)| !is_listed(key)) {

@@ -42,7 +42,7 @@ pub(super) enum FrameRole {
 /// The header fields that identify a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FrameTag {
-    pub(super) kind: FrameRole,
+    pub(super) role: FrameRole,
     pub(super) behind: u16,
     pub(super) segment: u64,
     pub(super) number: u64,
@@ -70,13 +70,13 @@ impl Header {
         if bytes[..4] != MAGIC || bytes[4] != FORMAT_VERSION {
             return None;
         }
-        let kind = match bytes[5] {
+        let role = match bytes[5] {
             0 => FrameRole::Payload,
             1 => FrameRole::Head,
             _ => return None,
         };
         let tag = FrameTag {
-            kind,
+            role,
             behind: u16::from_le_bytes(take(bytes, 6)),
             segment: u64::from_le_bytes(take(bytes, 16)),
             number: u64::from_le_bytes(take(bytes, 24)),
@@ -93,7 +93,7 @@ impl Header {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..4].copy_from_slice(&MAGIC);
         bytes[4] = FORMAT_VERSION;
-        bytes[5] = u8::from(self.tag.kind == FrameRole::Head);
+        bytes[5] = u8::from(self.tag.role == FrameRole::Head);
         bytes[6..8].copy_from_slice(&self.tag.behind.to_le_bytes());
         bytes[8..12].copy_from_slice(&self.payload_bytes.to_le_bytes());
         bytes[CRC_AT..16].copy_from_slice(&self.crc.to_le_bytes());
@@ -158,7 +158,7 @@ mod tests {
 
     fn tag() -> FrameTag {
         FrameTag {
-            kind: FrameRole::Payload,
+            role: FrameRole::Payload,
             behind: 2,
             segment: 7,
             number: 0x0102_0304,
@@ -193,14 +193,14 @@ mod tests {
 
     #[test]
     fn numbers_above_the_maximum_are_refused() {
-        let named = |segment, number| Header {
+        let header = |segment, number| Header {
             tag: FrameTag { segment, number, ..tag() },
             payload_bytes: 0,
             crc: 0,
         };
-        let last = named(NUMBER_MAX, NUMBER_MAX);
+        let last = header(NUMBER_MAX, NUMBER_MAX);
         assert_eq!(Header::decode(&last.encode()), Some(last));
-        for past in [named(NUMBER_MAX + 1, 1), named(1, NUMBER_MAX + 1), named(1, u64::MAX)] {
+        for past in [header(NUMBER_MAX + 1, 1), header(1, NUMBER_MAX + 1), header(1, u64::MAX)] {
             assert_eq!(Header::decode(&past.encode()), None);
         }
     }

@@ -155,7 +155,7 @@ impl SegmentPool {
             (None, Some(spare)) => FileKind::Spare(spare).name(),
             (None, None) => return Ok(false),
         };
-        self.try_on(&name, self.disk.remove(&name))?;
+        self.classify(&name, self.disk.remove(&name))?;
         self.sync_folder()?;
         Ok(true)
     }
@@ -216,17 +216,17 @@ impl SegmentPool {
     fn retire(&self, number: u64, keep: bool) -> Result<(), AppendError> {
         let name = FileKind::Log(number).name();
         if keep {
-            self.try_on(&name, self.disk.rename(&name, &FileKind::Spare(number).name()))?;
+            self.classify(&name, self.disk.rename(&name, &FileKind::Spare(number).name()))?;
         } else {
-            self.try_on(&name, self.disk.remove(&name))?;
+            self.classify(&name, self.disk.remove(&name))?;
         }
         self.sync_folder()
     }
 
     fn reuse(&self, spare: u64, number: u64) -> Result<PreparedSegment, AppendError> {
         let (spare, name) = (FileKind::Spare(spare).name(), FileKind::Log(number).name());
-        let file = self.try_on(&spare, self.disk.open_log(&spare))?;
-        self.try_on(&spare, self.disk.rename(&spare, &name))?;
+        let file = self.classify(&spare, self.disk.open_log(&spare))?;
+        self.classify(&spare, self.disk.rename(&spare, &name))?;
         self.sync_folder()?;
         Ok(PreparedSegment { number, file, file_bytes: self.segment_bytes })
     }
@@ -240,7 +240,7 @@ impl SegmentPool {
             }
             created => created,
         };
-        let file = self.try_on(&name, file)?;
+        let file = self.classify(&name, file)?;
         if let Err(error) = self.fill(&name, &*file, number) {
             // Free the space. If this fails too, the next attempt removes the file.
             drop(self.disk.remove(&name));
@@ -265,14 +265,14 @@ impl SegmentPool {
         let mut at = 0;
         while at < self.segment_bytes {
             let end = self.segment_bytes.min(at + SYNC_CHUNK_BYTES);
-            self.try_on(name, fill_zeros(file, at, end))?;
+            self.classify(name, fill_zeros(file, at, end))?;
             self.sync_filled(name, file, number)?;
             at = end;
         }
         if self.copies_on_write.load(Ordering::Relaxed) {
             // Check for headroom. If this segment took the last space, the next write would remove it again.
             let headroom = self.segment_bytes.min(HEADROOM_BYTES);
-            self.try_on(name, fill_zeros(file, 0, headroom))?;
+            self.classify(name, fill_zeros(file, 0, headroom))?;
             self.sync_filled(name, file, number)?;
         }
         Ok(())
@@ -294,7 +294,7 @@ impl SegmentPool {
         self.disk.sync_dir(FOLDER).map_err(|source| self.poison(FOLDER.to_owned(), source))
     }
 
-    fn try_on<T>(&self, name: &str, result: io::Result<T>) -> Result<T, AppendError> {
+    fn classify<T>(&self, name: &str, result: io::Result<T>) -> Result<T, AppendError> {
         result.map_err(|source| self.failed(name, source))
     }
 

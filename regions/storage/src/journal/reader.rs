@@ -122,7 +122,7 @@ impl JournalReader {
         };
         let mut ahead = ReadAhead { file: &**file, limit, buffer };
         let expected = |tag: super::frame::FrameTag| {
-            (tag.kind, tag.segment, tag.nonce) == (FrameRole::Payload, position.segment, self.nonce)
+            (tag.role, tag.segment, tag.nonce) == (FrameRole::Payload, position.segment, self.nonce)
         };
         let header = probe::header(&mut ahead, position.offset, limit)?;
         let frame = match header.filter(|header| expected(header.tag)) {

@@ -52,11 +52,11 @@ struct Heads {
 }
 
 pub(super) fn is_absent(disk: &dyn Disk) -> io::Result<bool> {
-    let begun = |name: &String| {
+    let is_segment = |name: &String| {
         matches!(FileKind::parse(name), Some(FileKind::Log(_) | FileKind::Spare(_)))
     };
     match disk.list(FOLDER) {
-        Ok(names) => Ok(!names.iter().any(begun)),
+        Ok(names) => Ok(!names.iter().any(is_segment)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         Err(error) => Err(error),
     }
@@ -118,7 +118,7 @@ fn create_first(disk: &dyn Disk, options: &JournalOptions, head: &[u8]) -> Resul
         .filter(|_| head_fits(head, options.segment_bytes))
         .ok_or(OpenError::HeadTooLarge { head_bytes })?;
     let tag =
-        FrameTag { kind: FrameRole::Head, behind: 0, segment: 1, number: 1, nonce: options.nonce };
+        FrameTag { role: FrameRole::Head, behind: 0, segment: 1, number: 1, nonce: options.nonce };
     let mut buffer = Vec::new();
     frame::encode(&mut buffer, tag, payload_bytes, &pieces);
 

@@ -88,7 +88,7 @@ impl SegmentHead {
         file_bytes: u64,
     ) -> io::Result<Option<Self>> {
         let expected = |header: &Header| {
-            header.tag.kind == FrameRole::Head
+            header.tag.role == FrameRole::Head
                 && header.tag.segment == number
                 && header.payload_bytes >= 8
         };

@@ -33,7 +33,7 @@ pub(super) fn find(
     let mut tail = Tail { end: start, next_number: head.number + 1 };
     while let Some(header) = probe::header(file, tail.end, file_bytes)? {
         let tag = header.tag;
-        let expected = tag.kind == FrameRole::Payload
+        let expected = tag.role == FrameRole::Payload
             && tag.segment == head.segment
             && tag.nonce == head.nonce
             && tag.number == tail.next_number;

@@ -105,8 +105,8 @@ impl Journal {
         if self.unsynced_frames().is_none() {
             self.sync()?;
         }
-        let fits = self.end.offset.saturating_add(frame::frame_bytes(payload_bytes));
-        if fits > self.file_bytes {
+        let frame_end = self.end.offset.saturating_add(frame::frame_bytes(payload_bytes));
+        if frame_end > self.file_bytes {
             return self.append_to_next(payload_bytes, pieces, &head());
         }
         self.buffer.clear();
@@ -221,12 +221,12 @@ impl Journal {
     /// Encodes a frame of `segment` into the buffer, numbered `ahead` after the next frame.
     fn encode(
         &mut self,
-        (kind, segment, ahead): (FrameRole, u64, u16),
+        (role, segment, ahead): (FrameRole, u64, u16),
         payload_bytes: u32,
         pieces: &[&[u8]],
     ) {
         let tag = FrameTag {
-            kind,
+            role,
             behind: self.unsynced_frames().unwrap_or(u16::MAX) + ahead,
             segment,
             number: self.next_number + u64::from(ahead),

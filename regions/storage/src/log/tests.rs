@@ -123,8 +123,8 @@ fn streams_that_share_frames_are_read_apart() {
             assert_eq!(found, run(changes, after, changes.len() - after), "{origin}");
         }
     }
-    let nobody: Leader = region.other_region("d");
-    assert_eq!(log.read(nobody.replica(), 0, u64::MAX, 1).unwrap(), LogRead::Nothing);
+    let unknown: Leader = region.other_region("d");
+    assert_eq!(log.read(unknown.replica(), 0, u64::MAX, 1).unwrap(), LogRead::Nothing);
 }
 
 #[test]

@@ -39,11 +39,11 @@ impl Overlay {
     }
 
     /// Stages an idempotency record received from a peer.
-    pub fn stage_request(&mut self, kept: LedgerRecord) -> Result<(), StorageError> {
-        let record = encode_ledger_record(&kept)?;
+    pub fn stage_request(&mut self, request: LedgerRecord) -> Result<(), StorageError> {
+        let record = encode_ledger_record(&request)?;
         self.frame.add_request(&record)?;
         self.count_record(&record);
-        self.active.add_request(self.commit, kept);
+        self.active.add_request(self.commit, request);
         Ok(())
     }
 

@@ -22,12 +22,12 @@ pub(super) fn write(
     expired: &[RecordPosition],
 ) -> Result<(), StorageError> {
     let mut requests = transaction.open_table(REQUESTS)?;
-    for kept in records {
-        let key = key(kept.stamp, kept.record.request.key.0);
-        requests.insert(&key, &*encode_ledger_record(kept)?)?;
+    for entry in records {
+        let key = key(entry.stamp, entry.record.request.key.0);
+        requests.insert(&key, &*encode_ledger_record(entry)?)?;
     }
-    for place in expired {
-        requests.remove(&key(place.stamp, place.name.0))?;
+    for position in expired {
+        requests.remove(&key(position.stamp, position.key.0))?;
     }
     Ok(())
 }
@@ -53,7 +53,7 @@ pub(super) fn scan(
     records: &RequestTable,
     after: Option<RecordPosition>,
 ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError> {
-    let after = after.map(|after| key(after.stamp, after.name.0));
+    let after = after.map(|after| key(after.stamp, after.key.0));
     let from = after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
     let found = records.range::<&[u8; KEY_BYTES]>((from, Bound::Unbounded))?;
     Ok(found.map(|entry| decode(entry?.1.value())))
@@ -64,9 +64,9 @@ fn decode(record: &[u8]) -> Result<LedgerRecord, StorageError> {
     decoded.map_err(|source| StorageError::Decode { what: "request record", source })
 }
 
-fn key(stamp: HybridTimestamp, name: [u8; 16]) -> [u8; KEY_BYTES] {
+fn key(stamp: HybridTimestamp, key_hash: [u8; 16]) -> [u8; KEY_BYTES] {
     let mut key = [0; KEY_BYTES];
     key[..8].copy_from_slice(&stamp.to_bits().to_be_bytes());
-    key[8..].copy_from_slice(&name);
+    key[8..].copy_from_slice(&key_hash);
     key
 }

@@ -218,8 +218,8 @@ fn an_interrupted_creation_starts_over() {
     }
 }
 
-fn remembered(region: &mut TestStore, request: &IdempotentRequest) -> Option<u64> {
-    region.leader.repeated(&(*request).into()).unwrap().map(|kept| kept.dot.seq)
+fn recorded_seq(region: &mut TestStore, request: &IdempotentRequest) -> Option<u64> {
+    region.leader.repeated(&(*request).into()).unwrap().map(|record| record.dot.seq)
 }
 
 /// Recovers records first from the journal, then from both the state and the journal.
@@ -231,18 +231,18 @@ fn idempotency_records_are_recovered_from_journal_and_state() {
         |n: u8| IdempotentRequest { key: IdempotencyKeyHash([n; 16]), hash: RequestHash([n; 16]) };
     region.put_idempotent(&item(table, "k"), 1, request(1));
     region.commit();
-    let first = remembered(&mut region, &request(1));
-    assert_eq!((first, remembered(&mut region, &request(2))), (Some(2), None));
+    let first = recorded_seq(&mut region, &request(1));
+    assert_eq!((first, recorded_seq(&mut region, &request(2))), (Some(2), None));
 
     let mut region = region.reopen(NEVER_SEALS);
-    assert_eq!(remembered(&mut region, &request(1)), first);
+    assert_eq!(recorded_seq(&mut region, &request(1)), first);
     region.install_active();
     region.put_idempotent(&item(table, "k"), 2, request(2));
     region.commit();
 
     let mut region = region.reopen(NEVER_SEALS);
-    assert_eq!(remembered(&mut region, &request(1)), first);
-    assert_eq!(remembered(&mut region, &request(2)), Some(3));
+    assert_eq!(recorded_seq(&mut region, &request(1)), first);
+    assert_eq!(recorded_seq(&mut region, &request(2)), Some(3));
 }
 
 #[test]

@@ -62,7 +62,7 @@ impl View {
     }
 
     /// Looks up as many of `keys` as fit in a page, and at least one.
-    pub fn held(
+    pub fn item_copies(
         &self,
         table: TableId,
         keys: impl IntoIterator<Item = Key>,
@@ -128,19 +128,19 @@ impl View {
         let in_layers =
             self.layers.iter().flat_map(|layer| layer.requests_after(after, self.commit));
         let mut all: BTreeMap<_, _> =
-            in_layers.map(|kept| (RecordPosition::of(&kept), kept)).collect();
-        for kept in self.snapshot.requests(after)?.take(limits.items_max + 1) {
-            let kept = kept?;
-            all.insert(RecordPosition::of(&kept), kept);
+            in_layers.map(|record| (RecordPosition::of(&record), record)).collect();
+        for record in self.snapshot.requests(after)?.take(limits.items_max + 1) {
+            let record = record?;
+            all.insert(RecordPosition::of(&record), record);
         }
         let (mut records, mut bytes) = (Vec::new(), 0);
-        for kept in all.into_values() {
-            bytes += encode_ledger_record(&kept)?.len();
+        for record in all.into_values() {
+            bytes += encode_ledger_record(&record)?.len();
             let is_full = records.len() >= limits.items_max || bytes > limits.bytes_max;
             if is_full && !records.is_empty() {
                 return Ok((records, false));
             }
-            records.push(kept);
+            records.push(record);
         }
         Ok((records, true))
     }

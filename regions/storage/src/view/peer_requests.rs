@@ -75,7 +75,7 @@ impl View {
         limits: ListingLimits,
     ) -> Result<OfferAnswered, StorageError> {
         let keys = offer.items.iter().map(|(key, _)| key.clone());
-        let items = self.held(offer.table, keys, limits)?;
+        let items = self.item_copies(offer.table, keys, limits)?;
         let vector = VersionVector::clone(self.vector());
         let horizon = self.catalog().horizon_in(&offer.table).clone();
         let differing = to_join(offer, &items, (&vector, &horizon));

@@ -220,8 +220,8 @@ impl ClusterSettings {
         layers.set(&SESSION_SECRET, &mut self.session_secret)?;
         layers.set(&JOINS, &mut self.joins)?;
         layers.set(&WITNESSES, &mut self.witnesses)?;
-        if let Some(given) = layers.find(REGIONS.key) {
-            self.regions = members::parse(&given, &REGIONS)?;
+        if let Some(raw) = layers.find(REGIONS.key) {
+            self.regions = members::parse(&raw, &REGIONS)?;
         }
         Ok(())
     }

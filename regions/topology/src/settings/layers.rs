@@ -75,8 +75,8 @@ impl Layers {
 
     /// Parses a setting into `field`. Leaves `field` unchanged if the setting is absent.
     pub(super) fn set<T: Field>(&self, fact: &Fact, field: &mut T) -> Result<(), SettingsError> {
-        if let Some(given) = self.find(fact.key) {
-            *field = given.parse(fact, fact.key)?;
+        if let Some(raw) = self.find(fact.key) {
+            *field = raw.parse(fact, fact.key)?;
         }
         Ok(())
     }

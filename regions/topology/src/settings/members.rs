@@ -32,14 +32,14 @@ pub(super) fn values(member: &MemberSettings) -> [toml::Value; 2] {
 }
 
 pub(super) fn parse(
-    given: &RawSetting<'_>,
+    raw: &RawSetting<'_>,
     list: &Fact,
 ) -> Result<Vec<MemberSettings>, SettingsError> {
-    let refused = || given.refuse(list.key, list.allowed());
-    if let Some(text) = given.text() {
+    let refused = || raw.refuse(list.key, list.allowed());
+    if let Some(text) = raw.text() {
         return text.split(',').map(|member| from_text(member).ok_or_else(refused)).collect();
     }
-    let elements = given.elements().ok_or_else(refused)?;
+    let elements = raw.elements().ok_or_else(refused)?;
     elements.enumerate().map(|(index, element)| from_table(&element, list, index)).collect()
 }
 
@@ -47,8 +47,8 @@ const WITNESSES_MAX: usize = 4;
 
 /// The witnesses, as one line of text.
 impl Field for Vec<MemberSettings> {
-    fn parse(given: &RawSetting<'_>, _: Unit) -> Option<Self> {
-        let listed: Option<Self> = given.text()?.split_terminator(',').map(from_text).collect();
+    fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
+        let listed: Option<Self> = raw.text()?.split_terminator(',').map(from_text).collect();
         listed.filter(|listed| listed.len() <= WITNESSES_MAX)
     }
 
@@ -94,7 +94,7 @@ fn setting<T: Field>(
 ) -> Result<T, SettingsError> {
     let key = format!("{table_key}.{}", fact.name());
     match settings.iter().find(|(name, _)| *name == fact.name()) {
-        Some((_, given)) => given.parse(fact, &key),
+        Some((_, raw)) => raw.parse(fact, &key),
         None => Err(SettingsError::MissingInList {
             key,
             origin: element.origin.clone(),

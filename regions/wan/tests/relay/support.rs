@@ -38,7 +38,7 @@ pub(crate) struct World {
 
 impl World {
     /// Links `a` and `b` with these shapes. `c` is 5 ms from both.
-    pub(crate) fn new(there: LinkShape, back: LinkShape) -> Self {
+    pub(crate) fn new(forward: LinkShape, back: LinkShape) -> Self {
         let (b, b_address) = listener();
         let (c, c_address) = listener();
         let reference = LinkShape::with_delay(ms(5));
@@ -46,7 +46,7 @@ impl World {
             .place("a", b_address)
             .place("b", b_address)
             .place("c", c_address)
-            .one_way("a", "b", there)
+            .one_way("a", "b", forward)
             .one_way("b", "a", back)
             .link("a", "c", reference)
             .link("b", "c", reference);

@@ -49,13 +49,13 @@ async fn perform(api: Api, call: AdminCall) -> Result<AdminReply, CallError> {
     let peer = peer.filter(|peer| peer != api.cx().region.name().as_str());
     let ForwardReply { status, headers, body } = match peer {
         Some(peer) => call_peer(&api.cx().region, &peer, request).await?,
-        None => call_here(api, request).await?,
+        None => call_local(api, request).await?,
     };
     let etag = headers.into_iter().find(|(name, _)| name == header::ETAG.as_str());
     Ok(AdminReply { status, etag: etag.map(|(_, value)| value), body })
 }
 
-async fn call_here(api: Api, request: ForwardRequest) -> Result<ForwardReply, CallError> {
+async fn call_local(api: Api, request: ForwardRequest) -> Result<ForwardReply, CallError> {
     let wait = request.timeout;
     if request.method == "GET" || is_dry_run(&request) {
         return timeout(wait, api.answer_console(request)).await.map_err(|_| CallError::Unanswered);

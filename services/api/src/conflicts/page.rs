@@ -71,8 +71,9 @@ fn with_key<'a>(
     key: &'a Key,
     from: Option<&'a ItemKey>,
 ) -> impl Iterator<Item = Result<ContestedItem, StorageError>> + 'a {
-    let is_selected = |of: &&Arc<TableDefinition>| {
-        table.is_none_or(|table| table.id == of.id) && from.is_none_or(|from| from.table <= of.id)
+    let is_selected = |candidate: &&Arc<TableDefinition>| {
+        table.is_none_or(|table| table.id == candidate.id)
+            && from.is_none_or(|from| from.table <= candidate.id)
     };
     let mut tables: Vec<_> = view.catalog().iter().filter(is_selected).collect();
     tables.sort_unstable_by_key(|table| table.id);
@@ -109,9 +110,9 @@ impl ConflictPage {
         let start = query.start.as_ref().filter(|cursor| cursor.item == item.item);
         let mut after = start.and_then(|cursor| cursor.after);
         for record in records(item) {
-            let place = record.sort_key();
+            let position = record.sort_key();
             let is_selected = query.outcome.is_none_or(|outcome| record.outcome == outcome);
-            if !is_selected || after.is_some_and(|after| place <= after) {
+            if !is_selected || after.is_some_and(|after| position <= after) {
                 continue;
             }
             self.bytes += bytes(&record.lost) + bytes(&record.kept);
@@ -120,7 +121,7 @@ impl ConflictPage {
                 self.next = Some(ConflictCursor { item: item.item.clone(), after });
                 return;
             }
-            after = Some(place);
+            after = Some(position);
             let (table, key) = (Arc::clone(&item.table), item.item.key.clone());
             self.found.push(FoundConflict { table, key, record });
         }

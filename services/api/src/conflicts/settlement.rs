@@ -45,14 +45,14 @@ pub(crate) async fn settle(
         Some(identity) => coordinator.recall(identity).await?,
         None => None,
     };
-    let done = if let Some(done) = recalled {
-        done
+    let confirmed = if let Some(confirmed) = recalled {
+        confirmed
     } else {
         let found = find(cx, id, query).await?;
         let operation = Operation::Settle(Settlement {
             element: found.record.element,
             dot: found.record.lost.written.dot,
-            action: action.verdict(),
+            action: action.settle_action(),
         });
         let item = ItemKey { table: found.table.id, key: found.key };
         let command = ItemCommand { item, operation, condition, request: identity, span, claim: 0 };
@@ -62,8 +62,8 @@ pub(crate) async fn settle(
         }
     };
     drop(coordinator);
-    request.times = done.answer.times;
-    let reply = answer(cx, &done)?;
+    request.times = confirmed.answer.times;
+    let reply = answer(cx, &confirmed)?;
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
@@ -83,7 +83,7 @@ async fn find(cx: &ApiContext, id: ConflictId, query: Query<'_>) -> Result<Found
 }
 
 impl ConflictAction {
-    fn verdict(self) -> SettleAction {
+    fn settle_action(self) -> SettleAction {
         match self {
             Self::Restore => SettleAction::Restore,
             Self::Undo => SettleAction::Undo,
@@ -92,14 +92,14 @@ impl ConflictAction {
     }
 }
 
-fn answer(cx: &ApiContext, done: &ConfirmedWrite) -> Result<HttpResponse, Problem> {
+fn answer(cx: &ApiContext, confirmed: &ConfirmedWrite) -> Result<HttpResponse, Problem> {
     let view = cx.region.view();
-    let ItemKey { table, key } = &done.answer.item;
-    let (table, record) = (view.catalog().by_id(table), &done.answer.settled);
+    let ItemKey { table, key } = &confirmed.answer.item;
+    let (table, record) = (view.catalog().by_id(table), &confirmed.answer.settled);
     // The table may have been dropped since.
     let (Some(table), Some(record)) = (table, record) else { return Err(Problem::NoSuchConflict) };
     let record = ConflictBody::new(table.name.as_str(), key.as_str(), record);
     let reply = cx.responses.serialize(StatusCode::OK, &record);
-    let reply = with_etag(reply, &encode_version(done.answer.context())?);
-    Ok(items::acknowledge(cx, done, reply))
+    let reply = with_etag(reply, &encode_version(confirmed.answer.context())?);
+    Ok(items::acknowledge(cx, confirmed, reply))
 }

@@ -37,11 +37,11 @@ pub(super) struct Count {
 
 impl Count {
     /// The count of `table`, unless it is newer than the pass or could not be read.
-    pub(super) fn of(&self, table: &TableId) -> Option<u64> {
+    pub(super) fn for_table(&self, table: &TableId) -> Option<u64> {
         self.tables.get(table).copied()
     }
 
-    fn is_of(&self, view: &Arc<View>) -> bool {
+    fn matches_view(&self, view: &Arc<View>) -> bool {
         self.view.as_ptr() == Arc::as_ptr(view)
     }
 }
@@ -59,8 +59,9 @@ impl TableCounter {
     /// Asks for a count of `view` and waits for it. It may never come if the view is replaced.
     pub(super) async fn refresh(&self, view: &Arc<View>) {
         self.demand.notify_one();
-        let is_fresh =
-            |count: &Option<Arc<Count>>| count.as_ref().is_some_and(|count| count.is_of(view));
+        let is_fresh = |count: &Option<Arc<Count>>| {
+            count.as_ref().is_some_and(|count| count.matches_view(view))
+        };
         // The sender lives as long as the counter.
         self.latest.subscribe().wait_for(is_fresh).await.ok();
     }
@@ -69,7 +70,7 @@ impl TableCounter {
     pub(super) async fn run(&self, region: &Region) {
         loop {
             self.demand.notified().await;
-            if self.latest().is_some_and(|count| count.is_of(&region.view())) {
+            if self.latest().is_some_and(|count| count.matches_view(&region.view())) {
                 continue;
             }
             let (began, mut busy) = (Instant::now(), Duration::ZERO);

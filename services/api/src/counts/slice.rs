@@ -58,8 +58,8 @@ fn sum(
 ) -> Result<Slice, StorageError> {
     let mut count = 0;
     for (read, row) in (1..).zip(rows) {
-        let (key, of_row) = row?;
-        count += of_row;
+        let (key, row_count) = row?;
+        count += row_count;
         if read == ROWS_MAX {
             return Ok(Slice { count, resume_after: Some(key) });
         }

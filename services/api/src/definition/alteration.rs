@@ -15,7 +15,7 @@ use crate::vocabulary;
 /// Reads the alteration of a table that has the strategy `present`.
 pub(crate) fn parse(
     text: &JsonText,
-    present: Strategy,
+    current: Strategy,
     cluster: &[RegionId],
 ) -> Result<TableOperation, Problem> {
     let value = serde_json::from_str(text.as_str());
@@ -44,12 +44,12 @@ pub(crate) fn parse(
         return Err(not_yet("a resolver of several versions"));
     }
     let strategy =
-        strategy.map(|requested| strategy::parse(requested, present, cluster)).transpose()?;
-    if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(present))) {
+        strategy.map(|requested| strategy::parse(requested, current, cluster)).transpose()?;
+    if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(current))) {
         return Err(Problem::StrongNeedsHome);
     }
     // A table that stays multi-leader needs no format that earlier releases lack.
-    Ok(match strategy.filter(|requested| [*requested, present] != [Strategy::MultiLeader; 2]) {
+    Ok(match strategy.filter(|requested| [*requested, current] != [Strategy::MultiLeader; 2]) {
         Some(strategy) => {
             TableOperation::Reconfigure(Box::new(Reconfiguration::Strategy(strategy, consistency)))
         }

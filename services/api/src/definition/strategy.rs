@@ -59,28 +59,28 @@ impl StrategyBody {
 /// Parses a strategy whose words are checked. Omitted members keep their values from `present`.
 pub(super) fn parse(
     requested: &Map<String, Value>,
-    present: Strategy,
+    current: Strategy,
     cluster: &[RegionId],
 ) -> Result<Strategy, Problem> {
     Ok(match mode_of(requested)? {
         "leader_follower" => Strategy::LeaderFollower(leader_follower(
             requested,
-            present.leader_follower(),
+            current.leader_follower(),
             cluster,
         )?),
-        "quorum" => Strategy::Quorum(quorum(requested, present, cluster.len())?),
+        "quorum" => Strategy::Quorum(quorum(requested, current, cluster.len())?),
         _ => Strategy::MultiLeader,
     })
 }
 
 fn leader_follower(
     requested: &Map<String, Value>,
-    present: Option<LeaderFollower>,
+    current: Option<LeaderFollower>,
     cluster: &[RegionId],
 ) -> Result<LeaderFollower, Problem> {
     let home = text_of(requested, "home")?.map(|name| member(name, cluster)).transpose()?;
-    let home = home.or(present.map(|it| it.home)).ok_or_else(|| bad("`strategy` has no `home`"))?;
-    let before = present.map_or(Acks::Async, |it| it.acks);
+    let home = home.or(current.map(|it| it.home)).ok_or_else(|| bad("`strategy` has no `home`"))?;
+    let before = current.map_or(Acks::Async, |it| it.acks);
     let implied =
         if requested.contains_key("followers") { "semi_sync" } else { before.policy().name() };
     number(requested, "followers", 0..=usize::MAX)?;
@@ -96,24 +96,24 @@ fn leader_follower(
         }
     };
     let survives = acks.policy().survives_failover();
-    let failover_after_ms = match (requested.get("failover_after_ms"), present) {
+    let failover_after_ms = match (requested.get("failover_after_ms"), current) {
         (Some(Value::Null), _) => None,
         (Some(_), _) => number(requested, "failover_after_ms", FAILOVER_AFTER_MS)?,
-        (None, Some(present)) if before.policy().survives_failover() == survives => {
-            present.failover_after_ms
+        (None, Some(current)) if before.policy().survives_failover() == survives => {
+            current.failover_after_ms
         }
         (None, _) => survives.then_some(LeaderFollower::FAILOVER_AFTER_MS_DEFAULT),
     };
     Ok(LeaderFollower { home, acks, failover_after_ms })
 }
 
-fn quorum(requested: &Map<String, Value>, present: Strategy, n: usize) -> Result<Quorum, Problem> {
+fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result<Quorum, Problem> {
     if number(requested, "n", 0..=usize::MAX)?.is_some_and(|requested| requested != n) {
         return Err(unfit(format!("`n` must be {n}, the number of regions that hold the table")));
     }
     let word = text_of(requested, "preset")?;
-    let base = match (word, present) {
-        (None, Strategy::Quorum(present)) => present.among(n),
+    let base = match (word, current) {
+        (None, Strategy::Quorum(current)) => current.among(n),
         (Some("write_heavy"), _) => Quorum::preset(Preset::WriteHeavy, n),
         (Some("read_heavy"), _) => Quorum::preset(Preset::ReadHeavy, n),
         _ => Quorum::preset(Preset::Balanced, n),
@@ -173,17 +173,17 @@ mod tests {
 
     use super::*;
 
-    fn parsed(requested: &Value, present: Strategy) -> Result<Strategy, &'static str> {
+    fn parsed(requested: &Value, current: Strategy) -> Result<Strategy, &'static str> {
         let cluster = ["a", "b", "c"].map(|name| RegionId::new(name).unwrap());
-        parse(requested.as_object().unwrap(), present, &cluster)
+        parse(requested.as_object().unwrap(), current, &cluster)
             .map_err(|problem| problem.entry().code)
     }
 
     #[test]
     fn a_change_keeps_omitted_members_and_round_trips() {
         let mode = "leader_follower";
-        let mut present = Strategy::MultiLeader;
-        for (requested, shown) in [
+        let mut current = Strategy::MultiLeader;
+        for (requested, expected) in [
             (
                 json!({"mode": mode, "home": "a"}),
                 json!({"mode": mode, "home": "a", "acks": "async", "failover_after_ms": null}),
@@ -209,9 +209,9 @@ mod tests {
                 json!({"mode": "quorum", "n": 3, "w": 1, "r": 1, "ordered": true}),
             ),
         ] {
-            present = parsed(&requested, present).unwrap();
-            assert_eq!(json!(StrategyBody::new(present, 3)), shown);
-            assert_eq!(parsed(&shown, Strategy::MultiLeader), Ok(present));
+            current = parsed(&requested, current).unwrap();
+            assert_eq!(json!(StrategyBody::new(current, 3)), expected);
+            assert_eq!(parsed(&expected, Strategy::MultiLeader), Ok(current));
         }
     }
 

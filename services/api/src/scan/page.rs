@@ -36,9 +36,9 @@ pub(super) fn page(
             beyond = Some(key);
             break;
         }
-        let shown = resolver.visible(&state);
+        let visible = resolver.visible(&state);
         let version = Version::from_state(&state, resolver)?;
-        if let Some(item) = item_json::read(&key, shown, &version) {
+        if let Some(item) = item_json::read(&key, visible, &version) {
             let is_full =
                 items == bounds.items || items > 0 && out.len() + item.len() > bounds.bytes;
             if is_full {

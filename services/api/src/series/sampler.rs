@@ -70,9 +70,9 @@ impl Sampler {
     /// Ends the interval and begins the next.
     pub(super) fn finish(&mut self, time_s: u64, requests: &RequestMetrics) -> Point {
         let mut point = Point { time_s, ..Point::default() };
-        for meters in requests.used() {
-            let endpoint = (meters.route, meters.method);
-            let now = meters.durations.metric().get_histogram().clone();
+        for metrics in requests.used() {
+            let endpoint = (metrics.route, metrics.method);
+            let now = metrics.durations.metric().get_histogram().clone();
             let before = self.durations.insert(endpoint, now.clone()).unwrap_or_default();
             let requests = now.get_sample_count() - before.get_sample_count();
             if requests > 0 {

@@ -17,16 +17,16 @@ const ADMIN_CONNECTIONS_MAX: u64 = 256;
 /// The fewest files with which a region can start.
 const FILES_MIN: u64 = 56;
 /// Files reserved for the region's storage and threads, and for a backup.
-const FILES_OF_REGION: u64 = 80;
+const REGION_FILES: u64 = 80;
 /// Files reserved for each peer: connections in both directions, and the journal read for them.
-const FILES_OF_PEER: u64 = 12;
+const FILES_PER_PEER: u64 = 12;
 /// The fewest peers for which files are reserved, because members can be added at run time.
 const PEERS_EXPECTED: u64 = 8;
 /// At most one in this many files is reserved for unauthenticated replication connections. So a high
 /// `replication.unauthenticated_connections_max` still leaves files for applications.
 pub const UNAUTHENTICATED_DIVISOR: u64 = 8;
 /// Files that the event loop of a thread opens.
-const FILES_OF_WORKER: u64 = 4;
+const FILES_PER_WORKER: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Capacity {
@@ -50,16 +50,16 @@ const REMEDY: &str =
 
 impl Capacity {
     /// Computes and logs this process's capacity. Warns if it is below the settings.
-    pub(super) fn of_process(settings: &Settings) -> io::Result<Self> {
+    pub(super) fn for_process(settings: &Settings) -> io::Result<Self> {
         let files_max = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         if files_max < FILES_MIN {
             return Err(io::Error::other(TooFewFiles { files_max }));
         }
-        let asked = match settings.http.workers {
+        let requested = match settings.http.workers {
             0 => available_parallelism().map_or(1, NonZero::get).min(Http::WORKERS_MAX),
             workers => workers,
         };
-        let capacity = Self::within(files_max, asked, settings);
+        let capacity = Self::within(files_max, requested, settings);
         let Self { workers, api, admin } = capacity;
         tracing::info!(files_max, api, admin, "connections accepted at a time");
         let connections_max = settings.http.connections_max;
@@ -69,9 +69,9 @@ impl Capacity {
                  time: this process may open {files_max} files; {REMEDY}"
             );
         }
-        if workers < asked {
+        if workers < requested {
             tracing::warn!(
-                "http.workers is {asked}, but only {workers} of them are started: this process may open \
+                "http.workers is {requested}, but only {workers} of them are started: this process may open \
                  {files_max} files; {REMEDY}"
             );
         }
@@ -82,10 +82,10 @@ impl Capacity {
         let peers = settings.cluster.regions.len() as u64;
         let unauthenticated = (settings.replication.unauthenticated_connections_max as u64)
             .min(files_max / UNAUTHENTICATED_DIVISOR);
-        let kept = FILES_OF_REGION + FILES_OF_PEER * peers.max(PEERS_EXPECTED) + unauthenticated;
-        let left = files_max.saturating_sub(kept);
-        let workers = (workers as u64).min(left / (4 * FILES_OF_WORKER)).max(1);
-        let left = left.saturating_sub(workers * FILES_OF_WORKER);
+        let reserved = REGION_FILES + FILES_PER_PEER * peers.max(PEERS_EXPECTED) + unauthenticated;
+        let left = files_max.saturating_sub(reserved);
+        let workers = (workers as u64).min(left / (4 * FILES_PER_WORKER)).max(1);
+        let left = left.saturating_sub(workers * FILES_PER_WORKER);
         // A few clients are served even if hardly any files are left.
         let admin = (left / 4).clamp(2, ADMIN_CONNECTIONS_MAX);
         let api = left.saturating_sub(admin).max(4).min(settings.http.connections_max as u64);

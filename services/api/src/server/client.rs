@@ -119,14 +119,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_head_that_does_not_go_on_ends_the_connection() {
-        for begun in [&b"G"[..], b"\r\nG", b"GET / HTTP/1.1\r\nHost: a\r\n"] {
+    async fn a_stalled_head_ends_the_connection() {
+        for partial_head in [&b"G"[..], b"\r\nG", b"GET / HTTP/1.1\r\nHost: a\r\n"] {
             let (mut client, mut server) = connect().await;
             let began = Instant::now();
-            client.write_all(&[REQUEST, begun].concat()).await.unwrap();
+            client.write_all(&[REQUEST, partial_head].concat()).await.unwrap();
             let mut received = Vec::new();
             server.read_to_end(&mut received).await.unwrap();
-            assert_eq!(received, [REQUEST, begun].concat());
+            assert_eq!(received, [REQUEST, partial_head].concat());
             assert!(began.elapsed() >= HEAD_TIMEOUT);
         }
     }

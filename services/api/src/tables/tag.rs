@@ -7,7 +7,7 @@ use tombolo_causality::VersionVector;
 use tombolo_protocol::{EncodeError, decode_version, encode_version};
 
 /// The hex digits of the hash. Two successive sets collide with a probability of 2^-48.
-const HASH_LETTERS: usize = 12;
+const HASH_DIGITS: usize = 12;
 
 /// The part of a tag that covers the regions. All tables share it.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ impl RegionsTag {
         regions.sort_unstable();
         // No name has a comma in it.
         let hash = blake3::hash(regions.join(",").as_bytes()).to_hex();
-        Self(hash.as_str().chars().take(HASH_LETTERS).collect())
+        Self(hash.as_str().chars().take(HASH_DIGITS).collect())
     }
 
     pub(super) fn tag(&self, version: &VersionVector) -> Result<String, EncodeError> {
@@ -53,8 +53,8 @@ mod tests {
         assert_eq!(two.version(&tag), Some(version.clone()));
         assert_eq!(reordered.tag(&version).unwrap(), tag);
         assert_eq!((other.version(&tag), three.version(&tag)), (None, None));
-        let of_before = encode_version(&version).unwrap();
-        assert_eq!(three.version(&of_before), Some(version));
+        let legacy_tag = encode_version(&version).unwrap();
+        assert_eq!(three.version(&legacy_tag), Some(version));
         for none in ["", ".", "x", &format!("{tag}."), &tag[..tag.len() - 1]] {
             assert_eq!(two.version(none), None, "{none}");
         }

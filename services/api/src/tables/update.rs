@@ -24,8 +24,8 @@ pub(super) async fn alter(
     let region = &cx.region;
     for _ in 0..ATTEMPTS_MAX {
         let table = region.view().catalog().by_name(requested.name.as_str()).cloned();
-        let present = table.as_ref().map(|table| table.shape.strategy).unwrap_or_default();
-        let operation = alteration::parse(body, present, &cx.regions())?;
+        let current = table.as_ref().map(|table| table.shape.strategy).unwrap_or_default();
+        let operation = alteration::parse(body, current, &cx.regions())?;
         let mut command = TableCommand { operation, ..requested.clone() };
         if !matches!(command.operation, TableOperation::Reconfigure(_)) {
             return Ok(region.call_table(command, ConfirmationScope::Everywhere).await?);
@@ -44,8 +44,8 @@ pub(super) async fn alter(
 }
 
 /// Returns the condition that `table` keeps its version and meets the client's condition.
-fn unchanged(table: Option<&TableDefinition>, of_client: Option<&Condition>) -> Condition {
-    let version = table.map(TableDefinition::version).filter(|version| match of_client {
+fn unchanged(table: Option<&TableDefinition>, client_condition: Option<&Condition>) -> Condition {
+    let version = table.map(TableDefinition::version).filter(|version| match client_condition {
         None | Some(Condition::Present) => true,
         Some(Condition::Absent) => false,
         Some(Condition::Versions(versions)) => versions.contains(version),

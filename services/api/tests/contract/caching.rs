@@ -42,28 +42,28 @@ async fn the_tag_of_a_table_changes_with_the_regions_that_it_shows() {
     let running = Running::start_partitioned(|_| {}).await;
     let json =
         |header: &str, tag: &str| format!("Content-Type: application/json\r\n{header}: {tag}\r\n");
-    let ask = async |method: &str, headers: &str, body: &str| {
+    let send = async |method: &str, headers: &str, body: &str| {
         running.call(method, TABLE, headers, body).await
     };
     let two = running.get(TABLE).await;
-    assert_eq!(ask("GET", &json("If-None-Match", tag(&two)), "").await.status, 304);
+    assert_eq!(send("GET", &json("If-None-Match", tag(&two)), "").await.status, 304);
     let removed = call(running.admin, "DELETE", "/v1/members/eu-west", "", "").await;
     assert_eq!(removed.status, 204);
 
-    let one = ask("GET", &json("If-None-Match", tag(&two)), "").await;
+    let one = send("GET", &json("If-None-Match", tag(&two)), "").await;
     assert_eq!(one.json()["regions"], serde_json::json!(["us-east"]));
     assert_ne!(tag(&one), tag(&two));
     let session = r#"{"consistency":"session"}"#;
     for (method, body) in [("GET", ""), ("PATCH", session), ("DELETE", "")] {
-        let stale = ask(method, &json("If-Match", tag(&two)), body).await;
+        let stale = send(method, &json("If-Match", tag(&two)), body).await;
         assert_eq!(stale.refusal(), refused(412, "version_mismatch"), "{method}");
     }
-    let altered = ask("PATCH", &json("If-Match", tag(&one)), session).await;
+    let altered = send("PATCH", &json("If-Match", tag(&one)), session).await;
     assert_eq!((altered.status, tag(&altered)), (200, tag(&running.get(TABLE).await)));
 
     // Earlier releases tag a table with its version alone.
     let version = tag(&altered).split_once('.').unwrap().0;
-    let of_before = json("If-Match", &format!("{version}\""));
-    assert_eq!(ask("DELETE", &of_before, "").await.status, 204);
+    let legacy_condition = json("If-Match", &format!("{version}\""));
+    assert_eq!(send("DELETE", &legacy_condition, "").await.status, 204);
     running.stop().await;
 }

@@ -27,7 +27,7 @@ fn tag(reply: &Reply) -> String {
 }
 
 #[actix_rt::test]
-async fn a_write_with_the_present_version_is_done_and_one_with_another_is_not() {
+async fn a_conditional_write_needs_the_current_version() {
     let running = Running::with_tables().await;
     let first = tag(&running.put(ITEM, "1").await);
     let second = put_if(&running, ITEM, &format!("If-Match: {first}"), "2").await;
@@ -232,9 +232,9 @@ async fn an_idempotent_write_among_siblings_repeats_its_response() {
     running.define("sib", r#"{"type":"register","resolver":"siblings"}"#).await;
     let path = "/v1/tables/sib/items/k";
     let first = tag(&running.put(path, "0").await);
-    let named = |key: &str| format!("If-Match: {first}\r\nIdempotency-Key: {key}");
+    let idempotent = |key: &str| format!("If-Match: {first}\r\nIdempotency-Key: {key}");
     let answers = async || {
-        let [alone, beside] = ["one", "two"].map(&named);
+        let [alone, beside] = ["one", "two"].map(&idempotent);
         [put_if(&running, path, &alone, "1").await, put_if(&running, path, &beside, "2").await]
             .map(|reply| (reply.status, tag(&reply), reply.body))
     };
@@ -248,7 +248,7 @@ async fn an_idempotent_write_among_siblings_repeats_its_response() {
 
     // The stored response may be no larger than one value.
     let long = format!("{:?}", "x".repeat(997));
-    let refusal = put_if(&running, path, &named("three"), &long).await;
+    let refusal = put_if(&running, path, &idempotent("three"), &long).await;
     assert_eq!(refusal.refusal(), refused(409, "too_many_siblings"));
     assert_eq!(put_if_match(&running, path, &first, &long).await.status, 200);
     running.stop().await;
@@ -270,9 +270,9 @@ async fn an_idempotent_write_is_retryable_after_an_unmet_concern() {
         reply.problem()["retryable"].clone()
     };
     assert_eq!(retryable(&patch("").await), false);
-    let named = "Idempotency-Key: one\r\n";
-    assert_eq!(retryable(&patch(named).await), true);
-    assert_eq!(retryable(&patch(named).await), true);
+    let idempotent = "Idempotency-Key: one\r\n";
+    assert_eq!(retryable(&patch(idempotent).await), true);
+    assert_eq!(retryable(&patch(idempotent).await), true);
     assert_eq!(running.get("/v1/tables/cnt/items/k").await.json()["value"], 2);
     running.stop().await;
 }
@@ -281,8 +281,8 @@ async fn an_idempotent_write_is_retryable_after_an_unmet_concern() {
 async fn an_idempotent_request_runs_once_and_repeats_its_response() {
     let running = Running::with_tables().await;
     let counter = "/v1/tables/cnt/items/k";
-    let named = "Content-Type: application/json\r\nIdempotency-Key: one\r\n";
-    let patch = async |path, body| running.call("PATCH", path, named, body).await;
+    let idempotent = "Content-Type: application/json\r\nIdempotency-Key: one\r\n";
+    let patch = async |path, body| running.call("PATCH", path, idempotent, body).await;
     let first = patch(counter, r#"{"increment":3}"#).await;
     running.patch(counter, r#"{"increment":10}"#).await;
     let again = patch(counter, r#"{"increment":3}"#).await;
@@ -296,8 +296,8 @@ async fn an_idempotent_request_runs_once_and_repeats_its_response() {
     let elsewhere = patch("/v1/tables/cnt/items/l", r#"{"increment":4}"#).await;
     assert_eq!(elsewhere.json()["value"], 4);
 
-    assert_eq!(running.call("PUT", ITEM, named, "1").await.status, 201);
-    assert_eq!(running.call("PUT", ITEM, named, "1").await.status, 201);
+    assert_eq!(running.call("PUT", ITEM, idempotent, "1").await.status, 201);
+    assert_eq!(running.call("PUT", ITEM, idempotent, "1").await.status, 201);
     assert_eq!(running.call("DELETE", ITEM, "Idempotency-Key: x\r\n", "").await.status, 204);
     assert_eq!(running.call("DELETE", ITEM, "Idempotency-Key: x\r\n", "").await.status, 204);
     running.stop().await;
@@ -306,14 +306,14 @@ async fn an_idempotent_request_runs_once_and_repeats_its_response() {
 #[actix_rt::test]
 async fn only_applied_requests_are_remembered() {
     let running = Running::with_tables().await;
-    let named = "Content-Type: application/json\r\nIdempotency-Key: one\r\nIf-Match: *\r\n";
-    let refusal = running.call("PUT", ITEM, named, "1").await;
+    let idempotent = "Content-Type: application/json\r\nIdempotency-Key: one\r\nIf-Match: *\r\n";
+    let refusal = running.call("PUT", ITEM, idempotent, "1").await;
     assert_eq!(refusal.refusal(), refused(412, "version_mismatch"));
     running.put(ITEM, "0").await;
-    assert_eq!(running.call("PUT", ITEM, named, "1").await.status, 200);
+    assert_eq!(running.call("PUT", ITEM, idempotent, "1").await.status, 200);
     // The item has changed since, but the condition held on the first attempt.
     running.delete(ITEM).await;
-    assert_eq!(running.call("PUT", ITEM, named, "1").await.status, 200);
+    assert_eq!(running.call("PUT", ITEM, idempotent, "1").await.status, 200);
     assert_eq!(running.get(ITEM).await.status, 404);
     running.stop().await;
 }

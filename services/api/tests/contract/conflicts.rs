@@ -69,11 +69,11 @@ async fn pages_follow_each_other_to_the_end() {
         let expected = [1, 2, 3, 4, 5].map(|value| ("k", Some(value)));
         assert_eq!(lost, [&expected[..], &[("other", Some(1))]].concat());
     }
-    let (of_one, next) = list(&running, "?table=best&key=other").await;
-    assert_eq!((of_one.len(), next), (1, Value::Null));
+    let (item_records, next) = list(&running, "?table=best&key=other").await;
+    assert_eq!((item_records.len(), next), (1, Value::Null));
     assert_eq!(list(&running, "?table=best&key=nothing").await.0.len(), 0);
     // Without a table, the key is looked up in all tables.
-    assert_eq!(list(&running, "?key=other").await, (of_one, Value::Null));
+    assert_eq!(list(&running, "?key=other").await, (item_records, Value::Null));
     running.stop().await;
 }
 
@@ -81,21 +81,21 @@ async fn pages_follow_each_other_to_the_end() {
 #[actix_rt::test]
 async fn an_item_counts_its_conflicts_until_a_conditional_write() {
     let running = with_lost(2).await;
-    let told = async || running.get(ITEM).await.json()["conflicts"].clone();
-    assert_eq!(told().await, 2);
+    let reported = async || running.get(ITEM).await.json()["conflicts"].clone();
+    assert_eq!(reported().await, 2);
     assert_eq!(running.get("/v1/tables/best/items").await.json()["items"][0]["conflicts"], 2);
     assert_eq!(running.put(ITEM, "50").await.json()["conflicts"], 3);
-    let named = async || {
+    let idempotent = async || {
         let headers = "Content-Type: application/json\r\nIdempotency-Key: one\r\n";
         running.call("PUT", ITEM, headers, "60").await
     };
-    let first = named().await;
+    let first = idempotent().await;
     assert_eq!((&first.json()["value"], &first.json()["conflicts"]), (&json!(100), &json!(4)));
     let tag = running.get(ITEM).await.header("etag").unwrap().to_owned();
     let only = format!("Content-Type: application/json\r\nIf-Match: {tag}\r\n");
     let on_top = running.call("PUT", ITEM, &only, "101").await.json();
-    assert_eq!((&on_top["conflicts"], told().await), (&Value::Null, Value::Null));
-    assert_eq!(named().await.body, first.body);
+    assert_eq!((&on_top["conflicts"], reported().await), (&Value::Null, Value::Null));
+    assert_eq!(idempotent().await.body, first.body);
     running.stop().await;
 }
 
@@ -105,7 +105,7 @@ async fn parameters_that_cannot_be_read_are_refused() {
     running.define("reg", r#"{"type":"register"}"#).await;
     let (_, next) = list(&running, "?limit=1").await;
     let next = next.as_str().unwrap();
-    let of_another = format!("table=reg&cursor={next}");
+    let foreign_cursor = format!("table=reg&cursor={next}");
     for (query, status, code) in [
         ("limit=0", 400, "bad_parameter"),
         ("limit=1001", 400, "bad_parameter"),
@@ -116,7 +116,7 @@ async fn parameters_that_cannot_be_read_are_refused() {
         ("table=nothing", 404, "no_such_table"),
         ("table=Best", 400, "bad_table_name"),
         ("table=best&key=..", 400, "bad_key"),
-        (&of_another, 400, "bad_cursor"),
+        (&foreign_cursor, 400, "bad_cursor"),
     ] {
         let reply = running.get(&format!("/v1/conflicts?{query}")).await;
         assert_eq!(reply.refusal(), refused(status, code), "{query}");
@@ -194,27 +194,27 @@ async fn an_idempotent_settlement_runs_once_and_repeats_its_response() {
     running.put(ITEM, "100").await;
     running.put(ITEM, "1").await;
     let id = list(&running, "").await.0[0]["id"].as_str().unwrap().to_owned();
-    let named = async |action: &str| {
+    let idempotent = async |action: &str| {
         let path = format!("/v1/conflicts/{id}/{action}");
         running.call("POST", &path, "Idempotency-Key: one\r\n", "").await
     };
-    let first = named("dismiss").await;
+    let first = idempotent("dismiss").await;
     assert_eq!((first.status, &first.json()["state"]), (200, &json!("dismissed")));
-    let again = named("dismiss").await;
+    let again = idempotent("dismiss").await;
     assert_eq!((again.status, &again.body), (200, &first.body));
     assert_eq!(again.header("etag"), first.header("etag"));
     // Another action with the same key is a separate request.
-    let undone = named("undo").await;
+    let undone = idempotent("undo").await;
     assert_eq!((undone.status, &undone.json()["state"]), (200, &json!("open")));
-    assert_eq!(named("dismiss").await.body, first.body);
+    assert_eq!(idempotent("dismiss").await.body, first.body);
     assert_eq!(list(&running, "").await.0[0]["state"], "open");
     // The response is repeated even after the conflict is gone.
     for lower in ["2", "3"] {
         running.put(ITEM, lower).await;
     }
     assert_eq!(settle(&running, &id, "dismiss").await.refusal(), refused(404, "no_such_conflict"));
-    assert_eq!(named("dismiss").await.body, first.body);
-    assert_eq!(named("undo").await.body, undone.body);
+    assert_eq!(idempotent("dismiss").await.body, first.body);
+    assert_eq!(idempotent("undo").await.body, undone.body);
     running.stop().await;
 }
 
@@ -254,8 +254,8 @@ async fn a_history_lists_writes_and_conflicts() {
         let history = running.get(&path).await.json();
         assert_eq!(history["key"], "k");
         let writes = history["writes"].as_array().unwrap();
-        let told: Vec<_> = writes.iter().map(|w| (w["value"].as_i64(), &w["stands"])).collect();
-        assert_eq!(told, [(Some(1), &json!(false)), (Some(100), &json!(true))]);
+        let reported: Vec<_> = writes.iter().map(|w| (w["value"].as_i64(), &w["stands"])).collect();
+        assert_eq!(reported, [(Some(1), &json!(false)), (Some(100), &json!(true))]);
         assert_eq!(history["conflicts"], json!(list(&running, "").await.0));
     }
     running.define("hits", r#"{"type":"counter"}"#).await;

@@ -15,12 +15,12 @@ use crate::support::{Running, call, exchange, refused};
 
 const LIVE: &[u8] = b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
 
-async fn ask(stream: &mut TcpStream) {
+async fn round_trip(stream: &mut TcpStream) {
     stream.write_all(LIVE).await.unwrap();
-    answered(stream).await;
+    read_response(stream).await;
 }
 
-async fn answered(stream: &mut TcpStream) {
+async fn read_response(stream: &mut TcpStream) {
     let mut answer = Vec::new();
     while !answer.ends_with(br#"{"status":"live"}"#) {
         assert!(stream.read_buf(&mut answer).await.unwrap() > 0, "closed");
@@ -31,17 +31,17 @@ async fn answered(stream: &mut TcpStream) {
 async fn a_connection_beyond_the_limit_waits() {
     let running = Running::start_with(|settings| settings.http.connections_max = 1).await;
     let mut first = TcpStream::connect(running.api).await.unwrap();
-    ask(&mut first).await;
+    round_trip(&mut first).await;
     let mut second = TcpStream::connect(running.api).await.unwrap();
     second.write_all(LIVE).await.unwrap();
     // Operators have connections of their own, and the first is still served.
-    ask(&mut TcpStream::connect(running.admin).await.unwrap()).await;
-    ask(&mut first).await;
+    round_trip(&mut TcpStream::connect(running.admin).await.unwrap()).await;
+    round_trip(&mut first).await;
     let nothing = second.try_read(&mut [0]).unwrap_err();
     assert_eq!(nothing.kind(), std::io::ErrorKind::WouldBlock);
 
     drop(first);
-    answered(&mut second).await;
+    read_response(&mut second).await;
     running.stop().await;
 }
 
@@ -58,17 +58,17 @@ async fn as_many_connections_are_served_as_the_metrics_show() {
     let mut served = Vec::new();
     for _ in 0..4 {
         served.push(TcpStream::connect(running.api).await.unwrap());
-        ask(served.last_mut().unwrap()).await;
+        round_trip(served.last_mut().unwrap()).await;
     }
     let mut next = TcpStream::connect(running.api).await.unwrap();
     next.write_all(LIVE).await.unwrap();
     for stream in &mut served {
-        ask(stream).await;
+        round_trip(stream).await;
     }
     let nothing = next.try_read(&mut [0]).unwrap_err();
     assert_eq!(nothing.kind(), std::io::ErrorKind::WouldBlock);
     drop(served);
-    answered(&mut next).await;
+    read_response(&mut next).await;
     running.stop().await;
 }
 
@@ -76,7 +76,7 @@ async fn as_many_connections_are_served_as_the_metrics_show() {
 async fn hundreds_of_clients_can_wait_to_be_accepted() {
     let running = Running::start_with(|settings| settings.http.connections_max = 1).await;
     let mut first = TcpStream::connect(running.api).await.unwrap();
-    ask(&mut first).await;
+    round_trip(&mut first).await;
     let mut waiting = Vec::new();
     for _ in 0..400 {
         // The kernel ignores a connection beyond the backlog, and the client retries after a second.
@@ -84,7 +84,7 @@ async fn hundreds_of_clients_can_wait_to_be_accepted() {
         waiting.push(connecting.await.expect("no room").unwrap());
     }
     drop(first);
-    ask(&mut waiting[0]).await;
+    round_trip(&mut waiting[0]).await;
     running.stop().await;
 }
 
@@ -145,10 +145,10 @@ async fn a_client_that_stops_reading_is_disconnected() {
     assert_eq!(running.put(item, &format!("\"{}\"", "x".repeat(1_000_000))).await.status, 201);
     let mut silent = TcpStream::connect(running.api).await.unwrap();
     // The responses exceed the kernel's buffers on both sides.
-    let asked = format!("GET {item} HTTP/1.1\r\nHost: a\r\n\r\n").repeat(16);
-    silent.write_all(asked.as_bytes()).await.unwrap();
+    let requests = format!("GET {item} HTTP/1.1\r\nHost: a\r\n\r\n").repeat(16);
+    silent.write_all(requests.as_bytes()).await.unwrap();
     // This is served once the stalled connection is closed.
-    ask(&mut TcpStream::connect(running.api).await.unwrap()).await;
+    round_trip(&mut TcpStream::connect(running.api).await.unwrap()).await;
     running.stop().await;
 }
 
@@ -162,7 +162,7 @@ async fn empty_lines_between_requests_neither_end_a_connection_nor_hold_it() {
     let mut stream = TcpStream::connect(running.api).await.unwrap();
     for _ in 0..3 {
         stream.write_all(&[LIVE, b"\r\n"].concat()).await.unwrap();
-        answered(&mut stream).await;
+        read_response(&mut stream).await;
         stream.write_all(b"\r\n").await.unwrap();
     }
     let ended = timeout(Duration::from_secs(10), stream.read_to_end(&mut Vec::new())).await;
@@ -177,7 +177,7 @@ async fn an_idle_connection_is_closed() {
     })
     .await;
     let mut stream = TcpStream::connect(running.api).await.unwrap();
-    ask(&mut stream).await;
+    round_trip(&mut stream).await;
     // The read ends only when the server closes.
     stream.read_to_end(&mut Vec::new()).await.unwrap();
     running.stop().await;

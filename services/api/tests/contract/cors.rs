@@ -19,11 +19,11 @@ fn allowed_origin(reply: &Reply) -> Option<&str> {
 async fn a_page_that_is_allowed_may_ask_send_and_read() {
     let running = start(&["https://shop.example", "http://localhost:3000"]).await;
     let path = "/v1/tables/reg/items/k";
-    let asked = format!(
+    let preflight_headers = format!(
         "{PAGE}Access-Control-Request-Method: PUT\r\n\
          Access-Control-Request-Headers: content-type, if-match\r\n"
     );
-    let preflight = running.call("OPTIONS", path, &asked, "").await;
+    let preflight = running.call("OPTIONS", path, &preflight_headers, "").await;
     assert_eq!((preflight.status, preflight.body.len()), (204, 0));
     assert_eq!(allowed_origin(&preflight), Some("https://shop.example"));
     let methods = preflight.header("access-control-allow-methods").unwrap();
@@ -79,8 +79,9 @@ async fn other_origins_get_no_cors_headers() {
     for origin in
         ["https://evil.example", "http://shop.example", "https://shop.example:8443", "null"]
     {
-        let asked = format!("Origin: {origin}\r\nAccess-Control-Request-Method: PUT\r\n");
-        let preflight = running.call("OPTIONS", path, &asked, "").await;
+        let preflight_headers =
+            format!("Origin: {origin}\r\nAccess-Control-Request-Method: PUT\r\n");
+        let preflight = running.call("OPTIONS", path, &preflight_headers, "").await;
         assert_eq!(preflight.refusal(), refused(405, "method_not_allowed"), "{origin}");
         assert_eq!(allowed_origin(&preflight), None, "{origin}");
         let reply = running.call("GET", path, &format!("Origin: {origin}\r\n"), "").await;
@@ -107,8 +108,8 @@ async fn every_page_may_be_allowed() {
 #[actix_rt::test]
 async fn cors_is_off_by_default_and_on_the_admin_listener() {
     let running = start(&["https://shop.example"]).await;
-    let asked = format!("{PAGE}Access-Control-Request-Method: POST\r\n");
-    for (method, headers) in [("GET", PAGE), ("OPTIONS", &asked)] {
+    let preflight_headers = format!("{PAGE}Access-Control-Request-Method: POST\r\n");
+    for (method, headers) in [("GET", PAGE), ("OPTIONS", &preflight_headers)] {
         let reply = call(running.admin, method, "/v1/links", headers, "").await;
         assert_eq!(
             (allowed_origin(&reply), reply.header("vary")),
@@ -119,7 +120,7 @@ async fn cors_is_off_by_default_and_on_the_admin_listener() {
     running.stop().await;
 
     let running = start(&[]).await;
-    let preflight = running.call("OPTIONS", "/v1/tables", &asked, "").await;
+    let preflight = running.call("OPTIONS", "/v1/tables", &preflight_headers, "").await;
     assert_eq!(preflight.refusal(), refused(405, "method_not_allowed"));
     let reply = running.call("GET", "/v1/tables", PAGE, "").await;
     assert_eq!((allowed_origin(&reply), reply.header("vary")), (None, Some("tombolo-session")));

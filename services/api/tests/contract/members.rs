@@ -18,13 +18,13 @@ fn listed(members: &Value) -> Vec<(&str, &str)> {
 }
 
 #[actix_rt::test]
-async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says() {
+async fn membership_changes_match_the_document() {
     let running = Running::start_partitioned_with_short_timeout().await;
-    let ask = async |method: &str, path: &str, body: &str| {
+    let send = async |method: &str, path: &str, body: &str| {
         call(running.admin, method, path, if body.is_empty() { "" } else { JSON }, body).await
     };
-    let document = ask("GET", "/openapi.json", "").await.json();
-    let first = ask("GET", MEMBERS, "").await;
+    let document = send("GET", "/openapi.json", "").await.json();
+    let first = send("GET", MEMBERS, "").await;
     check(&document, ("GET", MEMBERS), &first);
     let first = first.json();
     assert_eq!((&first["epoch"], &first["orderer"]), (&json!(0), &json!("us-east")));
@@ -35,16 +35,16 @@ async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says(
     let south = &*json!({"region": "ap-south", "replication": address}).to_string();
     let moved = json!({"region": "ap-south", "replication": reserved_address()}).to_string();
     let unknown = json!({"region": "x", "replication": address, "y": 1}).to_string();
-    let pending = ask("POST", MEMBERS, south).await;
+    let pending = send("POST", MEMBERS, south).await;
     check(&document, ("POST", MEMBERS), &pending);
     assert_eq!(pending.refusal(), refused(503, "membership_pending"));
     assert_eq!(pending.problem()["regions"], json!(["eu-west"]));
     assert_eq!(pending.problem()["outcome"], "applied_locally");
-    let under_way = ask("GET", MEMBERS, "").await.json();
+    let under_way = send("GET", MEMBERS, "").await.json();
     assert_eq!(listed(&under_way)[2], ("ap-south", &*address));
     assert_eq!(under_way["members"][2]["unconfirmed_by"], json!(["eu-west"]));
 
-    for (method, path, of, body, status) in [
+    for (method, path, template, body, status) in [
         ("DELETE", "/v1/members/ap-south", MEMBER, "", 503),
         ("DELETE", "/v1/members/eu-west", MEMBER, "", 204),
         ("DELETE", "/v1/members/eu-west", MEMBER, "", 204),
@@ -60,11 +60,11 @@ async fn members_are_added_and_removed_and_every_answer_is_as_the_document_says(
         ("DELETE", "/v1/members/mars", MEMBER, "", 404),
         ("DELETE", "/v1/members/%FF", MEMBER, "", 400),
     ] {
-        let reply = ask(method, path, body).await;
+        let reply = send(method, path, body).await;
         assert_eq!(reply.status, status, "{method} {path} {body}: {reply:?}");
-        check(&document, (method, of), &reply);
+        check(&document, (method, template), &reply);
     }
-    let last = ask("GET", MEMBERS, "").await;
+    let last = send("GET", MEMBERS, "").await;
     check(&document, ("GET", MEMBERS), &last);
     let last = last.json();
     assert_eq!(last["members"].as_array().unwrap().len(), 1);

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::support::{Reply, Running, call, refused};
 
-const OF_HTTP: [&str; 4] = ["connection", "content-length", "content-type", "date"];
-const OF_PAGES: [&str; 4] =
+const GENERIC_HEADERS: [&str; 4] = ["connection", "content-length", "content-type", "date"];
+const PAGE_SECURITY_HEADERS: [&str; 4] =
     ["cache-control", "content-security-policy", "referrer-policy", "x-content-type-options"];
 
 /// Checks a response's status, media type, headers and body. Nothing may be missing or undocumented.
@@ -21,7 +21,8 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
     for line in reply.head.lines().skip(1) {
         let name = line.split(':').next().unwrap().to_lowercase();
         let is_documented = headers.keys().any(|header| header.to_lowercase() == name);
-        let is_known = OF_HTTP.iter().chain(&OF_PAGES).any(|known| *known == name);
+        let is_known =
+            GENERIC_HEADERS.iter().chain(&PAGE_SECURITY_HEADERS).any(|known| *known == name);
         assert!(is_documented || is_known, "{method} {path}: {}: {}", reply.status, line);
     }
     let Some(content) = documented.get("content") else {
@@ -32,7 +33,7 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
     let reference = content[media]["schema"]["$ref"].as_str().unwrap();
     if media.ends_with("json") {
         let body = serde_json::from_slice(&reply.body).unwrap();
-        fits(document, reference, &body);
+        assert_schema(document, reference, &body);
         if let Some(code) = body["code"].as_str() {
             let codes = documented["description"].as_str().unwrap();
             assert!(codes.contains(&format!("`{code}`")), "{method} {path}: {code}");
@@ -41,7 +42,7 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
 }
 
 /// Asserts that `body` matches the schema that `reference` names.
-fn fits(document: &Value, reference: &str, body: &Value) {
+fn assert_schema(document: &Value, reference: &str, body: &Value) {
     let name = reference.strip_prefix("#/components/schemas/").unwrap();
     let mut schema = &document["components"]["schemas"][name];
     if let Some(shapes) = schema["oneOf"].as_array() {
@@ -52,7 +53,11 @@ fn fits(document: &Value, reference: &str, body: &Value) {
             let mut names = shapes.iter().map(|shape| shape["$ref"].as_str().unwrap());
             // An item's members determine its schema.
             let wanted = if body.get("siblings").is_some() { "Siblings" } else { "Value" };
-            return fits(document, names.find(|name| name.ends_with(wanted)).unwrap(), body);
+            return assert_schema(
+                document,
+                names.find(|name| name.ends_with(wanted)).unwrap(),
+                body,
+            );
         }
     }
     let Some(properties) = schema["properties"].as_object() else { return };
@@ -64,16 +69,20 @@ fn fits(document: &Value, reference: &str, body: &Value) {
         assert!(properties.contains_key(member), "{name} has no {member}: {body}");
         let of = &properties[member];
         if let Some(reference) = of["$ref"].as_str() {
-            fits(document, reference, value);
+            assert_schema(document, reference, value);
         }
         if let Some(reference) = of["items"]["$ref"].as_str() {
-            value.as_array().unwrap().iter().for_each(|value| fits(document, reference, value));
+            value
+                .as_array()
+                .unwrap()
+                .iter()
+                .for_each(|value| assert_schema(document, reference, value));
         }
     }
 }
 
 #[actix_rt::test]
-async fn answers_have_the_shape_that_the_document_gives_them() {
+async fn responses_match_the_document() {
     let running = Running::with_tables().await;
     running.define("set", r#"{"type":"set"}"#).await;
     running.define("flag", r#"{"type":"flag"}"#).await;
@@ -184,10 +193,10 @@ async fn conditional_and_idempotent_requests_match_the_document() {
 #[actix_rt::test]
 async fn admin_responses_match_the_admin_document() {
     let running = Running::start_partitioned(|_| {}).await;
-    let ask = async |method: &str, path: &str, host: &str| {
+    let send = async |method: &str, path: &str, host: &str| {
         call(running.admin, method, path, host, "").await
     };
-    let document = ask("GET", "/openapi.json", "").await.json();
+    let document = send("GET", "/openapi.json", "").await.json();
     for (method, path, of) in [
         ("GET", "/v1/links", "/v1/links"),
         ("POST", "/v1/links/eu-west/pause", "/v1/links/{peer}/pause"),
@@ -203,10 +212,10 @@ async fn admin_responses_match_the_admin_document() {
         ("GET", "/console.js", "/console.js"),
         ("GET", "/v1/tables/absent", "/v1/tables/{table}"),
     ] {
-        check(&document, (method, of), &ask(method, path, "").await);
+        check(&document, (method, of), &send(method, path, "").await);
     }
     let page = "Origin: http://evil.example\r\n";
-    let foreign = ask("POST", "/v1/links/eu-west/pause", page).await;
+    let foreign = send("POST", "/v1/links/eu-west/pause", page).await;
     assert_eq!(foreign.refusal(), refused(403, "foreign_origin"));
     check(&document, ("POST", "/v1/links/{peer}/pause"), &foreign);
 
@@ -218,7 +227,7 @@ async fn admin_responses_match_the_admin_document() {
 }
 
 #[actix_rt::test]
-async fn a_page_is_told_to_fetch_nothing_from_elsewhere() {
+async fn pages_forbid_external_resources() {
     let running = Running::start().await;
     let console = call(running.admin, "GET", "/console", "", "").await;
     for page in [running.get("/docs").await, console] {

@@ -130,7 +130,7 @@ async fn a_region_without_others_has_none_to_compare_with() {
 }
 
 #[actix_rt::test]
-async fn a_region_that_is_not_there_is_named_and_one_comparison_is_made_at_a_time() {
+async fn verifications_report_silent_peers_and_do_not_overlap() {
     // This peer accepts connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap();

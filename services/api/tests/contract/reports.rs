@@ -15,7 +15,7 @@ use crate::support::{Running, call, refused};
 /// Asks until the report is `ready`, and checks it against the `OpenAPI` document.
 async fn report(running: &Running, path: &str, ready: impl Fn(&Value) -> bool) -> Value {
     let document = call(running.admin, "GET", "/openapi.json", "", "").await.json();
-    let asked = async {
+    let poll = async {
         loop {
             let reply = call(running.admin, "GET", path, "", "").await;
             check(&document, ("GET", path), &reply);
@@ -25,7 +25,7 @@ async fn report(running: &Running, path: &str, ready: impl Fn(&Value) -> bool) -
             sleep(Duration::from_millis(50)).await;
         }
     };
-    timeout(Duration::from_mins(1), asked).await.unwrap()
+    timeout(Duration::from_mins(1), poll).await.unwrap()
 }
 
 #[actix_rt::test]
@@ -92,11 +92,16 @@ async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
     let since = async || report(&running, "/v1/links", |_| true).await["links"][0]["since"].take();
     let down_since = since().await;
     running.get("/livez").await;
-    let of_livez = |series: &Value| {
-        series["routes"].as_array().unwrap().iter().find(|of| of["route"] == "/livez").cloned()
+    let livez_series = |series: &Value| {
+        series["routes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|entry| entry["route"] == "/livez")
+            .cloned()
     };
-    let series = report(&running, "/v1/series", |series| of_livez(series).is_some()).await;
-    let (route, link) = (of_livez(&series).unwrap(), &series["links"][0]);
+    let series = report(&running, "/v1/series", |series| livez_series(series).is_some()).await;
+    let (route, link) = (livez_series(&series).unwrap(), &series["links"][0]);
     let requests = route["requests"].as_array().unwrap();
     assert_eq!(requests.len(), series["times"].as_array().unwrap().len());
     let at = requests.iter().position(|count| count == 1).unwrap();

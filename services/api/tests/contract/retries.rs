@@ -20,7 +20,7 @@ async fn value(running: &Running) -> i64 {
 }
 
 /// Starts `us-east` without its peer, with the counter table `cnt`.
-async fn apart() -> Running {
+async fn partitioned() -> Running {
     let running = Running::start_partitioned_with_short_timeout().await;
     running.define_pending("cnt", r#"{"type":"counter"}"#).await;
     running
@@ -81,7 +81,7 @@ async fn deletions_tables_and_conflicts_are_recognized_as_well() {
 
 #[actix_rt::test]
 async fn a_repetition_waits_for_as_many_regions_as_it_asks_for() {
-    let running = apart().await;
+    let running = partitioned().await;
     assert_eq!(add(&running, ITEM).await.status, 200);
     let unmet = add(&running, &format!("{ITEM}?w=2&timeout_ms=1")).await;
     assert_eq!(unmet.refusal(), refused(504, "write_concern_unmet"));
@@ -93,7 +93,7 @@ async fn a_repetition_waits_for_as_many_regions_as_it_asks_for() {
 
 #[actix_rt::test]
 async fn a_duplicate_in_flight_is_done_once_whatever_its_timeout() {
-    let running = apart().await;
+    let running = partitioned().await;
     let [short, long] = [50, 60].map(|ms| format!("{ITEM}?w=2&timeout_ms={ms}"));
     let both = tokio::join!(add(&running, &long), add(&running, &short));
     assert_eq!([both.0, both.1].map(|reply| reply.status), [504, 504]);

@@ -33,9 +33,9 @@ async fn pages(running: &Running, query: &str) -> Vec<Vec<String>> {
     let (first, mut next) = page(running, query).await;
     let mut pages = vec![first];
     while let Some(cursor) = next {
-        let (keys, goes_on) = page(running, &format!("{query}&cursor={cursor}")).await;
+        let (keys, next_cursor) = page(running, &format!("{query}&cursor={cursor}")).await;
         pages.push(keys);
-        next = goes_on;
+        next = next_cursor;
     }
     pages
 }

@@ -31,7 +31,7 @@ pub(crate) struct Running {
     pub(crate) api: SocketAddr,
     pub(crate) admin: SocketAddr,
     region: Region,
-    serving: RunningServers,
+    servers: RunningServers,
     directory: TempDir,
 }
 
@@ -51,7 +51,7 @@ impl Running {
 
     /// Starts `us-east` with changed settings.
     pub(crate) async fn start_with(set: impl FnOnce(&mut Settings)) -> Self {
-        Self::start_where("us-east", None, set).await
+        Self::start_fresh("us-east", None, set).await
     }
 
     /// Starts `us-east` with the table `before` and the unreachable peer `eu-west`.
@@ -77,15 +77,15 @@ impl Running {
     }
 
     pub(crate) async fn start_as(name: &str, set: impl FnOnce(&mut Settings)) -> Self {
-        Self::start_where(name, None, set).await
+        Self::start_fresh(name, None, set).await
     }
 
     /// Starts `us-east` on `disk`.
     pub(crate) async fn start_on(disk: Arc<dyn Disk>, set: impl FnOnce(&mut Settings)) -> Self {
-        Self::start_where("us-east", Some(disk), set).await
+        Self::start_fresh("us-east", Some(disk), set).await
     }
 
-    async fn start_where(
+    async fn start_fresh(
         name: &str,
         disk: Option<Arc<dyn Disk>>,
         set: impl FnOnce(&mut Settings),
@@ -114,8 +114,8 @@ impl Running {
         let listeners = Listeners { api: bind(), admin: bind() };
         let (api, admin) =
             (listeners.api.local_addr().unwrap(), listeners.admin.local_addr().unwrap());
-        let serving = serve(region.clone(), listeners).unwrap();
-        Self { api, admin, region, serving, directory }
+        let servers = serve(region.clone(), listeners).unwrap();
+        Self { api, admin, region, servers, directory }
     }
 
     /// Starts `us-east` with the register table `reg` and the counter table `cnt`.
@@ -165,7 +165,7 @@ impl Running {
 
     /// Stops the servers and the region, and returns the data directory.
     pub(crate) async fn stop(self) -> TempDir {
-        self.serving.stop().await.unwrap();
+        self.servers.stop().await.unwrap();
         self.region.stop().await;
         self.directory
     }
@@ -242,7 +242,7 @@ pub(crate) async fn call(
 
 /// Sends bytes and reads one response. It does not wait for the close, because the server may linger.
 pub(crate) async fn exchange(address: SocketAddr, request: &[u8]) -> Reply {
-    Reply::parse(&read_until(address, request, is_whole).await)
+    Reply::parse(&read_until(address, request, is_complete).await)
 }
 
 /// Sends bytes and reads all answers, until the connection is closed.
@@ -266,7 +266,7 @@ async fn read_until(address: SocketAddr, request: &[u8], enough: fn(&[u8]) -> bo
 }
 
 /// Returns true once the response has its declared length.
-fn is_whole(answer: &[u8]) -> bool {
+fn is_complete(answer: &[u8]) -> bool {
     let Some(end) = head_end(answer) else { return false };
     let reply = Reply::parse(answer);
     let length = reply.header("content-length").map(|length| length.parse::<usize>().unwrap());

@@ -162,11 +162,11 @@ async fn a_change_of_strategy_obeys_its_condition_and_is_done_once() {
     let running = Running::with_tables().await;
     let path = "/v1/tables/reg";
     let first = format!("If-Match: {}\r\n", running.get(path).await.header("etag").unwrap());
-    let named = format!("{first}Idempotency-Key: once\r\n");
+    let idempotent = format!("{first}Idempotency-Key: once\r\n");
     for (headers, status, mode) in [
         ("If-None-Match: *\r\n", 412, "multi_leader"),
-        (&named, 200, "quorum"),
-        (&named, 200, "quorum"),
+        (&idempotent, 200, "quorum"),
+        (&idempotent, 200, "quorum"),
         (&first, 412, "quorum"),
         ("If-Match: *\r\n", 200, "quorum"),
     ] {

@@ -168,15 +168,16 @@ async fn a_write_is_one_span_with_one_below_it_for_each_step() {
 
 #[actix_rt::test]
 async fn a_region_that_applies_a_traced_write_links_to_its_span() {
-    let (here, there) = (Collector::listen(), Collector::listen());
-    let (from_here, from_there) = (SpanRecorder::from(&here), SpanRecorder::from(&there));
+    let (local, remote) = (Collector::listen(), Collector::listen());
+    let (local_recorder, remote_recorder) =
+        (SpanRecorder::from(&local), SpanRecorder::from(&remote));
     let eu_west = Running::start_as("eu-west", |settings| {
-        settings.telemetry.otlp_endpoint = there.endpoint();
+        settings.telemetry.otlp_endpoint = remote.endpoint();
         settings.cluster.regions.insert(0, absent("us-east"));
     })
     .await;
     let us_east = Running::start_with(|settings| {
-        settings.telemetry.otlp_endpoint = here.endpoint();
+        settings.telemetry.otlp_endpoint = local.endpoint();
         let replication = eu_west.region().replication_address().into();
         settings.cluster.regions.push(MemberSettings { replication, ..absent("eu-west") });
     })
@@ -190,14 +191,14 @@ async fn a_region_that_applies_a_traced_write_links_to_its_span() {
         let reply = us_east.call("PUT", path, &format!("{JSON}{trace}"), "1").await;
         assert_eq!(reply.status, status, "{reply:?}");
     }
-    let applied = from_there.until_stopped(eu_west).await;
-    let written = from_here.until_stopped(us_east).await;
+    let applied = remote_recorder.until_stopped(eu_west).await;
+    let written = local_recorder.until_stopped(us_east).await;
 
     let writes: Vec<_> = written.iter().filter(|span| span.name.contains("items")).collect();
-    let [continued, begun] = &*writes else { panic!("{writes:?}") };
+    let [continued, fresh] = &*writes else { panic!("{writes:?}") };
     assert_eq!(hex(&continued.trace_id), TRACE);
     assert_eq!(applied.len(), 2, "neither the unsampled one nor the definition: {applied:?}");
-    for (apply, write) in applied.iter().zip([continued, begun]) {
+    for (apply, write) in applied.iter().zip([continued, fresh]) {
         assert_eq!(apply.name, "apply");
         let [link] = &*apply.links else { panic!("{apply:?}") };
         assert_eq!((&link.trace_id, &link.span_id), (&write.trace_id, &write.span_id));

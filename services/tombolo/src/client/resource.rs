@@ -58,8 +58,8 @@ impl Resource {
 /// Returns true if a proxy might alter `key` in a path. Proxies decode and merge slashes, resolve dot
 /// segments and refuse control characters; some decode twice.
 fn is_rewritten(key: &str) -> bool {
-    let is_delicate = |c: char| c.is_control() || matches!(c, '/' | '\\' | '%' | ';');
-    key.is_empty() || key.chars().all(|c| c == '.') || key.contains(is_delicate)
+    let is_unsafe = |c: char| c.is_control() || matches!(c, '/' | '\\' | '%' | ';');
+    key.is_empty() || key.chars().all(|c| c == '.') || key.contains(is_unsafe)
 }
 
 fn escape(out: &mut String, text: &str) {

@@ -43,8 +43,8 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let Restore { from, to, config, foreign } = arguments;
     let settings = config.as_ref().map(|file| Settings::load(file, std::env::vars_os()));
     let settings = settings.transpose().map_err(CliError::Settings)?;
-    let of_settings = || settings.as_ref().map(|settings| settings.region.data_dir.clone());
-    let to: PathBuf = to.clone().or_else(of_settings).unwrap_or_default();
+    let configured_dir = || settings.as_ref().map(|settings| settings.region.data_dir.clone());
+    let to: PathBuf = to.clone().or_else(configured_dir).unwrap_or_default();
     let (manifest, identity) = tombolo_actors::restore(from, &to, settings.as_ref(), *foreign)?;
     let replica = identity.replica;
     let taken_at = tombolo_api::rfc3339(manifest.taken_at_ms);

@@ -26,19 +26,19 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(),
         FileFormat::Tsv => b'\t',
     };
     let mut columns = Columns::default();
-    let mut kept = BufWriter::new(tempfile::tempfile().map_err(temporary)?);
+    let mut spool = BufWriter::new(tempfile::tempfile().map_err(temporary)?);
     for_each_item(cx, arguments, |_, item| {
         columns.observe(item);
-        writeln!(kept, "{}", item.to_json().as_str()).map_err(temporary)
+        writeln!(spool, "{}", item.to_json().as_str()).map_err(temporary)
     })?;
-    let kept = kept.into_inner().map_err(|error| temporary(error.into_error()))?;
-    write_table(cx, &columns, kept, separator)
+    let spool = spool.into_inner().map_err(|error| temporary(error.into_error()))?;
+    write_table(cx, &columns, spool, separator)
 }
 
 fn for_each_item(
     cx: &mut CommandContext<'_>,
     arguments: &Export,
-    mut take: impl FnMut(&mut CommandContext<'_>, &FileItem) -> Result<(), CliError>,
+    mut visit: impl FnMut(&mut CommandContext<'_>, &FileItem) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     // A progress count would garble items printed to the same terminal.
     let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
@@ -47,7 +47,7 @@ fn for_each_item(
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
         for item in page {
-            take(cx, &FileItem::from_response(&item)?)?;
+            visit(cx, &FileItem::from_response(&item)?)?;
         }
         bar.set_message(format!("{seen} items"));
         bar.tick();
@@ -59,14 +59,14 @@ fn for_each_item(
 fn write_table(
     cx: &mut CommandContext<'_>,
     columns: &Columns,
-    mut kept: File,
+    mut spool: File,
     separator: u8,
 ) -> Result<(), CliError> {
-    kept.rewind().map_err(temporary)?;
+    spool.rewind().map_err(temporary)?;
     let out = cx.printer.out();
     let mut table = csv::WriterBuilder::new().delimiter(separator).from_writer(out);
     table.write_record(columns.names()).map_err(output)?;
-    for line in BufReader::new(kept).lines() {
+    for line in BufReader::new(spool).lines() {
         let line = line.map_err(temporary)?;
         let item: &RawValue =
             serde_json::from_str(&line).map_err(|error| temporary(error.into()))?;

@@ -30,19 +30,19 @@ pub(super) fn items() -> Grid<4> {
 }
 
 impl ListedItem<'_> {
-    pub(super) fn row(self, extent: ValueLength) -> [String; 4] {
+    pub(super) fn row(self, length: ValueLength) -> [String; 4] {
         let value = match (self.value, self.siblings) {
             (Some(value), _) => value.get(),
             (None, Some(siblings)) => siblings.get(),
             // The parser reads both an absent value and null as `None`.
             (None, None) => "null",
         };
-        let value = match extent {
+        let value = match length {
             ValueLength::Whole => plain(value),
             ValueLength::Brief => brief(value),
         };
-        let or_none = |text: Option<String>| plain(&text.unwrap_or_default());
-        [plain(&self.key), or_none(self.written_at), or_none(self.written_in), value]
+        let or_empty = |text: Option<String>| plain(&text.unwrap_or_default());
+        [plain(&self.key), or_empty(self.written_at), or_empty(self.written_in), value]
     }
 }
 

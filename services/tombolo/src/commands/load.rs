@@ -7,8 +7,8 @@
 //! session needs each response's token for the next write, so it makes all writes sequential.
 
 mod preview;
+mod progress;
 mod retry;
-mod tally;
 mod writer;
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -17,8 +17,8 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
+use self::progress::LoadProgress;
 use self::retry::with_retries;
-use self::tally::LoadProgress;
 pub(super) use self::writer::put;
 use self::writer::{WriteMode, Writer};
 use super::CommandContext;
@@ -44,7 +44,7 @@ pub(super) fn run(
     let mode = WriteMode::of_table(&cx.client, &cx.options.url, &arguments.table)?;
     let mut source = ItemFile::open(file, arguments.loading.options())?;
     check(&source, mode)?;
-    let tally = LoadProgress::new(source.bar());
+    let progress = LoadProgress::new(source.bar());
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
     let writer = Writer { client: &cx.client, url: &cx.options.url, arguments, mode };
     let read = thread::scope(|scope| {
@@ -52,19 +52,19 @@ pub(super) fn run(
         for _ in 0..jobs {
             let (queue, items) = sync_channel(QUEUE);
             queues.push(queue);
-            let (writer, tally) = (&writer, &tally);
-            scope.spawn(move || write_all(writer, &items, tally));
+            let (writer, progress) = (&writer, &progress);
+            scope.spawn(move || write_all(writer, &items, progress));
         }
-        let read = distribute(&source, &queues, &tally);
-        if read.is_ok() && !tally.is_stopped() {
-            follow(&mut source, mode, &queues, &tally);
+        let read = distribute(&source, &queues, &progress);
+        if read.is_ok() && !progress.is_stopped() {
+            follow(&mut source, mode, &queues, &progress);
         }
         read
     });
     source.bar().finish_and_clear();
-    cx.printer.line(&tally.summary(cx.printer.format))?;
+    cx.printer.line(&progress.summary(cx.printer.format))?;
     read?;
-    tally.outcome()
+    progress.outcome()
 }
 
 /// The first pass: reads all items and refuses the file at the first fault.
@@ -99,13 +99,13 @@ fn print_note(note: &str) {
 fn distribute(
     source: &ItemFile,
     queues: &[SyncSender<FileItem>],
-    tally: &LoadProgress,
+    progress: &LoadProgress,
 ) -> Result<(), CliError> {
     let mut items = source.items()?;
     source.bar().set_message("writing");
-    while !tally.is_stopped() {
+    while !progress.is_stopped() {
         let Some(item) = items.next_item()? else { break };
-        tally.count_read();
+        progress.count_read();
         if queue_for(queues, &item).send(item).is_err() {
             break;
         }
@@ -118,16 +118,16 @@ fn follow(
     source: &mut ItemFile,
     mode: WriteMode,
     queues: &[SyncSender<FileItem>],
-    tally: &LoadProgress,
+    progress: &LoadProgress,
 ) {
     if source.is_stream() {
         print_note("the input is still open: each further line is written when it comes");
     }
-    while !tally.is_stopped() {
+    while !progress.is_stopped() {
         let Some(item) = source.next_of_stream() else { break };
-        tally.count_read();
+        progress.count_read();
         match item.and_then(|item| mode.check(&item).map(|()| item)) {
-            Err(error) => tally.refused(&source.error(error)),
+            Err(error) => progress.refused(&source.error(error)),
             Ok(item) => {
                 if queue_for(queues, &item).send(item).is_err() {
                     break;
@@ -144,15 +144,15 @@ fn queue_for<'a>(queues: &'a [SyncSender<FileItem>], item: &FileItem) -> &'a Syn
     &queues[usize::from(u16::from_be_bytes([low, last])) % queues.len()]
 }
 
-fn write_all(writer: &Writer<'_>, items: &Receiver<FileItem>, tally: &LoadProgress) {
+fn write_all(writer: &Writer<'_>, items: &Receiver<FileItem>, progress: &LoadProgress) {
     for item in items {
-        if tally.is_stopped() {
-            tally.count_abandoned(item.at);
+        if progress.is_stopped() {
+            progress.count_abandoned(item.at);
             continue;
         }
-        match with_retries(|| writer.write(&item), |pause| tally.continues_after(pause)) {
-            Ok(done) => tally.wrote(&item, done),
-            Err(failure) => tally.failed(item.at, &failure),
+        match with_retries(|| writer.write(&item), |pause| progress.continues_after(pause)) {
+            Ok(outcome) => progress.wrote(&item, outcome),
+            Err(failure) => progress.failed(item.at, &failure),
         }
     }
 }

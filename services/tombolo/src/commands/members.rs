@@ -99,7 +99,11 @@ const SILENCE_MS: u64 = 5_000;
 
 /// Returns true unless the link to `region` is paused or has fallen silent. A region that never connected
 /// also passes: it has shipped nothing as a member.
-fn is_heard(cx: &mut CommandContext<'_>, admin: &Address, region: &str) -> Result<bool, CliError> {
+fn is_responsive(
+    cx: &mut CommandContext<'_>,
+    admin: &Address,
+    region: &str,
+) -> Result<bool, CliError> {
     let reply = cx.client.send(RestCall::new("GET", admin, Resource::at("/v1/links")))?;
     let Links { links } = reply.read()?;
     let is_cut = |link: &Link| {
@@ -159,7 +163,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             if *lost {
                 member = member.with("lost", "true");
             }
-            let is_heard = *lost || is_heard(cx, &admin, region)?;
+            let is_heard = *lost || is_responsive(cx, &admin, region)?;
             cx.client.send(RestCall::new("DELETE", &admin, member))?;
             if !is_heard {
                 let warning = "was not heard: what it has not shipped stays in its directory";

@@ -10,7 +10,7 @@ use crate::failure::CliError;
 pub(super) struct Paginator {
     resource: Resource,
     page_items: u64,
-    left: u64,
+    remaining: u64,
     next: Next,
 }
 
@@ -32,7 +32,7 @@ impl Paginator {
     /// Reads at most `limit` items of `resource`, `page_items` per request. The region refuses a limit of
     /// zero.
     pub(super) fn new(resource: Resource, page_items: u64, limit: Option<u64>) -> Self {
-        Self { resource, page_items, left: limit.unwrap_or(u64::MAX), next: Next::First }
+        Self { resource, page_items, remaining: limit.unwrap_or(u64::MAX), next: Next::First }
     }
 
     /// Fetches the next page, which may be empty. Returns `None` after the last.
@@ -41,7 +41,7 @@ impl Paginator {
         client: &CliClient,
         url: &Address,
     ) -> Result<Option<Vec<Box<RawValue>>>, CliError> {
-        let limit = self.left.min(self.page_items).to_string();
+        let limit = self.remaining.min(self.page_items).to_string();
         let resource = self.resource.clone().with("limit", &limit);
         let resource = match &self.next {
             Next::First => resource,
@@ -50,9 +50,9 @@ impl Paginator {
         };
         let page: Page = client.send(RestCall::new("GET", url, resource))?.read()?;
         let items = u64::try_from(page.items.len()).unwrap_or(u64::MAX);
-        self.left = self.left.saturating_sub(items);
+        self.remaining = self.remaining.saturating_sub(items);
         self.next = match page.next {
-            Some(cursor) if self.left > 0 => Next::At(cursor),
+            Some(cursor) if self.remaining > 0 => Next::At(cursor),
             _ => Next::End,
         };
         Ok(Some(page.items))

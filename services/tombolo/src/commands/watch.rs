@@ -23,26 +23,26 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Watch) -> Result<(), 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut signals = Signals::catch()?;
-        let mut times = tokio::time::interval(arguments.interval_ms);
-        times.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut left = arguments.count.unwrap_or(u64::MAX);
+        let mut ticks = tokio::time::interval(arguments.interval_ms);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut remaining = arguments.count.unwrap_or(u64::MAX);
         let mut code = None;
-        while left > 0 {
+        while remaining > 0 {
             tokio::select! {
                 biased;
                 () = signals.next() => break,
-                _ = times.tick() => {}
+                _ = ticks.tick() => {}
             }
             let seen = poll(&cx.client, urls);
             show(cx, urls, &seen)?;
             // A poll fails only if no region answers.
-            let is_any = seen.iter().any(Result::is_ok);
+            let any_answered = seen.iter().any(Result::is_ok);
             let unreachable = seen.iter().find_map(|seen| seen.as_ref().err());
-            code = unreachable.filter(|_| !is_any).map(CliError::code);
-            left -= 1;
+            code = unreachable.filter(|_| !any_answered).map(CliError::code);
+            remaining -= 1;
         }
         match code {
-            Some(code) if left == 0 => Err(CliError::Reported { code }),
+            Some(code) if remaining == 0 => Err(CliError::Reported { code }),
             _ => Ok(()),
         }
     })
@@ -78,8 +78,8 @@ fn show(
         cx.printer.line(&json!({"regions": list}).to_string())?;
         return Ok(cx.printer.flush()?);
     }
-    let mut of_regions = Grid::new(regions::COLUMNS);
-    let mut of_links = Grid::new(LINK_COLUMNS);
+    let mut region_grid = Grid::new(regions::COLUMNS);
+    let mut link_grid = Grid::new(LINK_COLUMNS);
     let mut unreachable = Vec::new();
     for seen in seen {
         let (region, links) = match seen {
@@ -90,18 +90,18 @@ fn show(
             }
         };
         let region: regions::ListedRegion<'_> = region.read()?;
-        of_regions.row(region.row());
+        region_grid.row(region.row());
         for link in links::read(links)? {
             let [peer, state, lag, rtt, pending, breaker, reason] = link.row();
-            of_links.row([region.name(), peer, state, lag, rtt, pending, breaker, reason]);
+            link_grid.row([region.name(), peer, state, lag, rtt, pending, breaker, reason]);
         }
     }
     if cx.printer.is_terminal() {
         cx.printer.clear()?;
     }
-    cx.printer.grid(&mut of_regions)?;
+    cx.printer.grid(&mut region_grid)?;
     cx.printer.line("")?;
-    cx.printer.grid(&mut of_links)?;
+    cx.printer.grid(&mut link_grid)?;
     cx.printer.line("")?;
     for failure in unreachable {
         cx.printer.line(&failure)?;

@@ -23,7 +23,7 @@ pub(super) struct DemoPlan {
     pub(super) regions: Vec<DemoRegion>,
     pub(super) restart: bool,
     data_dir: PathBuf,
-    distance: DemoLatency,
+    latency: DemoLatency,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -57,13 +57,13 @@ impl DemoPlan {
             regions: regions.collect::<anyhow::Result<_>>()?,
             restart: arguments.restart,
             data_dir: std::path::absolute(&arguments.data_dir)?,
-            distance: arguments.wan,
+            latency: arguments.wan,
         })
     }
 
     /// Starts the relay between the regions, if the demo adds latency.
     pub(super) fn relay(&self) -> anyhow::Result<Option<Wan>> {
-        if self.distance == DemoLatency::None || self.regions.len() < 2 {
+        if self.latency == DemoLatency::None || self.regions.len() < 2 {
             return Ok(None);
         }
         let matrix = LatencyMatrix::measured();

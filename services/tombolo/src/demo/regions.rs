@@ -24,7 +24,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 #[derive(Debug)]
 enum Event {
     Ready { nth: usize, pid: u32 },
-    Ended { nth: usize, how: String },
+    Ended { nth: usize, exit: String },
 }
 
 #[derive(Debug)]
@@ -86,16 +86,16 @@ impl<'a> DemoProcesses<'a> {
                 Event::Ready { nth, pid } => {
                     print_line(&line(&self.plan.regions[nth], pid))?;
                 }
-                Event::Ended { nth, how } => {
+                Event::Ended { nth, exit } => {
                     let name = self.plan.regions[nth].name;
                     self.pids[nth] = None;
                     if !ready[nth] {
                         bail!(
-                            "{name} did not start: its process {how}; where a port is taken, choose \
+                            "{name} did not start: its process {exit}; where a port is taken, choose \
                              others with --base-port"
                         );
                     }
-                    print_line(&format!("{name} ended: its process {how}"))?;
+                    print_line(&format!("{name} ended: its process {exit}"))?;
                     if self.plan.restart {
                         // A region that cannot start must not keep a processor busy.
                         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -151,12 +151,12 @@ async fn supervise(
             break;
         }
     }
-    let how = match child.wait().await {
+    let exit = match child.wait().await {
         Ok(status) => format!("ended with {status}"),
         Err(error) => format!("cannot be waited for: {error}"),
     };
     // The receiver may be gone during shutdown.
-    sender.send(Event::Ended { nth, how }).await.ok();
+    sender.send(Event::Ended { nth, exit }).await.ok();
 }
 
 fn line(region: &DemoRegion, pid: u32) -> String {

@@ -32,7 +32,7 @@ pub(crate) struct Columns {
 
 #[derive(Debug, Default)]
 struct MemberColumns {
-    places: HashMap<String, usize>,
+    indexes: HashMap<String, usize>,
     columns: Vec<Column>,
 }
 
@@ -101,9 +101,9 @@ impl Columns {
             (ItemContent::Value(value), Some(named)) => {
                 row.resize(1 + named.columns.len(), String::new());
                 for (name, value) in members(value).unwrap_or_default() {
-                    if let Some(place) = named.places.get(&name) {
-                        let is_plain = named.columns[*place].is_plain(self.items);
-                        row[1 + place] = cell(&value, is_plain);
+                    if let Some(index) = named.indexes.get(&name) {
+                        let is_plain = named.columns[*index].is_plain(self.items);
+                        row[1 + index] = cell(&value, is_plain);
                     }
                 }
             }
@@ -127,11 +127,11 @@ impl MemberColumns {
     /// Adds these members. Returns `None` if there are too many columns.
     fn with(mut self, members: JsonMembers) -> Option<Self> {
         for (name, value) in members {
-            let place = *self.places.entry(name.clone()).or_insert(self.columns.len());
-            if place == self.columns.len() {
+            let index = *self.indexes.entry(name.clone()).or_insert(self.columns.len());
+            if index == self.columns.len() {
                 self.columns.push(Column { name, seen: 0, is_plain: true });
             }
-            let column = &mut self.columns[place];
+            let column = &mut self.columns[index];
             column.seen += 1;
             column.is_plain &= written(&value).is_some();
         }

@@ -13,7 +13,7 @@ use tombolo_datatypes::{JsonFault, JsonText};
 use super::fault::{FileError, FileFault};
 use super::item::{FileItem, ItemContent, RowForm};
 use super::json_reader::{JsonReader, LocatedJson, VALUE_BYTES_MAX};
-use super::members::{JsonMembers, other_answer};
+use super::members::{JsonMembers, other_response};
 use super::position::TextPosition;
 use super::seen_keys::SeenKeys;
 
@@ -32,7 +32,7 @@ pub(super) struct Document<R> {
     keys: SeenKeys,
     form: RowForm,
     /// The form of the top-level values so far.
-    begun: Option<Form>,
+    top_level_form: Option<Form>,
     /// True if the last page has a cursor to a next one.
     is_truncated: bool,
 }
@@ -60,7 +60,7 @@ impl<R: Read> Document<R> {
             ready: VecDeque::new(),
             keys: SeenKeys::default(),
             form: RowForm::default(),
-            begun: None,
+            top_level_form: None,
             is_truncated: false,
         }
     }
@@ -101,8 +101,8 @@ impl<R: Read> Document<R> {
                 Some(Container::Object(opened)) => {
                     if self.reader.has_next(*opened, b'}', false)? {
                         let name = self.reader.name()?;
-                        let piece = self.reader.value()?;
-                        self.entry(name, piece)?;
+                        let located = self.reader.value()?;
+                        self.entry(name, located)?;
                     } else {
                         self.containers.pop();
                     }
@@ -130,7 +130,7 @@ impl<R: Read> Document<R> {
     /// Checks that only items follow items. Two objects of keys and values in one file are probably rows that
     /// need `--key`.
     fn begin(&mut self, form: Form, at: TextPosition) -> Result<(), FileError> {
-        match self.begun.replace(form) {
+        match self.top_level_form.replace(form) {
             None => Ok(()),
             Some(Form::Items) if form == Form::Items => Ok(()),
             Some(_) => Err(FileFault::SeveralObjects.at(at)),
@@ -153,7 +153,7 @@ impl<R: Read> Document<R> {
             self.ready.push_back(FileItem::from_members(opened, without_positions(read))?);
             return Ok(());
         }
-        match other_answer(&without_positions(read.clone())) {
+        match other_response(&without_positions(read.clone())) {
             Some(what) => Err(FileFault::OtherAnswer { what }.at(opened)),
             None => self.keys_and_values(read, opened),
         }
@@ -165,7 +165,7 @@ impl<R: Read> Document<R> {
         opened: TextPosition,
     ) -> Result<(), FileError> {
         self.begin(Form::KeysAndValues, opened)?;
-        read.into_iter().try_for_each(|(name, piece)| self.entry(name, piece))
+        read.into_iter().try_for_each(|(name, located)| self.entry(name, located))
     }
 
     fn entry(
@@ -204,17 +204,20 @@ impl<R: Read> Document<R> {
     /// Reads the members of an object one by one, so that each value may be as deep as a region
     /// allows. Stops as soon as there are more than `most`. `None` if it is a page, whose items come
     /// next.
-    fn members(&mut self, most: usize) -> Result<Option<Vec<(String, LocatedJson)>>, FileError> {
+    fn members(
+        &mut self,
+        members_max: usize,
+    ) -> Result<Option<Vec<(String, LocatedJson)>>, FileError> {
         let opened = self.reader.at();
         self.reader.consume();
         let mut read: Vec<(String, LocatedJson)> = Vec::new();
         let mut names = HashSet::new();
         let mut bytes = 0;
-        while read.len() <= most && self.reader.has_next(opened, b'}', read.is_empty())? {
-            let named_at = self.reader.at();
+        while read.len() <= members_max && self.reader.has_next(opened, b'}', read.is_empty())? {
+            let name_at = self.reader.at();
             let name = self.reader.name()?;
             if !names.insert(name.clone()) {
-                return Err(FileFault::Json(JsonFault::DuplicateName { name }).at(named_at));
+                return Err(FileFault::Json(JsonFault::DuplicateName { name }).at(name_at));
             }
             let may_be_page =
                 self.key.is_none() && !matches!(self.containers[..], [.., Container::Page(..)]);
@@ -231,12 +234,12 @@ impl<R: Read> Document<R> {
                     return Ok(None);
                 }
             }
-            let piece = self.reader.value()?;
-            bytes += name.len() + piece.json.as_str().len();
+            let located = self.reader.value()?;
+            bytes += name.len() + located.json.as_str().len();
             if read.len() > ITEM_MEMBERS_MAX && bytes > VALUE_BYTES_MAX {
                 return Err(FileFault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(opened));
             }
-            read.push((name, piece));
+            read.push((name, located));
         }
         Ok(Some(read))
     }
@@ -262,7 +265,7 @@ fn cursor(next: &JsonText) -> Option<bool> {
 }
 
 fn without_positions(read: Vec<(String, LocatedJson)>) -> JsonMembers {
-    read.into_iter().map(|(name, piece)| (name, piece.json)).collect()
+    read.into_iter().map(|(name, located)| (name, located.json)).collect()
 }
 
 #[cfg(test)]

@@ -76,8 +76,8 @@ impl FileItem {
     }
 
     /// Parses an item from a region's response.
-    pub(crate) fn from_response(answer: &RawValue) -> Result<Self, CliError> {
-        let json = JsonText::from_checked(answer.get());
+    pub(crate) fn from_response(response: &RawValue) -> Result<Self, CliError> {
+        let json = JsonText::from_checked(response.get());
         Self::read(TextPosition::START, &json).map_err(|error| CliError::BadResponse {
             url: "an item".to_owned(),
             detail: error.fault.to_string(),

@@ -137,7 +137,7 @@ impl<R: Read> JsonReader<R> {
         self.at = at.after(&text);
         match JsonText::parse(&text) {
             Ok(json) => Ok(LocatedJson { at, json }),
-            Err(error) => Err(explained(&text, at, error)),
+            Err(error) => Err(explain_error(&text, at, error)),
         }
     }
 }
@@ -146,8 +146,8 @@ impl<R: Read> JsonReader<R> {
 #[derive(Debug, Default)]
 struct ValueScanner {
     depth: usize,
-    is_begun: bool,
-    is_in_text: bool,
+    has_started: bool,
+    is_in_string: bool,
     is_escaped: bool,
 }
 
@@ -155,21 +155,21 @@ impl ValueScanner {
     /// Returns the number of bytes that belong to the value, and whether it ends there.
     fn scan(&mut self, bytes: &[u8]) -> (usize, bool) {
         for (at, byte) in bytes.iter().enumerate() {
-            let is_first = !core::mem::replace(&mut self.is_begun, true);
-            if self.is_in_text {
+            let is_first = !core::mem::replace(&mut self.has_started, true);
+            if self.is_in_string {
                 match byte {
                     _ if self.is_escaped => self.is_escaped = false,
                     b'\\' => self.is_escaped = true,
-                    b'"' => self.is_in_text = false,
+                    b'"' => self.is_in_string = false,
                     _ => {}
                 }
-                if !self.is_in_text && self.depth == 0 {
+                if !self.is_in_string && self.depth == 0 {
                     return (at + 1, true);
                 }
                 continue;
             }
             match byte {
-                b'"' if is_first || self.depth > 0 => self.is_in_text = true,
+                b'"' if is_first || self.depth > 0 => self.is_in_string = true,
                 b'[' | b'{' if is_first || self.depth > 0 => self.depth += 1,
                 b']' | b'}' if self.depth > 1 => self.depth -= 1,
                 b']' | b'}' if self.depth == 1 => return (at + 1, true),
@@ -187,7 +187,7 @@ impl ValueScanner {
 }
 
 /// Translates a parser error into the mistake that a person would see in `text`.
-fn explained(text: &[u8], begin: TextPosition, error: JsonError) -> FileError {
+fn explain_error(text: &[u8], begin: TextPosition, error: JsonError) -> FileError {
     let JsonError { offset, fault } = error;
     let (before, rest) = text.split_at(offset.min(text.len()));
     let at = begin.after(before);

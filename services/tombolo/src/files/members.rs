@@ -10,7 +10,7 @@ pub(super) type JsonMembers = Vec<(String, JsonText)>;
 
 /// Answers of this store that hold no items: a name, members that identify it, and how the value of
 /// the first one begins. An answer with one or two such members has no others.
-const OTHER_ANSWERS: [(&str, &[&str], &str); 12] = [
+const OTHER_RESPONSES: [(&str, &[&str], &str); 12] = [
     ("a refusal", &["type", "title", "status", "code", "outcome"], "\""),
     ("a list of conflicts", &["conflicts", "next"], "["),
     ("a list of tables", &["tables"], r#"[{"name":"#),
@@ -51,7 +51,7 @@ pub(super) fn quoted(text: &str) -> JsonText {
 }
 
 /// Names the kind of response that has these members, if it is one without items.
-pub(super) fn other_answer(members: &[(String, JsonText)]) -> Option<&'static str> {
+pub(super) fn other_response(members: &[(String, JsonText)]) -> Option<&'static str> {
     let value = |name: &str| members.iter().find(|member| member.0 == name).map(|member| &member.1);
     let is_one = |(_, names, begin): &&(&str, &[&str], &str)| {
         names.iter().all(|name| value(name).is_some())
@@ -59,7 +59,7 @@ pub(super) fn other_answer(members: &[(String, JsonText)]) -> Option<&'static st
             && value(names[0])
                 .is_some_and(|first| first.as_str().starts_with(begin) || first.as_str() == "[]")
     };
-    OTHER_ANSWERS.iter().find(is_one).map(|answer| answer.0)
+    OTHER_RESPONSES.iter().find(is_one).map(|answer| answer.0)
 }
 
 struct InOrder;

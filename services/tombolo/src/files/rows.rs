@@ -41,8 +41,8 @@ impl<R: Read> CsvRows<R> {
         let end = self.reader.position().byte();
         let at = TextPosition::line(self.reader.get_mut().line_at(begin));
         // The parser reads ahead, so defer a fault that lies after this row.
-        let is_here = |(byte, _): &mut (u64, FileFault)| *byte < end || read.is_err();
-        if let Some((_, fault)) = self.reader.get_mut().quotes.fault.take_if(is_here) {
+        let is_in_row = |(byte, _): &mut (u64, FileFault)| *byte < end || read.is_err();
+        if let Some((_, fault)) = self.reader.get_mut().quotes.fault.take_if(is_in_row) {
             return Err(fault.at(at));
         }
         if let Err(error) = read {

@@ -14,14 +14,14 @@ const KEYS_MAX: usize = 1 << 21;
 pub(crate) struct SeenKeys {
     seed: RandomState,
     lines: HashMap<u64, u64>,
-    most: usize,
+    keys_max: usize,
     /// True if a key did not fit.
     is_full: bool,
 }
 
 impl Default for SeenKeys {
     fn default() -> Self {
-        Self { seed: RandomState::new(), lines: HashMap::new(), most: KEYS_MAX, is_full: false }
+        Self { seed: RandomState::new(), lines: HashMap::new(), keys_max: KEYS_MAX, is_full: false }
     }
 }
 
@@ -32,7 +32,7 @@ impl SeenKeys {
         if let Some(first) = self.lines.get(&hash) {
             return Err(FileFault::KeyTwice { key: key.to_owned(), first: *first }.at(at));
         }
-        if self.lines.len() < self.most {
+        if self.lines.len() < self.keys_max {
             self.lines.insert(hash, at.line);
         } else {
             self.is_full = true;
@@ -42,10 +42,10 @@ impl SeenKeys {
 
     /// A note for the user if some keys were not remembered.
     pub(crate) fn note(&self) -> Option<String> {
-        let most = self.most;
+        let keys_max = self.keys_max;
         self.is_full.then(|| {
             format!(
-                "only the first {most} keys were remembered; a key that appears twice after them is not noticed"
+                "only the first {keys_max} keys were remembered; a key that appears twice after them is not noticed"
             )
         })
     }
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn the_number_of_remembered_keys_is_bounded() {
-        let mut keys = SeenKeys { most: 2, ..SeenKeys::default() };
+        let mut keys = SeenKeys { keys_max: 2, ..SeenKeys::default() };
         for key in ["a", "b"] {
             keys.insert(key, TextPosition::START).unwrap();
         }

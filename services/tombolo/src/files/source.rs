@@ -27,7 +27,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// Input that pauses this long is treated as a stream.
 const PAUSE: Duration = Duration::from_secs(5);
 /// Files with these endings are JSON whatever they begin with, so that errors speak of JSON.
-const JSON_ENDINGS: [&str; 3] = ["json", "jsonl", "ndjson"];
+const JSON_EXTENSIONS: [&str; 3] = ["json", "jsonl", "ndjson"];
 /// The default name of the key column.
 const KEY: &str = "key";
 
@@ -83,8 +83,9 @@ impl ItemFile {
         let bytes = opened.and_then(|(file, stream)| Ok((file.metadata()?.len(), file, stream)));
         let (bytes, file, stream) =
             bytes.map_err(|source| CliError::Input { what: name.clone(), source })?;
-        let ending = path.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
-        let is_json = JSON_ENDINGS.iter().any(|json| ending.eq_ignore_ascii_case(json));
+        let extension =
+            path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
+        let is_json = JSON_EXTENSIONS.iter().any(|json| extension.eq_ignore_ascii_case(json));
         Ok(Self { name, file, options, bar: progress(Some(bytes)), is_json, stream })
     }
 

@@ -148,14 +148,14 @@ fn declared_separator(text: &[u8]) -> Option<u8> {
 /// The separator that shows the column of the key in the first row of `text`.
 fn separator(text: &[u8], key: &str) -> u8 {
     let all = SEPARATORS.map(|separator| (separator, rows::first(text, separator)));
-    let with_key = all.iter().find(|(_, names)| key_place(names, key).is_some());
+    let with_key = all.iter().find(|(_, names)| key_index(names, key).is_some());
     // Without the key, the separator with the most columns makes the clearest error.
     let longest = all.iter().rev().max_by_key(|(_, names)| names.len());
     with_key.or(longest).map_or(SEPARATORS[0], |(separator, _)| *separator)
 }
 
 /// The column named `key`, or else the only one of that name in another case.
-fn key_place(names: &[String], key: &str) -> Option<usize> {
+fn key_index(names: &[String], key: &str) -> Option<usize> {
     let name = |name: &String| name.strip_suffix(JSON_SUFFIX).unwrap_or(name).to_owned();
     let same = names.iter().position(|column| name(column) == key);
     let mut like = (0..names.len()).filter(|nth| name(&names[*nth]).eq_ignore_ascii_case(key));
@@ -169,7 +169,7 @@ fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, Fil
     {
         return Err(FileFault::DisplayTable);
     }
-    let key_place = key_place(names, key);
+    let key_place = key_index(names, key);
     let mut columns: Vec<Column> = Vec::new();
     for (nth, name) in names.iter().enumerate() {
         // Keys are texts either way, so an exported table keeps them under `--all-strings` too.

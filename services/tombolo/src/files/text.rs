@@ -23,10 +23,10 @@ pub(crate) struct Text<R> {
     raw: Vec<u8>,
     decoded: Box<[u8]>,
     /// The part of `decoded` that was not read yet.
-    left: core::ops::Range<usize>,
+    unread: core::ops::Range<usize>,
     at: TextPosition,
     detection: Detection,
-    is_over: bool,
+    is_at_end: bool,
 }
 
 impl<R> core::fmt::Debug for Text<R> {
@@ -66,10 +66,10 @@ impl<R: Read> Text<R> {
             decoder: encoding.new_decoder_without_bom_handling(),
             raw,
             decoded: vec![0; DECODED_BYTES].into(),
-            left: 0..0,
+            unread: 0..0,
             at: TextPosition::START,
             detection,
-            is_over: false,
+            is_at_end: false,
         })
     }
 
@@ -77,11 +77,11 @@ impl<R: Read> Text<R> {
     fn decode(&mut self) -> io::Result<()> {
         let capacity = u64::try_from(CHUNK_BYTES - self.raw.len()).unwrap_or_default();
         let read = self.source.by_ref().take(capacity).read_to_end(&mut self.raw)?;
-        self.is_over = read == 0;
+        self.is_at_end = read == 0;
         let (result, _, written) = self.decoder.decode_to_utf8_without_replacement(
             &self.raw,
             &mut self.decoded,
-            self.is_over,
+            self.is_at_end,
         );
         self.raw.clear();
         let text = &self.decoded[..written];
@@ -90,7 +90,7 @@ impl<R: Read> Text<R> {
             return Err(FileFault::Nul.at(self.at.after(&text[..nul])).into());
         }
         self.at = self.at.after(text);
-        self.left = 0..written;
+        self.unread = 0..written;
         match result {
             DecoderResult::InputEmpty => Ok(()),
             DecoderResult::OutputFull | DecoderResult::Malformed(..) => {
@@ -124,12 +124,12 @@ fn detect_encoding(beginning: &[u8], detection: Detection) -> io::Result<&'stati
 
 impl<R: Read> Read for Text<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.left.is_empty() && !self.is_over {
+        while self.unread.is_empty() && !self.is_at_end {
             self.decode()?;
         }
-        let given = (&self.decoded[self.left.clone()]).read(buffer)?;
-        self.left.start += given;
-        Ok(given)
+        let copied = (&self.decoded[self.unread.clone()]).read(buffer)?;
+        self.unread.start += copied;
+        Ok(copied)
     }
 }
 

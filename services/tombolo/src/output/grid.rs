@@ -8,12 +8,12 @@ pub(crate) struct Grid<const N: usize> {
     names: [&'static str; N],
     widths: [usize; N],
     rows: Vec<[String; N]>,
-    has_head: bool,
+    is_header_written: bool,
 }
 
 impl<const N: usize> Grid<N> {
     pub(crate) fn new(names: [&'static str; N]) -> Self {
-        Self { names, widths: names.map(width), rows: Vec::new(), has_head: false }
+        Self { names, widths: names.map(width), rows: Vec::new(), is_header_written: false }
     }
 
     /// Adds a row. The cells must already be escaped.
@@ -26,7 +26,7 @@ impl<const N: usize> Grid<N> {
 
     /// Writes the rows added since the last call. The first call also writes the header.
     pub(crate) fn write(&mut self, out: &mut impl Write) -> io::Result<()> {
-        if !core::mem::replace(&mut self.has_head, true) {
+        if !core::mem::replace(&mut self.is_header_written, true) {
             self.write_row(out, &self.names)?;
         }
         for row in core::mem::take(&mut self.rows) {

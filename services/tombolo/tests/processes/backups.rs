@@ -23,8 +23,8 @@ fn cluster_with_backups() -> (Cluster, TempDir) {
 
 /// Backs up `region` and returns the command's report.
 fn back_up(region: &Region, path: &Path) -> Value {
-    let asked = CliRun::at(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
-    asked.expect(0).json()
+    let run = CliRun::at(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
+    run.expect(0).json()
 }
 
 /// Restores the lost directory of `region`, which must be stopped.

@@ -37,10 +37,10 @@ fn a_bounded_read_sees_all_writes_older_than_its_bound() {
         let value = acknowledged.len() + 1;
         a.call("PUT", &item("notes", "k"), Some(&json!(value)));
         acknowledged.push((Instant::now(), value));
-        let asked_at = Instant::now();
+        let requested_at = Instant::now();
         let reply = read(b, "max_staleness_ms=400&wait_ms=5000");
         assert_eq!(reply.status, 200, "{reply:?}");
-        let is_due = |(at, _): &&(Instant, usize)| *at + bound < asked_at;
+        let is_due = |(at, _): &&(Instant, usize)| *at + bound < requested_at;
         let due = acknowledged.iter().rfind(is_due).map_or(0, |(_, value)| *value);
         assert!(reply.body["value"].as_u64().unwrap() >= due as u64, "{due}: {reply:?}");
     }

@@ -114,9 +114,9 @@ fn an_unreachable_region_has_its_own_exit_code() {
         &["regions"],
         &["conflicts"],
     ] {
-        let asked = CliRun::standalone(&[arguments, &["--url", &url]].concat()).expect(5);
-        assert!(asked.errors.contains("cannot be reached"), "{asked:?}");
-        assert_eq!(asked.out, "");
+        let run = CliRun::standalone(&[arguments, &["--url", &url]].concat()).expect(5);
+        assert!(run.errors.contains("cannot be reached"), "{run:?}");
+        assert_eq!(run.out, "");
     }
     let watched = CliRun::standalone(&["watch", "--count", "1", &url]).expect(5);
     assert!(watched.out.contains("cannot be reached"), "{watched:?}");

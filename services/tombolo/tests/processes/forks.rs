@@ -169,12 +169,12 @@ fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
     assert_eq!(cluster.at("a").value("notes", "later"), Value::Null);
     assert_eq!(cluster.at("b").value("notes", "original"), Value::Null);
     // Verification is refused too: joining two changes with one dot would count twice.
-    for [asker, other] in [["a", "b"], ["b", "a"], ["b", "c"]] {
-        let answer = cluster.at(asker).call_admin("POST", "/v1/verify").expect(200);
+    for [initiator, other] in [["a", "b"], ["b", "a"], ["b", "c"]] {
+        let answer = cluster.at(initiator).call_admin("POST", "/v1/verify").expect(200);
         let mut report = answer["regions"].as_array().unwrap().iter();
         let report = report.find(|report| report["region"] == other).unwrap();
         let is_refused = report["reason"].to_string().contains("another history");
-        assert!(is_refused && report["repaired_items"] == 0, "{asker}: {report}");
+        assert!(is_refused && report["repaired_items"] == 0, "{initiator}: {report}");
     }
     let refused_by = recover(cluster.at("b"), &[]).expect(4);
     assert!(refused_by.errors.contains("in use by another process"), "{refused_by:?}");

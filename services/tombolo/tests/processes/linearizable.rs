@@ -103,8 +103,8 @@ fn a_repetition_never_confirms_a_stranded_write_that_lost() {
     put(a, "first").expect(201);
     wan.cut("a", "b").unwrap();
     wan.cut("a", "c").unwrap();
-    let (soon, named) = (item(TABLE, "k?timeout_ms=1000"), [("Idempotency-Key", "stranded")]);
-    a.client().send("PUT", &soon, &named, b"1").unwrap().expect(504);
+    let (soon, headers) = (item(TABLE, "k?timeout_ms=1000"), [("Idempotency-Key", "stranded")]);
+    a.client().send("PUT", &soon, &headers, b"1").unwrap().expect(504);
     eventually("the new home writes", || put(b, "later").status == 200);
     wan.heal("a", "b").unwrap();
     wan.heal("a", "c").unwrap();

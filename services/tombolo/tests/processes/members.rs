@@ -55,15 +55,15 @@ fn joining_region_via_address(
 
 /// Sends `asked` a request to add `region`.
 #[track_caller]
-pub(crate) fn add(asked: &Region, region: &Region) -> Reply {
+pub(crate) fn add(receiver: &Region, region: &Region) -> Reply {
     let body = json!({"region": region.name, "replication": region.replication.to_string()});
-    asked.send_admin("POST", "/v1/members", Some(&body))
+    receiver.send_admin("POST", "/v1/members", Some(&body))
 }
 
 /// Sends `asked` a request to remove the region `name`.
 #[track_caller]
-fn remove(asked: &Region, name: &str) -> Reply {
-    asked.call_admin("DELETE", &format!("/v1/members/{name}"))
+fn remove(receiver: &Region, name: &str) -> Reply {
+    receiver.call_admin("DELETE", &format!("/v1/members/{name}"))
 }
 
 fn members(region: &Region) -> Value {

@@ -147,9 +147,9 @@ fn a_lost_write_is_reported_once_and_blocks_no_session() {
 }
 
 /// Repeats a request to `c` until `a` answers it. After a stall `c` has the write and answers itself.
-fn forwarded(mut ask: impl FnMut() -> Reply) -> Reply {
+fn forwarded(mut send: impl FnMut() -> Reply) -> Reply {
     until(WAIT_TIMEOUT, "a answers for c", || {
-        let reply = ask();
+        let reply = send();
         assert!(reply.status < 500, "{reply:?}");
         if reply.header("tombolo-served-by") == Some("a") {
             Ok(reply)

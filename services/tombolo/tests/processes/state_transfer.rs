@@ -271,13 +271,9 @@ fn writes_go_on_in_all_regions_while_one_catches_up_and_none_is_lost() {
     converge(&cluster);
     tally.check(&cluster);
     // After a state transfer, a region runs its own comparison and refuses a second one.
-    let asked = until(WAIT_TIMEOUT, "c is free to compare", || {
-        let asked = CliRun::at(cluster.at("c"), &["verify"]);
-        if asked.errors.contains("verify_running") {
-            Err(asked.errors)
-        } else {
-            Ok(asked.expect(0))
-        }
+    let run = until(WAIT_TIMEOUT, "c is free to compare", || {
+        let run = CliRun::at(cluster.at("c"), &["verify"]);
+        if run.errors.contains("verify_running") { Err(run.errors) } else { Ok(run.expect(0)) }
     });
-    assert_eq!(asked.lines().len(), 3, "{asked:?}");
+    assert_eq!(run.lines().len(), 3, "{run:?}");
 }

@@ -47,7 +47,7 @@ struct Loss {
     at: u64,
     region: RegionId,
     /// The highest surviving sequence of each replica.
-    left: BTreeMap<String, u64>,
+    surviving: BTreeMap<String, u64>,
 }
 
 #[derive(Debug)]
@@ -153,21 +153,22 @@ impl Storm {
     /// Records that a killed region will restart on an older directory and lose its unshipped writes.
     fn record_loss(&mut self, name: &str) {
         let region = RegionId::new(name).unwrap();
-        let mut left = BTreeMap::new();
+        let mut surviving = BTreeMap::new();
         for peer in self.cluster.all().into_iter().filter(|peer| peer.name != name) {
             for (replica, seq) in peer.describe()["version_vector"].as_object().unwrap() {
-                let known: &mut u64 = left.entry(replica.clone()).or_default();
+                let known: &mut u64 = surviving.entry(replica.clone()).or_default();
                 *known = seq.as_u64().unwrap().max(*known);
             }
         }
         let at = self.recorder.record_rollback(region);
-        self.losses.push(Loss { at, region, left });
+        self.losses.push(Loss { at, region, surviving });
     }
 
     fn is_lost(&self, operation: &Operation, dot: Dot) -> bool {
         self.losses.iter().any(|loss| {
-            let left = loss.left.get(&dot.replica.to_string()).copied().unwrap_or_default();
-            let is_of_it = dot.replica.region == loss.region && dot.seq > left;
+            let surviving =
+                loss.surviving.get(&dot.replica.to_string()).copied().unwrap_or_default();
+            let is_of_it = dot.replica.region == loss.region && dot.seq > surviving;
             is_of_it && operation.began.order < loss.at
         })
     }

@@ -39,7 +39,7 @@ impl Collector {
         let url = format!("http://{}", listener.local_addr().unwrap());
         let (sender, incoming) = channel();
         thread::spawn(move || {
-            let mut messages = listener.incoming().filter_map(|stream| take(&stream.unwrap()));
+            let mut messages = listener.incoming().filter_map(|stream| receive(&stream.unwrap()));
             messages.try_for_each(|spans| sender.send(spans))
         });
         Self { url, incoming, received: Vec::new() }
@@ -82,7 +82,7 @@ impl Collector {
 }
 
 /// Reads and answers one message. Returns `None` if its region is killed meanwhile.
-fn take(mut stream: &TcpStream) -> Option<Vec<Received>> {
+fn receive(mut stream: &TcpStream) -> Option<Vec<Received>> {
     let (mut reader, mut head) = (BufReader::new(stream), String::new());
     while reader.read_line(&mut head).ok()? > "\r\n".len() {}
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "))?;
@@ -147,8 +147,8 @@ fn a_forwarded_write_continues_its_trace_at_the_home() {
     let definition = json!({"type": "register", "strategy": strategy});
     a.call("PUT", "/v1/tables/t", Some(&definition)).expect(201);
     put_traced(a);
-    let asked = collector.find("a", PUT, |span| is_below(span, &CLIENT_SPAN.to_be_bytes()));
-    collector.follow("b", &asked.span_id);
+    let request = collector.find("a", PUT, |span| is_below(span, &CLIENT_SPAN.to_be_bytes()));
+    collector.follow("b", &request.span_id);
 }
 
 #[test]

@@ -75,8 +75,8 @@ fn regions_that_hold_the_same_are_identical_as_of_their_vector() {
     assert_eq!(repaired(cluster.at("a")), 0);
     assert!(cluster.at("a").metric("tombolo_verify_spans_compared_total") >= 4.0);
 
-    let asked = CliRun::at(cluster.at("a"), &["verify"]).expect(0);
-    assert!(asked.lines()[1].starts_with("b       yes        5         0"), "{asked:?}");
+    let run = CliRun::at(cluster.at("a"), &["verify"]).expect(0);
+    assert!(run.lines()[1].starts_with("b       yes        5         0"), "{run:?}");
 }
 
 #[test]
@@ -115,13 +115,13 @@ fn damage_b(cluster: &mut Cluster, items: &[(&str, Damage)]) {
 fn a_lost_or_incomplete_item_is_repaired_from_either_side() {
     let mut cluster = cluster_with_items();
     let before = cluster.converge();
-    for (key, damage, asker, other) in [
+    for (key, damage, initiator, other) in [
         ("of_b", erased as Damage, "a", "b"),
         ("note", erased, "b", "a"),
         ("note", without_context, "a", "b"),
     ] {
         damage_b(&mut cluster, &[(key, damage)]);
-        let regions = verify(cluster.at(asker));
+        let regions = verify(cluster.at(initiator));
         assert!(summary(&regions).contains(&(other, false, 1)), "{key}: {regions:?}");
         assert_eq!(cluster.converge(), before, "{key}");
         for name in NAMES {
@@ -219,8 +219,8 @@ fn a_quarantined_change_is_reported_but_not_repaired() {
         damage(directory, "notes", &[("aside", erased)]);
         quarantine(directory, dot);
     });
-    for (asker, other) in [("a", "b"), ("b", "a"), ("b", "c")] {
-        let regions = verify(cluster.at(asker));
+    for (initiator, other) in [("a", "b"), ("b", "a"), ("b", "c")] {
+        let regions = verify(cluster.at(initiator));
         let summary = regions.iter().find(|region| region["region"] == other).unwrap();
         assert_eq!(
             (&summary["identical"], &summary["differing_exceptions"]),
@@ -247,8 +247,8 @@ fn a_link_that_is_compared_by_hand_is_repaired_in_the_background() {
     let mut cluster = cluster_with_items();
     let before = cluster.converge();
     damage_b(&mut cluster, &[("note", erased)]);
-    let asked = CliRun::at(cluster.at("a"), &["links", "resync", "b"]).expect(0);
-    assert!(asked.lines()[1].starts_with('b'), "{asked:?}");
+    let run = CliRun::at(cluster.at("a"), &["links", "resync", "b"]).expect(0);
+    assert!(run.lines()[1].starts_with('b'), "{run:?}");
     eventually("b is repaired", || DataSummary::of(cluster.at("b")) == before);
     assert_eq!((repaired(cluster.at("a")), repaired(cluster.at("b"))), (0, 1));
 }
@@ -266,8 +266,8 @@ fn many_lost_items_are_repaired_and_stay_repaired_over_a_crash() {
     damage_b(&mut cluster, &lost);
     assert_eq!(DataSummary::of(cluster.at("b")).items, before.items - 700);
 
-    let asked = CliRun::at(cluster.at("a"), &["verify"]).expect(4);
-    assert_eq!(asked.errors, "tombolo: not all regions held the same\n");
+    let run = CliRun::at(cluster.at("a"), &["verify"]).expect(4);
+    assert_eq!(run.errors, "tombolo: not all regions held the same\n");
     assert_eq!(repaired(cluster.at("b")), 700);
     assert_eq!(cluster.converge(), before);
     cluster.at_mut("b").kill();
@@ -315,6 +315,6 @@ fn a_region_that_cannot_be_asked_is_not_called_identical() {
         assert_eq!(region["identical"], false, "{region}");
         assert!(region["reason"].as_str().unwrap().contains(because), "{region}");
     }
-    let asked = CliRun::at(cluster.at("a"), &["verify"]).expect(1);
-    assert_eq!(asked.errors, "tombolo: not all regions could be compared with\n");
+    let run = CliRun::at(cluster.at("a"), &["verify"]).expect(1);
+    assert_eq!(run.errors, "tombolo: not all regions could be compared with\n");
 }

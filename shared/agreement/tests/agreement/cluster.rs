@@ -9,11 +9,11 @@ use tombolo_causality::{Dot, Incarnation, Partition, RegionId, ReplicaId, Versio
 
 pub(crate) const ELECTION_TICKS: usize = 10;
 
-pub(crate) fn name(place: usize) -> RegionId {
-    RegionId::new(&format!("r{place}")).unwrap()
+pub(crate) fn name(region_index: usize) -> RegionId {
+    RegionId::new(&format!("r{region_index}")).unwrap()
 }
 
-fn place(region: RegionId) -> usize {
+fn region_index(region: RegionId) -> usize {
     region.as_str()[1..].parse().unwrap()
 }
 
@@ -116,7 +116,7 @@ impl Cluster {
                     region.status = *status;
                     for (via, packet) in packets {
                         assert!(packet.is_valid(), "{packet:?}");
-                        self.in_flight.push_back((at, place(via), packet));
+                        self.in_flight.push_back((at, region_index(via), packet));
                     }
                     return self.check(at);
                 }
@@ -200,10 +200,10 @@ impl Cluster {
     }
 
     pub(crate) fn leader(&self, at: usize) -> Option<usize> {
-        self.regions[at].status.leadership.map(|it| place(it.leader))
+        self.regions[at].status.leadership.map(|it| region_index(it.leader))
     }
 
     pub(crate) fn voters(&self, at: usize) -> Vec<usize> {
-        self.regions[at].status.voters().into_iter().map(place).collect()
+        self.regions[at].status.voters().into_iter().map(region_index).collect()
     }
 }

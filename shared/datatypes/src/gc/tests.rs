@@ -137,16 +137,16 @@ fn a_covered_removal_is_collected() {
 /// One of two regions had collected the item when it was rewritten.
 #[test]
 fn a_rewritten_item_matches_both_of_its_versions() {
-    let (put, deleted, anew) = (dot("a", 1), dot("b", 2), dot("a", 7));
+    let (put, deleted, rewritten) = (dot("a", 1), dot("b", 2), dot("a", 7));
     let all = item(
         DataType::Register,
         &[
             (put, &[], write(Some(1))),
             (deleted, &[put], write(None)),
-            (anew, &[deleted], write(Some(2))),
+            (rewritten, &[deleted], write(Some(2))),
         ],
     );
-    let less = item(DataType::Register, &[(anew, &[], write(Some(2)))]);
+    let less = item(DataType::Register, &[(rewritten, &[], write(Some(2)))]);
     let horizon = vector(&[("a", 6), ("b", 2)]);
     assert_ne!(all, less);
     assert_eq!(all.normalized(&horizon), less.normalized(&horizon));
@@ -166,16 +166,16 @@ fn a_stale_copy_drops_removed_writes_and_keeps_new_ones() {
     let (old, own) = (dot("a", 1), dot("b", 9));
     let copy = item(DataType::Register, &[(old, &[], write(Some(1))), (own, &[], write(Some(2)))]);
     let horizon = vector(&[("a", 5), ("b", 5)]);
-    let lives = |state: &ItemState| {
+    let live_dots = |state: &ItemState| {
         state.register().unwrap().live.all().map(|entry| entry.dot).collect::<Vec<_>>()
     };
     let mut without = copy.clone();
     without.drop_removed_writes(None, &horizon);
-    assert_eq!(lives(&without), [own]);
+    assert_eq!(live_dots(&without), [own]);
     let theirs = item(DataType::Register, &[(old, &[], write(Some(1)))]);
     let mut with = copy;
     with.drop_removed_writes(Some(&theirs), &horizon);
-    assert_eq!(lives(&with), [old, own]);
+    assert_eq!(live_dots(&with), [old, own]);
 }
 
 /// Both elements share a dot, so the survival of one proves nothing about the other.

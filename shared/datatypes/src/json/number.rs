@@ -151,8 +151,8 @@ mod tests {
             "1e100000000000000000000000000000000000000000000",
         ];
         for (at, one) in ascending.iter().enumerate() {
-            for (beside, other) in ascending.iter().enumerate() {
-                assert_eq!(compare(one, other), at.cmp(&beside), "{one} {other}");
+            for (other_at, other) in ascending.iter().enumerate() {
+                assert_eq!(compare(one, other), at.cmp(&other_at), "{one} {other}");
             }
         }
     }

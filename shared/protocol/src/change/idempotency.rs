@@ -30,11 +30,11 @@ pub(crate) fn encode<'a>(
         body: match &response.body {
             RecordedBody::Empty => RecordedBodyV1::Nothing,
             RecordedBody::Value(visible) => RecordedBodyV1::Value(visible.as_str()),
-            RecordedBody::Settled(given) => {
-                RecordedBodyV1::Settled(recorded_conflict::encode(given, replicas)?)
+            RecordedBody::Settled(conflict) => {
+                RecordedBodyV1::Settled(recorded_conflict::encode(conflict, replicas)?)
             }
             RecordedBody::Table(table) => RecordedBodyV1::Table(encode_table(table, replicas)?),
-            RecordedBody::Contested { conflicts, shown: visible } => {
+            RecordedBody::Contested { conflicts, visible } => {
                 RecordedBodyV1::Contested(*conflicts, visible.as_ref().map(JsonText::as_str))
             }
             RecordedBody::Clamped(nearest) => RecordedBodyV1::Clamped(*nearest),
@@ -60,15 +60,15 @@ pub(crate) fn decode(
     let body = match &wire.body {
         RecordedBodyV1::Nothing => RecordedBody::Empty,
         RecordedBodyV1::Value(visible) => RecordedBody::Value(decode_json(visible)?),
-        RecordedBodyV1::Settled(given) => {
-            RecordedBody::Settled(Box::new(recorded_conflict::decode(given, replicas)?))
+        RecordedBodyV1::Settled(conflict) => {
+            RecordedBody::Settled(Box::new(recorded_conflict::decode(conflict, replicas)?))
         }
         RecordedBodyV1::Table(table) => {
             RecordedBody::Table(Arc::new(decode_table(table, replicas)?))
         }
         RecordedBodyV1::Contested(conflicts, visible) => RecordedBody::Contested {
             conflicts: *conflicts,
-            shown: visible.map(decode_json).transpose()?,
+            visible: visible.map(decode_json).transpose()?,
         },
         RecordedBodyV1::Clamped(nearest) => RecordedBody::Clamped(*nearest),
         RecordedBodyV1::Siblings(values) => {

@@ -27,17 +27,17 @@ const PULL: &str = "pull";
 const PULLED: &str = "answer to a pull";
 
 pub(super) fn encode_pull(out: Vec<u8>, pull: &Pull) -> Result<Vec<u8>, EncodeError> {
-    let what = match &pull.part {
+    let part = match &pull.part {
         PartSelector::StateHead => PartSelectorV1::Head,
         PartSelector::Items(span) => {
             check_span(span)?;
             PartSelectorV1::Items(span_wire(span))
         }
         PartSelector::Requests { after } => {
-            PartSelectorV1::Requests(after.map(|after| (after.stamp.to_bits(), after.name.0)))
+            PartSelectorV1::Requests(after.map(|after| (after.stamp.to_bits(), after.key.0)))
         }
     };
-    append(PULL, out, &(pull.request, what))
+    append(PULL, out, &(pull.request, part))
 }
 
 pub(super) fn decode_pull(body: &[u8]) -> Result<Pull, DecodeError> {
@@ -48,7 +48,7 @@ pub(super) fn decode_pull(body: &[u8]) -> Result<Pull, DecodeError> {
         PartSelectorV1::Requests(after) => {
             let position = |(stamp, name)| RecordPosition {
                 stamp: HybridTimestamp::from_bits(stamp),
-                name: IdempotencyKeyHash(name),
+                key: IdempotencyKeyHash(name),
             };
             PartSelector::Requests { after: after.map(position) }
         }

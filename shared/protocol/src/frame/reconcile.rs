@@ -15,7 +15,7 @@ use crate::limits::{HOLDERS_MAX, LISTED_MAX};
 use crate::row::decode_peer_row;
 use crate::rules::{FormatViolation, ascending, at_most, require};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
-use crate::wire::{CompareV1, ComparedV1, ComparisonV1, HeldV1, OfferV1, OfferedV1, SpanV1};
+use crate::wire::{CompareV1, ComparedV1, ComparisonV1, ItemCopyV1, OfferV1, OfferedV1, SpanV1};
 use crate::{DecodeError, EncodeError, encode_row};
 
 const COMPARE: &str = "comparison";
@@ -75,14 +75,14 @@ pub(super) fn encode_offer(out: Vec<u8>, offer: &Offer) -> Result<Vec<u8>, Encod
     at_most("regions that are spoken for", offer.authority.len(), HOLDERS_MAX)?;
     check_keys(OFFER, offer.items.iter().map(|(key, _)| key))?;
     require(OFFER, offer.table.0.seq > 0)?;
-    let rows = encode_rows(offer.items.iter().map(|(_, held)| held))?;
+    let rows = encode_rows(offer.items.iter().map(|(_, copy)| copy))?;
     let items = offer.items.iter().zip(&rows);
     let wire = OfferV1 {
         request: offer.request,
         vector: encode_vector(&offer.vector)?,
         table: offer.table.0,
         authority: offer.authority.clone(),
-        items: items.map(|((key, held), row)| (key.as_str(), held_wire(held, row))).collect(),
+        items: items.map(|((key, copy), row)| (key.as_str(), copy_wire(copy, row))).collect(),
     };
     append_horizon(OFFER, append(OFFER, out, &wire)?, &offer.horizon)
 }
@@ -91,7 +91,7 @@ pub(super) fn decode_offer(body: &[u8], has_horizon: bool) -> Result<Offer, Deco
     let (wire, rest) = take::<OfferV1<'_>>(OFFER, body)?;
     at_most("regions that are spoken for", wire.authority.len(), HOLDERS_MAX)?;
     let items =
-        wire.items.into_iter().map(|(key, held)| Ok((decode_key(key)?, decode_held(&held)?)));
+        wire.items.into_iter().map(|(key, copy)| Ok((decode_key(key)?, decode_copy(&copy)?)));
     let items: Vec<_> = items.collect::<Result<_, DecodeError>>()?;
     check_keys(OFFER, items.iter().map(|(key, _)| key))?;
     Ok(Offer {
@@ -107,7 +107,7 @@ pub(super) fn decode_offer(body: &[u8], has_horizon: bool) -> Result<Offer, Deco
 pub(super) fn encode_offered(out: Vec<u8>, offered: &Offered) -> Result<Vec<u8>, EncodeError> {
     at_most(OFFERED, offered.items.len(), LISTED_MAX)?;
     let rows = encode_rows(offered.items.iter())?;
-    let items = offered.items.iter().zip(&rows).map(|(held, row)| held_wire(held, row)).collect();
+    let items = offered.items.iter().zip(&rows).map(|(copy, row)| copy_wire(copy, row)).collect();
     let vector = encode_vector(&offered.vector)?;
     let out = append(OFFERED, out, &OfferedV1 { request: offered.request, vector, items })?;
     append_horizon(OFFERED, out, &offered.horizon)
@@ -116,7 +116,7 @@ pub(super) fn encode_offered(out: Vec<u8>, offered: &Offered) -> Result<Vec<u8>,
 pub(super) fn decode_offered(body: &[u8], has_horizon: bool) -> Result<Offered, DecodeError> {
     let (wire, rest) = take::<OfferedV1<'_>>(OFFERED, body)?;
     at_most(OFFERED, wire.items.len(), LISTED_MAX)?;
-    let items = wire.items.iter().map(decode_held).collect::<Result<_, _>>()?;
+    let items = wire.items.iter().map(decode_copy).collect::<Result<_, _>>()?;
     let (vector, horizon) =
         (decode_vector(wire.vector)?, decode_horizon(OFFERED, rest, has_horizon)?);
     Ok(Offered { request: wire.request, vector, horizon, items })
@@ -141,23 +141,23 @@ pub(super) fn decode_span(wire: &SpanV1<'_>) -> Result<Span, DecodeError> {
 }
 
 /// Encodes one row per item, in order. An item without a state gets empty bytes.
-fn encode_rows<'a>(held: impl Iterator<Item = &'a ItemCopy>) -> Result<Vec<Vec<u8>>, EncodeError> {
-    held.map(|held| held.state().map_or(Ok(Vec::new()), |state| encode_row(state))).collect()
+fn encode_rows<'a>(copy: impl Iterator<Item = &'a ItemCopy>) -> Result<Vec<Vec<u8>>, EncodeError> {
+    copy.map(|copy| copy.state().map_or(Ok(Vec::new()), |state| encode_row(state))).collect()
 }
 
-fn held_wire<'a>(held: &ItemCopy, row: &'a [u8]) -> HeldV1<'a> {
-    match held {
-        ItemCopy::Absent => HeldV1::Nothing,
-        ItemCopy::State(_) => HeldV1::State(row),
-        ItemCopy::TooLarge => HeldV1::TooLarge,
+fn copy_wire<'a>(copy: &ItemCopy, row: &'a [u8]) -> ItemCopyV1<'a> {
+    match copy {
+        ItemCopy::Absent => ItemCopyV1::Nothing,
+        ItemCopy::State(_) => ItemCopyV1::State(row),
+        ItemCopy::TooLarge => ItemCopyV1::TooLarge,
     }
 }
 
-fn decode_held(wire: &HeldV1<'_>) -> Result<ItemCopy, DecodeError> {
+fn decode_copy(wire: &ItemCopyV1<'_>) -> Result<ItemCopy, DecodeError> {
     Ok(match *wire {
-        HeldV1::Nothing => ItemCopy::Absent,
-        HeldV1::State(row) => ItemCopy::State(Arc::new(decode_peer_row(row)?)),
-        HeldV1::TooLarge => ItemCopy::TooLarge,
+        ItemCopyV1::Nothing => ItemCopy::Absent,
+        ItemCopyV1::State(row) => ItemCopy::State(Arc::new(decode_peer_row(row)?)),
+        ItemCopyV1::TooLarge => ItemCopy::TooLarge,
     })
 }
 

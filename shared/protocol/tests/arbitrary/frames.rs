@@ -157,7 +157,7 @@ fn span() -> impl Strategy<Value = Span> {
     })
 }
 
-fn held() -> impl Strategy<Value = ItemCopy> {
+fn item_copy() -> impl Strategy<Value = ItemCopy> {
     prop_oneof![
         Just(ItemCopy::Absent),
         state().prop_map(|state| ItemCopy::State(Arc::new(state))),
@@ -185,25 +185,26 @@ fn reconcile_frame() -> impl Strategy<Value = Frame> {
     });
     let authorities = vec(replica().prop_map(|replica| replica.region), 0..3);
     let vectors = || (vector(), vector());
-    let offer = (number(), vectors(), table(), authorities, btree_map(key(), held(), 0..3))
+    let offer = (number(), vectors(), table(), authorities, btree_map(key(), item_copy(), 0..3))
         .prop_map(|(request, (vector, horizon), table, authority, items)| {
             let items = items.into_iter().collect();
             Frame::Offer(Offer { request, vector, horizon, table, authority, items })
         });
-    let offered =
-        (number(), vectors(), vec(held(), 0..3)).prop_map(|(request, (vector, horizon), items)| {
+    let offered = (number(), vectors(), vec(item_copy(), 0..3)).prop_map(
+        |(request, (vector, horizon), items)| {
             Frame::Offered(Offered { request, vector, horizon, items })
-        });
+        },
+    );
     prop_oneof![compare, compared, offer, offered]
 }
 
-fn wanted() -> impl Strategy<Value = PartSelector> {
-    let place = (stamp(), any::<[u8; 16]>())
-        .prop_map(|(stamp, name)| RecordPosition { stamp, name: IdempotencyKeyHash(name) });
+fn part_selector() -> impl Strategy<Value = PartSelector> {
+    let position = (stamp(), any::<[u8; 16]>())
+        .prop_map(|(stamp, name)| RecordPosition { stamp, key: IdempotencyKeyHash(name) });
     prop_oneof![
         Just(PartSelector::StateHead),
         span().prop_map(PartSelector::Items),
-        option::of(place).prop_map(|after| PartSelector::Requests { after }),
+        option::of(position).prop_map(|after| PartSelector::Requests { after }),
     ]
 }
 
@@ -223,7 +224,8 @@ fn content() -> impl Strategy<Value = PartContent> {
 }
 
 fn state_transfer() -> impl Strategy<Value = Frame> {
-    let pull = (number(), wanted()).prop_map(|(request, part)| Frame::Pull(Pull { request, part }));
+    let pull =
+        (number(), part_selector()).prop_map(|(request, part)| Frame::Pull(Pull { request, part }));
     let pulled = (number(), region_position(), content(), any::<bool>()).prop_map(
         |(request, RegionPosition { streams, stamp_floor }, content, is_last)| {
             let until = CausalBound { streams, stamp_floor };
@@ -232,11 +234,11 @@ fn state_transfer() -> impl Strategy<Value = Frame> {
     );
     let out_of_log =
         (replica(), number()).prop_map(|(origin, after)| Frame::OutOfLog { origin, after });
-    let ask_history =
+    let request_history =
         (replica(), number()).prop_map(|(origin, seq)| Frame::RequestHistory { origin, seq });
     let history = (number(), option::of(any::<[u8; 16]>()))
         .prop_map(|(seq, hash)| Frame::History { seq, hash: hash.map(RunningHash) });
-    prop_oneof![pull, pulled, out_of_log, ask_history, history]
+    prop_oneof![pull, pulled, out_of_log, request_history, history]
 }
 
 fn member_frame() -> impl Strategy<Value = Frame> {
@@ -270,7 +272,7 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
             })
         },
     );
-    let ask = (replica(), number(), number())
+    let request_changes = (replica(), number(), number())
         .prop_map(|(origin, after, up_to)| Frame::RequestChanges { origin, after, up_to });
     let others = btree_map(replica(), vector(), 0..4);
     let heartbeat = (number(), vector(), others).prop_map(|(sent_us, watermark, others)| {
@@ -284,7 +286,7 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
         welcome,
         refused(),
         batch(),
-        ask,
+        request_changes,
         heartbeat,
         replica().prop_map(|replica| Frame::Sequencer { region: replica.region }),
         acknowledge,

@@ -93,8 +93,8 @@ fn tally() -> impl Strategy<Value = Tally> {
 
 /// Generates a map in which every [`Tally`] is nonzero.
 fn tallies() -> impl Strategy<Value = std::collections::BTreeMap<ReplicaId, Tally>> {
-    let told = tally().prop_map(|tally| Tally { up: tally.up.max(1), ..tally });
-    btree_map(replica(), told, 0..4)
+    let nonzero = tally().prop_map(|tally| Tally { up: tally.up.max(1), ..tally });
+    btree_map(replica(), nonzero, 0..4)
 }
 
 fn write() -> impl Strategy<Value = Write> {
@@ -215,10 +215,10 @@ fn definition() -> impl Strategy<Value = (TableName, TableShape)> {
 /// Generates a member list from the regions that replicas use. One may be removed.
 pub(crate) fn members() -> impl Strategy<Value = Membership> {
     let address = "[a-z.-]{1,20}:[1-9][0-9]{0,3}";
-    let named =
+    let by_region =
         btree_map(replica().prop_map(|replica| replica.region), (address, option::of(dot())), 1..5);
-    (1_u64.., named, dot(), any::<bool>()).prop_map(|(epoch, named, by, loses)| {
-        let mut members: Vec<_> = named
+    (1_u64.., by_region, dot(), any::<bool>()).prop_map(|(epoch, by_region, by, loses)| {
+        let mut members: Vec<_> = by_region
             .into_iter()
             .map(|(region, (address, since))| Member {
                 region,
@@ -270,10 +270,10 @@ fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {
     let body = prop_oneof![
         Just(RecordedBody::Empty),
         any::<i64>().prop_map(|number| RecordedBody::Value(JsonText::from(number))),
-        recorded_conflict().prop_map(|given| RecordedBody::Settled(Box::new(given))),
+        recorded_conflict().prop_map(|conflict| RecordedBody::Settled(Box::new(conflict))),
         defined().prop_map(|table| RecordedBody::Table(Arc::new(table))),
         (number(), option::of(json()))
-            .prop_map(|(conflicts, shown)| RecordedBody::Contested { conflicts, shown }),
+            .prop_map(|(conflicts, visible)| RecordedBody::Contested { conflicts, visible }),
         any::<i64>().prop_map(RecordedBody::Clamped),
         live(json().prop_map(|value| Write::from(Some(value))))
             .prop_map(|live| RecordedBody::Siblings(Box::new(RegisterState { live, kept: None }))),

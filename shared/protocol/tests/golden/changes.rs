@@ -275,7 +275,7 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         change(seq, Body::Define(Box::new(definition(Dot::new(us(), seq), name, data_type))))
     };
     let table = |seq| TableId(Dot::new(eu(), seq));
-    let [begin, adjust_since, reset_since] = restarted_counter();
+    let [restart, adjust_since, reset_since] = restarted_counter();
     vec![
         ("change-put", put(1, r#"{"a":1.0}"#)),
         ("change-put-with-everything", put_with_everything()),
@@ -286,7 +286,7 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         ("change-named-restore", idempotent_restore()),
         (
             "change-named-put-over",
-            idempotent_put(RecordedBody::Contested { conflicts: 300, shown: None }),
+            idempotent_put(RecordedBody::Contested { conflicts: 300, visible: None }),
         ),
         ("change-named-put-beside", idempotent_put_with_siblings()),
         ("change-named-increment", idempotent_increment()),
@@ -295,7 +295,7 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         ("change-flag-delete", switch(15, None)),
         ("change-adjust", adjust()),
         ("change-reset", reset()),
-        ("change-begin", begin),
+        ("change-begin", restart),
         ("change-adjust-since", adjust_since),
         ("change-reset-since", reset_since),
         ("change-several-items", several_items()),

@@ -185,8 +185,8 @@ fn comparisons() -> Vec<(&'static str, Frame)> {
         ],
     };
     let (vector, horizon) = (VersionVector::new(), VersionVector::new());
-    let held = vec![row(), ItemCopy::Absent, ItemCopy::TooLarge];
-    let offered = Offered { request: 2, vector, horizon, items: held };
+    let copies = vec![row(), ItemCopy::Absent, ItemCopy::TooLarge];
+    let offered = Offered { request: 2, vector, horizon, items: copies };
     let offer_with_horizon = Offer { horizon: crate::changes::horizon(), ..offer.clone() };
     let offered_with_horizon = Offered { horizon: crate::changes::horizon(), ..offered.clone() };
     vec![
@@ -206,7 +206,8 @@ fn comparisons() -> Vec<(&'static str, Frame)> {
 fn state_transfer() -> Vec<(&'static str, Frame)> {
     let table = TableId(Dot::new(us(), 7));
     let span = Span { table, after: Some(Key::new("a").unwrap()), to: None };
-    let place = RecordPosition { stamp: stamp(3), name: IdempotencyKeyHash(*b"fedcba9876543210") };
+    let position =
+        RecordPosition { stamp: stamp(3), key: IdempotencyKeyHash(*b"fedcba9876543210") };
     let pull = |part| Frame::Pull(Pull { request: 300, part });
     let RegionPosition { streams, stamp_floor } = crate::stored::position();
     let until = CausalBound { streams: streams.clone(), stamp_floor };
@@ -225,7 +226,7 @@ fn state_transfer() -> Vec<(&'static str, Frame)> {
         ("frame-pull-head", pull(PartSelector::StateHead)),
         ("frame-pull-items", pull(PartSelector::Items(span))),
         ("frame-pull-requests", pull(PartSelector::Requests { after: None })),
-        ("frame-pull-requests-after", pull(PartSelector::Requests { after: Some(place) })),
+        ("frame-pull-requests-after", pull(PartSelector::Requests { after: Some(position) })),
         ("frame-pulled-head", pulled(PartContent::StateHead(head), true)),
         ("frame-pulled-items", pulled(of_items(VersionVector::new()), false)),
         ("frame-pulled-items-with-cut", pulled(of_items(crate::changes::horizon()), false)),

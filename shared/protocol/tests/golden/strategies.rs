@@ -89,18 +89,18 @@ pub(crate) fn probe_reply() -> ProbeReply {
 }
 
 pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
-    let ask = |method: &str, target: &str, body| {
+    let forward = |method: &str, target: &str, body| {
         let (method, target, headers) = (method.to_owned(), target.to_owned(), Vec::new());
         Frame::Forward(Forward { request: 9, timeout_ms: 3_000, method, target, headers, body })
     };
-    let answer = |status, body| {
+    let reply = |status, body| {
         Frame::Forwarded(Forwarded { request: 9, status, headers: Vec::new(), body })
     };
     vec![
-        ("frame-probe", ask(Probe::METHOD, "", Probe::default().encode().unwrap())),
-        ("frame-probe-reply", answer(200, probe_reply().encode().unwrap())),
-        ("frame-probe-reply-with-amnesia", answer(203, probe_reply().encode().unwrap())),
-        ("frame-ping", ask("PING", "/", Vec::new())),
-        ("frame-ping-reply", answer(204, Vec::new())),
+        ("frame-probe", forward(Probe::METHOD, "", Probe::default().encode().unwrap())),
+        ("frame-probe-reply", reply(200, probe_reply().encode().unwrap())),
+        ("frame-probe-reply-with-amnesia", reply(203, probe_reply().encode().unwrap())),
+        ("frame-ping", forward("PING", "/", Vec::new())),
+        ("frame-ping-reply", reply(204, Vec::new())),
     ]
 }

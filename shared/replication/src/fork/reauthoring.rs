@@ -140,9 +140,9 @@ impl Reauthorer {
 
     fn item(&self, dot: Dot, item: &ItemDelta) -> Result<ItemDelta, Box<LeftOver>> {
         let ItemDelta { table: TableId(table), key, delta } = item;
-        let place = ItemKey { table: TableId(*table), key: key.clone() };
+        let item_key = ItemKey { table: TableId(*table), key: key.clone() };
         if self.forked_author(table).is_some() {
-            return Err(Box::new(LeftOver::OfTable { dot, item: place }));
+            return Err(Box::new(LeftOver::OfTable { dot, item: item_key }));
         }
         let body = match &delta.body {
             DeltaBody::Register(RegisterDelta(write)) => {
@@ -153,7 +153,7 @@ impl Reauthorer {
                 }
                 DeltaBody::Register(RegisterDelta(write))
             }
-            DeltaBody::Counter(delta) => DeltaBody::Counter(self.counter(dot, &place, delta)?),
+            DeltaBody::Counter(delta) => DeltaBody::Counter(self.counter(dot, &item_key, delta)?),
             DeltaBody::Set(SetDelta { touched, exists }) => {
                 let mut touched = touched.clone();
                 for touch in touched.values_mut() {
@@ -172,7 +172,7 @@ impl Reauthorer {
                 })
             });
         let delta = Delta { ctx: self.dots(&delta.ctx), body, decisions };
-        Ok(ItemDelta { table: place.table, key: place.key, delta })
+        Ok(ItemDelta { table: item_key.table, key: item_key.key, delta })
     }
 
     fn counter(

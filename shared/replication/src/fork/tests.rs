@@ -70,19 +70,19 @@ fn adjusted(up: u128) -> DeltaBody {
 fn binary_search_finds_the_last_common_change() {
     let hash = |nth: u64, branch: u8| Some(RunningHash([u8::try_from(nth).unwrap() ^ branch; 16]));
     for common in 0..20 {
-        let (mut search, mut asked) = (CommonPoint::before(20), 0);
+        let (mut search, mut probes) = (CommonPoint::before(20), 0);
         let found = loop {
             match search.step() {
                 SearchStep::Probe(seq) => {
                     let branch = if seq > common { 128 } else { 0 };
                     search.record(seq, hash(seq, 0), hash(seq, branch));
-                    asked += 1;
+                    probes += 1;
                 }
                 step => break step,
             }
         };
         assert_eq!(found, SearchStep::Found(common));
-        assert!(asked <= 5, "{asked}");
+        assert!(probes <= 5, "{probes}");
     }
 }
 
@@ -110,11 +110,11 @@ fn a_common_point_in_a_truncated_log_is_not_guessed() {
 
 #[test]
 fn a_reauthored_write_keeps_its_stamp_value_and_context() {
-    let mut reauthoring = reauthorer(3, true);
+    let mut rewriter = reauthorer(3, true);
     let a = replica_id("a", 1);
-    assert_eq!(reauthoring.reauthor(&change(3, &[(a, 1)], written(vec![], register(1)))), None);
+    assert_eq!(rewriter.reauthor(&change(3, &[(a, 1)], written(vec![], register(1)))), None);
     let ctx = vec![Dot::new(a, 7), Dot::new(from(), 3), Dot::new(from(), 4)];
-    let taken = reauthoring.reauthor(&change(5, &[(a, 7)], written(ctx, register(2))));
+    let reauthored = rewriter.reauthor(&change(5, &[(a, 7)], written(ctx, register(2))));
     let ctx = vec![Dot::new(a, 7), Dot::new(from(), 3), Dot::new(successor(), 1)];
     let expected = Change {
         dot: Dot::new(successor(), 2),
@@ -122,15 +122,15 @@ fn a_reauthored_write_keeps_its_stamp_value_and_context() {
         deps: vector(&[(a, 7), (from(), 3)]),
         ..change(5, &[], written(ctx, register(2)))
     };
-    assert_eq!(taken, Some(ReauthoredChange { change: expected, left_over: vec![] }));
+    assert_eq!(reauthored, Some(ReauthoredChange { change: expected, left_over: vec![] }));
 }
 
 #[test]
 fn a_counter_counts_what_was_added_since() {
-    let mut reauthoring = reauthorer(2, false);
+    let mut rewriter = reauthorer(2, false);
     let mut body = |seq, delta| {
-        let taken = reauthoring.reauthor(&change(seq, &[], written(vec![], delta)));
-        taken.map(|taken| (taken.change.body, taken.left_over))
+        let reauthored = rewriter.reauthor(&change(seq, &[], written(vec![], delta)));
+        reauthored.map(|reauthored| (reauthored.change.body, reauthored.left_over))
     };
     assert_eq!(body(2, adjusted(40)), None);
     assert_eq!(body(3, adjusted(42)), Some((written(vec![], adjusted(2)), vec![])));
@@ -142,19 +142,19 @@ fn a_counter_counts_what_was_added_since() {
     };
     let a = replica_id("a", 1);
     let renamed = reset(&[(a, 9), (from(), 40), (successor(), 7)]);
-    let taken = body(5, reset(&[(a, 9), (from(), 47)]));
-    assert_eq!(taken, Some((written(vec![], renamed), vec![])));
+    let reauthored = body(5, reset(&[(a, 9), (from(), 47)]));
+    assert_eq!(reauthored, Some((written(vec![], renamed), vec![])));
 }
 
 #[test]
 fn leftovers_are_reported_and_keep_their_sequence() {
-    let mut reauthoring = reauthorer(2, false);
+    let mut rewriter = reauthorer(2, false);
     let nothing = || Body::Stub(Vec::new());
     let mut left = |seq, body| {
-        let taken = reauthoring.reauthor(&change(seq, &[], body)).unwrap();
-        assert_eq!(taken.change.dot, Dot::new(successor(), seq - 2));
-        assert_eq!(taken.change.body, nothing());
-        taken.left_over
+        let reauthored = rewriter.reauthor(&change(seq, &[], body)).unwrap();
+        assert_eq!(reauthored.change.dot, Dot::new(successor(), seq - 2));
+        assert_eq!(reauthored.change.body, nothing());
+        reauthored.left_over
     };
     let dot = |seq| Dot::new(from(), seq);
     assert_eq!(left(3, Body::Drop(table())), [LeftOver::Table { dot: dot(3) }]);
@@ -174,8 +174,9 @@ fn leftovers_are_reported_and_keep_their_sequence() {
 #[test]
 fn later_incarnations_are_reauthored_too() {
     let (later, of_later) = (replica_id("b", 3), replica_id("b", 4));
-    let parted = |common, heir| ForkedReplica { common, successor: heir, has_full_history: true };
-    let incarnations = [(from(), parted(3, successor())), (later, parted(1, of_later))];
+    let forked_at =
+        |common, heir| ForkedReplica { common, successor: heir, has_full_history: true };
+    let incarnations = [(from(), forked_at(3, successor())), (later, forked_at(1, of_later))];
     let mut reauthorer = Reauthorer::new(incarnations);
     assert_eq!(reauthorer.reauthor(&change(3, &[], written(vec![], adjusted(40)))), None);
     reauthorer.reauthor(&change(4, &[], written(vec![], adjusted(42)))).unwrap();
@@ -202,14 +203,14 @@ fn later_incarnations_are_reauthored_too() {
 
 #[test]
 fn reauthored_vectors_cover_both_incarnations() {
-    let mut reauthoring = reauthorer(3, true);
+    let mut rewriter = reauthorer(3, true);
     let a = replica_id("a", 1);
     let mut before = change(6, &[(a, 2)], written(vec![], register(1)));
     before.horizon = vector(&[(a, 1), (from(), 5)]);
-    let after = reauthoring.reauthor(&before).unwrap().change;
+    let after = rewriter.reauthor(&before).unwrap().change;
     assert_eq!(after.horizon, vector(&[(a, 1), (from(), 3), (successor(), 2)]));
     before.horizon = vector(&[(from(), 2)]);
-    assert_eq!(reauthoring.reauthor(&before).unwrap().change.horizon, vector(&[(from(), 2)]));
+    assert_eq!(rewriter.reauthor(&before).unwrap().change.horizon, vector(&[(from(), 2)]));
 }
 
 /// A region that has applied nothing but the definition of one table.
@@ -256,9 +257,8 @@ fn forked(
 
 /// Returns a peer's state after it applies one history and the reauthored other.
 fn merged(data_type: DataType, common: u64, [theirs, ours]: &[Vec<Change>; 2]) -> ItemState {
-    let mut reauthoring = reauthorer(common, true);
-    let reauthored: Vec<_> =
-        ours.iter().filter_map(|change| reauthoring.reauthor(change)).collect();
+    let mut rewriter = reauthorer(common, true);
+    let reauthored: Vec<_> = ours.iter().filter_map(|change| rewriter.reauthor(change)).collect();
     assert!(reauthored.iter().all(|reauthored| reauthored.left_over.is_empty()));
     let reauthored = || reauthored.iter().map(|reauthored| &reauthored.change);
     let (mut leader, mut state) = (region(replica_id("c", 1), data_type), None);
@@ -278,8 +278,8 @@ fn increments_of_both_histories_count_once() {
     let common = [add(100), add(-1)];
     let histories = forked(DataType::Counter, &common, [&[add(10), add(20)], &[add(3), add(-5)]]);
     let state = merged(DataType::Counter, 2, &histories);
-    let shown = ResolverKind::for_type(DataType::Counter)[0].resolver().visible(&state);
-    assert!(matches!(shown, VisibleItem::Value(VisibleValue::Integer(127), _)), "{shown:?}");
+    let visible = ResolverKind::for_type(DataType::Counter)[0].resolver().visible(&state);
+    assert!(matches!(visible, VisibleItem::Value(VisibleValue::Integer(127), _)), "{visible:?}");
 }
 
 #[test]

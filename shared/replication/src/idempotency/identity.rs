@@ -46,7 +46,7 @@ mod tests {
     };
 
     const NOW: HybridTimestamp = HybridTimestamp::new(1, 0);
-    const PRESENT: u8 = 1;
+    const CURRENT: u8 = 1;
     const LEGACY: u8 = 2;
 
     fn request(key: u8, hash: u8) -> IdempotentRequest {
@@ -57,13 +57,13 @@ mod tests {
     fn known(records: &[(u8, u8)]) -> LedgerLookup {
         let mut ledger = Ledger::new(LedgerLimits::default());
         for (key, hash) in records {
-            ledger.insert(kept(*key, *hash));
+            ledger.insert(stored(*key, *hash));
         }
         let legacy_key = Some(IdempotencyKeyHash([LEGACY; 16]));
-        ledger.recognize(&RequestIdentity { request: request(PRESENT, 7), legacy_key })
+        ledger.recognize(&RequestIdentity { request: request(CURRENT, 7), legacy_key })
     }
 
-    fn kept(key: u8, hash: u8) -> LedgerRecord {
+    fn stored(key: u8, hash: u8) -> LedgerRecord {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
         let record = IdempotencyRecord {
             request: request(key, hash),
@@ -75,8 +75,8 @@ mod tests {
     #[test]
     fn a_request_is_found_under_either_key() {
         assert_eq!(known(&[]), LedgerLookup::New);
-        for key in [PRESENT, LEGACY] {
-            assert_eq!(known(&[(key, 7)]), LedgerLookup::Done(kept(key, 7).into()));
+        for key in [CURRENT, LEGACY] {
+            assert_eq!(known(&[(key, 7)]), LedgerLookup::Done(stored(key, 7).into()));
             assert_eq!(known(&[(key, 8)]), LedgerLookup::Reused);
         }
     }
@@ -84,29 +84,32 @@ mod tests {
     #[test]
     fn the_current_key_wins_if_both_have_a_record() {
         assert_eq!(
-            known(&[(PRESENT, 7), (LEGACY, 7)]),
-            LedgerLookup::Done(kept(PRESENT, 7).into())
+            known(&[(CURRENT, 7), (LEGACY, 7)]),
+            LedgerLookup::Done(stored(CURRENT, 7).into())
         );
         assert_eq!(
-            known(&[(PRESENT, 7), (LEGACY, 8)]),
-            LedgerLookup::Done(kept(PRESENT, 7).into())
+            known(&[(CURRENT, 7), (LEGACY, 8)]),
+            LedgerLookup::Done(stored(CURRENT, 7).into())
         );
-        assert_eq!(known(&[(PRESENT, 8), (LEGACY, 8)]), LedgerLookup::Reused);
+        assert_eq!(known(&[(CURRENT, 8), (LEGACY, 8)]), LedgerLookup::Reused);
     }
 
     /// A client used one key for two requests whose queries also differed.
     #[test]
     fn a_reused_current_key_does_not_hide_the_legacy_record() {
-        assert_eq!(known(&[(PRESENT, 8), (LEGACY, 7)]), LedgerLookup::Done(kept(LEGACY, 7).into()));
+        assert_eq!(
+            known(&[(CURRENT, 8), (LEGACY, 7)]),
+            LedgerLookup::Done(stored(LEGACY, 7).into())
+        );
     }
 
     #[test]
     fn a_full_ledger_still_finds_legacy_records() {
         let mut ledger = Ledger::new(LedgerLimits { bytes_max: 1, ..LedgerLimits::default() });
-        ledger.insert(kept(LEGACY, 7));
-        let mut identity = RequestIdentity::from(request(PRESENT, 7));
+        ledger.insert(stored(LEGACY, 7));
+        let mut identity = RequestIdentity::from(request(CURRENT, 7));
         assert!(matches!(ledger.recognize(&identity), LedgerLookup::Full { .. }));
         identity.legacy_key = Some(IdempotencyKeyHash([LEGACY; 16]));
-        assert_eq!(ledger.recognize(&identity), LedgerLookup::Done(kept(LEGACY, 7).into()));
+        assert_eq!(ledger.recognize(&identity), LedgerLookup::Done(stored(LEGACY, 7).into()));
     }
 }

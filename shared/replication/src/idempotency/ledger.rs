@@ -66,7 +66,7 @@ pub struct Ledger {
 
 #[derive(Clone, Debug)]
 struct LedgerEntry {
-    kept: Arc<LedgerRecord>,
+    stored: Arc<LedgerRecord>,
     /// The value of `elapsed_ms` at creation, if this region created the record since startup.
     created_ms: Option<u64>,
 }
@@ -104,8 +104,8 @@ impl Ledger {
     pub fn look_up(&mut self, request: &IdempotentRequest) -> LedgerLookup {
         self.evict_expired();
         match self.by_key.get(&request.key) {
-            Some(LedgerEntry { kept, .. }) if kept.record.request.hash == request.hash => {
-                LedgerLookup::Done(Arc::clone(kept))
+            Some(LedgerEntry { stored, .. }) if stored.record.request.hash == request.hash => {
+                LedgerLookup::Done(Arc::clone(stored))
             }
             Some(_) => LedgerLookup::Reused,
             None if self.bytes + RECORD_BYTES > self.limits.bytes_max => {
@@ -130,13 +130,13 @@ impl Ledger {
         if let Some(record) = &change.idempotency {
             let (dot, stamp) = (change.dot, change.stamp.time());
             let before = self.by_key.get(&record.request.key);
-            if before.is_some_and(|before| change.deps.contains(&before.kept.dot)) {
+            if before.is_some_and(|before| change.deps.contains(&before.stored.dot)) {
                 // The author had seen the earlier record. It must have expired there, or the author would
                 // have replayed it.
                 self.remove(record.request.key);
             }
-            let kept = Arc::new(LedgerRecord { record: record.clone(), dot, stamp });
-            self.insert_entry(LedgerEntry { kept, created_ms });
+            let stored = Arc::new(LedgerRecord { record: record.clone(), dot, stamp });
+            self.insert_entry(LedgerEntry { stored, created_ms });
         }
     }
 
@@ -145,36 +145,36 @@ impl Ledger {
     /// Of two records for one key the earlier wins, because the client got that response first. The later
     /// wins if the earlier had expired by then, in either order of arrival. This always holds within one
     /// replica; between replicas the stamps decide.
-    pub fn insert(&mut self, kept: LedgerRecord) {
-        self.insert_entry(LedgerEntry { kept: Arc::new(kept), created_ms: None });
+    pub fn insert(&mut self, stored: LedgerRecord) {
+        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms: None });
     }
 
     fn insert_entry(&mut self, entry: LedgerEntry) {
-        let kept = &entry.kept;
-        let key = kept.record.request.key;
-        if let Some(LedgerEntry { kept: before, .. }) = self.by_key.get(&key) {
-            let is_earlier = (kept.stamp, kept.dot) < (before.stamp, before.dot);
-            let wins = if kept.dot.replica == before.dot.replica {
-                kept.dot.seq > before.dot.seq
+        let stored = &entry.stored;
+        let key = stored.record.request.key;
+        if let Some(LedgerEntry { stored: before, .. }) = self.by_key.get(&key) {
+            let is_earlier = (stored.stamp, stored.dot) < (before.stamp, before.dot);
+            let wins = if stored.dot.replica == before.dot.replica {
+                stored.dot.seq > before.dot.seq
             } else if is_earlier {
-                !self.is_expired(before.stamp, kept.stamp)
+                !self.is_expired(before.stamp, stored.stamp)
             } else {
-                self.is_expired(kept.stamp, before.stamp)
+                self.is_expired(stored.stamp, before.stamp)
             };
             if !wins {
-                if kept.dot != before.dot {
-                    self.removed.push(RecordPosition::of(kept));
+                if stored.dot != before.dot {
+                    self.removed.push(RecordPosition::of(stored));
                 }
                 return;
             }
             self.remove(key);
         }
-        self.bytes += bytes_of(kept);
+        self.bytes += bytes_of(stored);
         match entry.created_ms {
             Some(created_ms) => self.by_age.insert((created_ms, key)),
-            None => self.by_stamp.insert((kept.stamp, key)),
+            None => self.by_stamp.insert((stored.stamp, key)),
         };
-        self.by_change.insert(kept.dot, key);
+        self.by_change.insert(stored.dot, key);
         self.by_key.insert(key, entry);
         self.evict_expired();
     }
@@ -200,10 +200,10 @@ impl Ledger {
     /// share a position, which is omitted while the winner uses it.
     pub fn take_removed(&mut self) -> Vec<RecordPosition> {
         let mut removed = core::mem::take(&mut self.removed);
-        let wins = |place: &RecordPosition| {
-            self.by_key.get(&place.name).is_some_and(|entry| entry.kept.stamp == place.stamp)
+        let wins = |position: &RecordPosition| {
+            self.by_key.get(&position.key).is_some_and(|entry| entry.stored.stamp == position.stamp)
         };
-        removed.retain(|place| !wins(place));
+        removed.retain(|position| !wins(position));
         removed
     }
 
@@ -221,12 +221,11 @@ impl Ledger {
 
     /// Returns the age in ms and the key of the record that expires first.
     fn oldest(&self) -> Option<(u64, IdempotencyKeyHash)> {
-        let of_others = self.by_stamp.first();
-        let of_others =
-            of_others.map(|(stamp, key)| (self.now_ms.saturating_sub(stamp.millis()), *key));
+        let remote = self.by_stamp.first();
+        let remote = remote.map(|(stamp, key)| (self.now_ms.saturating_sub(stamp.millis()), *key));
         let local =
             self.by_age.first().map(|(created_ms, key)| (self.elapsed_ms - created_ms, *key));
-        of_others.max(local)
+        remote.max(local)
     }
 
     /// Returns the approximate memory use.
@@ -235,14 +234,14 @@ impl Ledger {
     }
 
     fn remove(&mut self, key: IdempotencyKeyHash) {
-        if let Some(LedgerEntry { kept, created_ms }) = self.by_key.remove(&key) {
+        if let Some(LedgerEntry { stored, created_ms }) = self.by_key.remove(&key) {
             match created_ms {
                 Some(created_ms) => self.by_age.remove(&(created_ms, key)),
-                None => self.by_stamp.remove(&(kept.stamp, key)),
+                None => self.by_stamp.remove(&(stored.stamp, key)),
             };
-            self.by_change.remove(&kept.dot);
-            self.bytes -= bytes_of(&kept);
-            self.removed.push(RecordPosition::of(&kept));
+            self.by_change.remove(&stored.dot);
+            self.bytes -= bytes_of(&stored);
+            self.removed.push(RecordPosition::of(&stored));
         }
     }
 
@@ -256,15 +255,15 @@ impl Ledger {
     }
 }
 
-fn bytes_of(kept: &LedgerRecord) -> usize {
-    let answer = &kept.record.response;
-    let body_bytes = match &answer.body {
-        RecordedBody::Value(shown) | RecordedBody::Contested { shown: Some(shown), .. } => {
-            shown.as_str().len()
+fn bytes_of(stored: &LedgerRecord) -> usize {
+    let response = &stored.record.response;
+    let body_bytes = match &response.body {
+        RecordedBody::Value(visible) | RecordedBody::Contested { visible: Some(visible), .. } => {
+            visible.as_str().len()
         }
         RecordedBody::Empty
         | RecordedBody::Clamped(_)
-        | RecordedBody::Contested { shown: None, .. } => 0,
+        | RecordedBody::Contested { visible: None, .. } => 0,
         RecordedBody::Siblings(register) => {
             let values = register.live.iter().filter_map(|write| write.value.value.as_ref());
             values.map(|value| SIBLING_BYTES + value.as_str().len()).sum()
@@ -272,7 +271,7 @@ fn bytes_of(kept: &LedgerRecord) -> usize {
         RecordedBody::Settled(conflict) => conflict.bytes(),
         RecordedBody::Table(_) => TABLE_BYTES,
     };
-    RECORD_BYTES + 48 * answer.context.len() + body_bytes
+    RECORD_BYTES + 48 * response.context.len() + body_bytes
 }
 
 impl RecordedConflict {
@@ -298,7 +297,7 @@ mod tests {
         IdempotentRequest { key: IdempotencyKeyHash([key; 16]), hash: RequestHash([hash; 16]) }
     }
 
-    fn kept(key: u8, hash: u8, seq: u64, at_ms: u64) -> LedgerRecord {
+    fn stored(key: u8, hash: u8, seq: u64, at_ms: u64) -> LedgerRecord {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
         let record = IdempotencyRecord {
             request: request(key, hash),
@@ -312,8 +311,8 @@ mod tests {
     fn a_repetition_is_distinguished_from_key_reuse() {
         let mut ledger = Ledger::new(LIMITS);
         assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
-        ledger.insert(kept(1, 1, 7, 10));
-        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(kept(1, 1, 7, 10).into()));
+        ledger.insert(stored(1, 1, 7, 10));
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(stored(1, 1, 7, 10).into()));
         assert_eq!(ledger.look_up(&request(1, 2)), LedgerLookup::Reused);
         assert_eq!(ledger.look_up(&request(2, 1)), LedgerLookup::New);
     }
@@ -322,13 +321,13 @@ mod tests {
     fn a_record_expires_by_the_local_age_of_its_change() {
         let mut ledger = Ledger::new(LIMITS);
         for seq in 1..=3 {
-            ledger.insert(kept(u8::try_from(seq).unwrap(), 1, seq, 10));
+            ledger.insert(stored(u8::try_from(seq).unwrap(), 1, seq, 10));
         }
         ledger.expire(500, &upto(2));
         assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
         assert!(matches!(ledger.look_up(&request(3, 1)), LedgerLookup::Done(_)));
         let removed = ledger.take_removed();
-        assert_eq!(removed, [1, 2].map(|n| RecordPosition::of(&kept(n, 1, n.into(), 10))));
+        assert_eq!(removed, [1, 2].map(|n| RecordPosition::of(&stored(n, 1, n.into(), 10))));
         ledger.expire(500, &upto(3));
         assert_eq!((ledger.bytes(), ledger.take_removed().len()), (0, 1));
     }
@@ -338,8 +337,8 @@ mod tests {
         let mut ledger = Ledger::new(LIMITS);
         ledger.expire(1_000_000, &VersionVector::new());
         // One author's clock was behind, and the other's was ahead.
-        ledger.insert(kept(1, 1, 1, 10));
-        ledger.insert(kept(2, 1, 2, 9_000_000));
+        ledger.insert(stored(1, 1, 1, 10));
+        ledger.insert(stored(2, 1, 2, 9_000_000));
         for key in [1, 2] {
             assert!(matches!(ledger.look_up(&request(key, 1)), LedgerLookup::Done(_)), "{key}");
         }
@@ -351,7 +350,7 @@ mod tests {
         ledger.expire(1, &VersionVector::new());
         for key in 1..=3 {
             assert_eq!(ledger.look_up(&request(key, 1)), LedgerLookup::New, "{key}");
-            ledger.insert(kept(key, 1, key.into(), 0));
+            ledger.insert(stored(key, 1, key.into(), 0));
         }
         assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::Full { retry_after_ms: 100 });
         assert!(matches!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(_)));
@@ -361,7 +360,7 @@ mod tests {
     fn a_full_ledger_evicts_records_with_expired_stamps() {
         let mut ledger = Ledger::new(LIMITS);
         for key in 1..=3 {
-            ledger.insert(kept(key, 1, key.into(), 0));
+            ledger.insert(stored(key, 1, key.into(), 0));
         }
         ledger.expire(100, &VersionVector::new());
         assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::Full { retry_after_ms: 1 });
@@ -372,16 +371,16 @@ mod tests {
 
     #[test]
     fn the_earlier_record_of_a_key_wins() {
-        let (early, late) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 2, 20)));
+        let (early, late) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 2, 20)));
         assert_eq!(winners([&early, &late]), [early.clone(), early]);
     }
 
     #[test]
     fn the_later_record_wins_if_the_earlier_had_expired() {
-        let (expired, late) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 2, 111)));
+        let (expired, late) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 2, 111)));
         assert_eq!(winners([&expired, &late]), [late.clone(), late]);
         // A replica reuses a key only after its record expired, regardless of the stamps.
-        let (expired, late) = (kept(1, 1, 1, 900), kept(1, 1, 2, 901));
+        let (expired, late) = (stored(1, 1, 1, 900), stored(1, 1, 2, 901));
         assert_eq!(winners([&expired, &late]), [late.clone(), late]);
     }
 
@@ -389,20 +388,20 @@ mod tests {
     #[test]
     fn only_losing_records_are_deleted_from_storage() {
         let mut ledger = Ledger::new(LIMITS);
-        let (wins, lost) = (kept(1, 1, 1, 10), of_b(kept(1, 1, 1, 10)));
+        let (wins, lost) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 1, 10)));
         ledger.insert(lost.clone());
         ledger.insert(wins.clone());
         ledger.insert(lost);
         assert_eq!(ledger.take_removed(), []);
-        let later = of_b(kept(1, 1, 2, 20));
+        let later = of_b(stored(1, 1, 2, 20));
         ledger.insert(later.clone());
         assert_eq!(ledger.take_removed(), [RecordPosition::of(&later)]);
         assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(wins.into()));
     }
 
-    fn of_b(kept: LedgerRecord) -> LedgerRecord {
+    fn of_b(stored: LedgerRecord) -> LedgerRecord {
         let replica = ReplicaId::new(RegionId::new("b").unwrap(), Incarnation(1));
-        LedgerRecord { dot: Dot::new(replica, kept.dot.seq), ..kept }
+        LedgerRecord { dot: Dot::new(replica, stored.dot.seq), ..stored }
     }
 
     /// Returns the winner of two records for one key, for both orders of arrival.
@@ -412,10 +411,10 @@ mod tests {
             for record in order {
                 ledger.insert(record.clone());
             }
-            let LedgerLookup::Done(kept) = ledger.look_up(&one.record.request) else {
+            let LedgerLookup::Done(stored) = ledger.look_up(&one.record.request) else {
                 panic!("neither was kept")
             };
-            Arc::unwrap_or_clone(kept)
+            Arc::unwrap_or_clone(stored)
         })
     }
 }

@@ -28,16 +28,16 @@ impl OriginLosses {
         &mut self,
         (now_ms, wait_ms): (u64, u64),
         origin: ReplicaId,
-        (here, up_to): (u64, u64),
+        (local_seq, up_to): (u64, u64),
     ) -> bool {
         let reported =
             self.reported.get(&origin.region).map_or(0, |reported| reported.get(&origin));
-        if up_to <= reported.max(here) {
+        if up_to <= reported.max(local_seq) {
             self.ahead.remove(&origin);
             return false;
         }
         let ahead = self.ahead.entry(origin).or_insert((up_to, now_ms));
-        if ahead.0 <= reported.max(here) {
+        if ahead.0 <= reported.max(local_seq) {
             *ahead = (up_to, now_ms);
         }
         now_ms - ahead.1 > wait_ms

@@ -70,22 +70,22 @@ impl Intake {
             return Err(BatchRefusal::TooManyStreams { origin, max });
         }
         let mut hash = batch.hash_before;
-        let here = self.stream_position(&origin);
+        let local = self.stream_position(&origin);
         for (seq, sealed) in (first.change.dot.seq..).zip(&batch.changes) {
             let dot = sealed.change.dot;
             if dot.replica != origin || dot.seq != seq || seq == 0 {
                 return Err(BatchRefusal::Malformed { origin });
             }
-            if seq == here.seq + 1 && hash != here.hash {
-                return Err(BatchRefusal::Forked { origin, seq: here.seq });
+            if seq == local.seq + 1 && hash != local.hash {
+                return Err(BatchRefusal::Forked { origin, seq: local.seq });
             }
-            if seq <= here.seq {
+            if seq <= local.seq {
                 hash = hash.after(&sealed.bytes);
             }
-            if seq == here.seq && hash != here.hash {
+            if seq == local.seq && hash != local.hash {
                 return Err(BatchRefusal::Forked { origin, seq });
             }
-            if origin == self.own && seq > here.seq {
+            if origin == self.own && seq > local.seq {
                 return Err(BatchRefusal::OwnFuture { origin, seq });
             }
         }

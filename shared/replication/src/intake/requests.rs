@@ -19,13 +19,13 @@ impl Intake {
         before: u64,
         out: &mut Vec<Output>,
     ) {
-        let here = self.stream_position(&origin).seq;
+        let local_seq = self.stream_position(&origin).seq;
         let Some(pending) = self.pending.get(&origin).copied() else { return };
-        if pending.up_to <= here {
+        if pending.up_to <= local_seq {
             self.pending.remove(&origin);
-        } else if pending.peer == peer && here > before {
+        } else if pending.peer == peer && local_seq > before {
             self.pending.remove(&origin);
-            let next = self.holders.choose_for_rest(peer, origin, here);
+            let next = self.holders.choose_for_rest(peer, origin, local_seq);
             self.request(now_ms, next, origin, pending.up_to, out);
         }
     }
@@ -37,8 +37,8 @@ impl Intake {
 
     pub(super) fn prune_dropped(&mut self) {
         let streams = &self.streams;
-        let here = |origin: &ReplicaId| streams.get(origin).map_or(0, |s| s.accepted().seq);
-        self.dropped.retain(|origin, (_, up_to)| here(origin) < *up_to);
+        let local_seq = |origin: &ReplicaId| streams.get(origin).map_or(0, |s| s.accepted().seq);
+        self.dropped.retain(|origin, (_, up_to)| local_seq(origin) < *up_to);
     }
 
     pub(super) fn request_all_dropped(&mut self, now_ms: u64, out: &mut Vec<Output>) {
@@ -113,10 +113,11 @@ impl Intake {
             let last_message = self.last_message_ms.get(&origin.region);
             let silence_ms_max = self.limits.silence_ms_max;
             let silent = last_message.is_none_or(|at| now_ms - at > silence_ms_max);
-            let here = self.stream_position(&origin).seq;
-            let mut is_lost_at_origin =
-                || self.origin_losses.has_lost((now_ms, silence_ms_max), origin, (here, up_to));
-            if !direct && (silent || is_lost_at_origin()) && up_to > here {
+            let local_seq = self.stream_position(&origin).seq;
+            let mut is_lost_at_origin = || {
+                self.origin_losses.has_lost((now_ms, silence_ms_max), origin, (local_seq, up_to))
+            };
+            if !direct && (silent || is_lost_at_origin()) && up_to > local_seq {
                 self.request(now_ms, peer, origin, up_to, out);
             }
         }
@@ -128,8 +129,8 @@ impl Intake {
         let pending = self.pending.get(&origin).copied().filter(|pending| pending.peer == peer);
         let Some(PendingFetch { up_to, .. }) = pending else { return };
         self.holders.record_truncation(peer, origin, after);
-        let here = self.stream_position(&origin).seq;
-        if self.holders.choose(peer, origin, here) != peer {
+        let local_seq = self.stream_position(&origin).seq;
+        if self.holders.choose(peer, origin, local_seq) != peer {
             self.pending.remove(&origin);
             self.request(now_ms, peer, origin, up_to, out);
         }

@@ -265,8 +265,8 @@ fn a_refused_change_and_its_dependants_are_requested_again() {
 
     let mut streams = Streams::default();
     streams.advance(replica("a"), &one.bytes);
-    let asked = intake.rewind(10, (two.change.dot, region("a")), &streams);
-    assert_eq!((asked, intake.held_bytes()), (vec![request("b", "b", 0, 2)], 0));
+    let requested = intake.rewind(10, (two.change.dot, region("a")), &streams);
+    assert_eq!((requested, intake.held_bytes()), (vec![request("b", "b", 0, 2)], 0));
 
     // Dependants do not request the refused stream repeatedly.
     assert_eq!(intake.handle(20, received("b", &of_b)), []);

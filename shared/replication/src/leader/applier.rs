@@ -156,7 +156,7 @@ impl Applier {
                     let table = self.catalog.by_id(&item.table);
                     table.is_some_and(|table| table.shape.data_type != item.delta.body.data_type())
                 };
-                let has_seen = |named: &Dot| has_seen(change, named);
+                let has_seen = |other: &Dot| has_seen(change, other);
                 if items.iter().any(is_of_another_type) {
                     Some(QuarantineReason::WrongType)
                 } else if items.iter().all(|item| item.delta.references_only(has_seen)) {
@@ -250,8 +250,8 @@ impl Applier {
     }
 
     /// Adds an idempotency record.
-    pub fn insert_record(&mut self, kept: LedgerRecord) {
-        self.ledger.insert(kept);
+    pub fn insert_record(&mut self, record: LedgerRecord) {
+        self.ledger.insert(record);
     }
 
     pub(super) fn define(&mut self, definition: TableDefinition) {
@@ -285,10 +285,10 @@ impl Applier {
 }
 
 /// Returns true if the author of `change` had applied `other`.
-fn has_seen(change: &Change, named: &Dot) -> bool {
+fn has_seen(change: &Change, other: &Dot) -> bool {
     let Change { dot, deps, .. } = change;
-    let is_own = named.replica == dot.replica && named.seq < dot.seq;
-    is_own || deps.contains(named)
+    let is_own = other.replica == dot.replica && other.seq < dot.seq;
+    is_own || deps.contains(other)
 }
 
 /// Returns true if the author of `change` had applied all of `horizon`.

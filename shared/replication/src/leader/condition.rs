@@ -24,11 +24,11 @@ pub(super) fn check(
         Some(Condition::Versions(versions))
             if resolver == ResolverKind::Siblings && !versions.is_empty() =>
         {
-            let mut named = VersionVector::new();
+            let mut replaced = VersionVector::new();
             for version in &versions {
-                named.join(version);
+                replaced.join(version);
             }
-            Ok(Some(named))
+            Ok(Some(replaced))
         }
         Some(Condition::Versions(versions)) if existed && versions.iter().any(is_present) => {
             Ok(Some(context.clone()))
@@ -47,8 +47,8 @@ mod tests {
         let present = upto(5);
         let is_present = |version: &VersionVector| *version == present;
         let present = (&present, &is_present as IsPresent<'_>);
-        let named = check(Some(condition), resolver, present, existed).ok()?;
-        Some(named.map_or(0, |named| named.iter().map(|(_, seq)| seq).sum()))
+        let replaced = check(Some(condition), resolver, present, existed).ok()?;
+        Some(replaced.map_or(0, |replaced| replaced.iter().map(|(_, seq)| seq).sum()))
     }
 
     #[test]

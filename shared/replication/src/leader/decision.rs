@@ -72,7 +72,7 @@ pub struct Decided {
 
 impl Decided {
     /// Returns the item's visible value after the command.
-    pub fn shown(&self) -> VisibleItem<'_> {
+    pub fn visible(&self) -> VisibleItem<'_> {
         self.resolver.resolver().visible(&self.state)
     }
 
@@ -86,20 +86,20 @@ impl Decided {
             let (item, record) = (self.item.clone(), (**record).clone());
             return RecordedBody::Settled(Box::new(RecordedConflict { item, record }));
         }
-        let shown = match self.shown() {
+        let visible = match self.visible() {
             VisibleItem::Siblings(siblings) if self.returns_value => {
                 return RecordedBody::Siblings(Box::new(siblings.to_register()));
             }
             VisibleItem::Value(VisibleValue::Clamped(nearest), _) if self.returns_value => {
                 return RecordedBody::Clamped(nearest);
             }
-            shown => shown.value().filter(|_| self.returns_value).map(VisibleValue::to_json),
+            visible => visible.value().filter(|_| self.returns_value).map(VisibleValue::to_json),
         };
         let conflicts = self.resolver.resolver().conflict_count(&self.state);
-        match (u64::try_from(conflicts).unwrap_or(u64::MAX), shown) {
+        match (u64::try_from(conflicts).unwrap_or(u64::MAX), visible) {
             (0, None) => RecordedBody::Empty,
-            (0, Some(shown)) => RecordedBody::Value(shown),
-            (conflicts, shown) => RecordedBody::Contested { conflicts, shown },
+            (0, Some(visible)) => RecordedBody::Value(visible),
+            (conflicts, visible) => RecordedBody::Contested { conflicts, visible },
         }
     }
 }

@@ -44,9 +44,9 @@ impl Leader {
         let mut change = match command {
             CatalogCommand::Table(command) => {
                 if let Some(request) = &command.request
-                    && let Some(kept) = self.repeated(request)?
+                    && let Some(record) = self.repeated(request)?
                 {
-                    return Ok(Draft::Unchanged(Some(kept.dot)));
+                    return Ok(Draft::Unchanged(Some(record.dot)));
                 }
                 let present = self.catalog().by_name(command.name.as_str());
                 match scratch.decide_table(now_ms, *command)? {

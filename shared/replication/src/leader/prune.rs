@@ -64,7 +64,7 @@ pub(super) fn prune_conflicts(
         writes: PRUNED_WRITES_MAX.min(Delta::REPLACED_MAX.saturating_sub(delta.longest_dot_list())),
     };
     for lost in pruned.iter().rev() {
-        budget.end(delta, lost.element, lost.lost.written.dot);
+        budget.prune(delta, lost.element, lost.lost.written.dot);
     }
     prune_covered(state, (&marks, &restorations), delta, &mut budget);
 }
@@ -106,7 +106,7 @@ struct PruneBudget {
 
 impl PruneBudget {
     /// Makes `delta` replace a write, if the budget allows.
-    fn end(&mut self, delta: &mut Delta, element: Option<&Element>, dot: Dot) {
+    fn prune(&mut self, delta: &mut Delta, element: Option<&Element>, dot: Dot) {
         let bytes = self.bytes.checked_sub(Delta::supersede_bytes(element));
         if let (Some(bytes), Some(writes)) = (bytes, self.writes.checked_sub(1)) {
             (self.bytes, self.writes) = (bytes, writes);
@@ -123,8 +123,8 @@ fn prune_covered(
     budget: &mut PruneBudget,
 ) {
     let is_left = |restoration: &&Restoration<'_>| {
-        let ended = delta.superseded(restoration.element);
-        ended.binary_search(&restoration.lost.dot).is_err()
+        let superseded = delta.superseded(restoration.element);
+        superseded.binary_search(&restoration.lost.dot).is_err()
     };
     let restored: BTreeSet<_> = restorations
         .iter()
@@ -137,15 +137,15 @@ fn prune_covered(
     covered.sort_by_key(|mark| Reverse(mark.settled.by));
     for mark in covered {
         let (element, by) = (mark.element, mark.settled.by);
-        let is_there = state.outcome(element, &by.dot).is_some()
+        let survives = state.outcome(element, &by.dot).is_some()
             && delta.superseded(element).binary_search(&by.dot).is_err();
         let is_uncovered = delta.decisions.as_ref().is_some_and(|settling| {
             settling.element.as_ref() == element
                 && settling.outcomes.get(&mark.written.dot) == Some(&Outcome::Open)
         });
-        let may_be_uncovered = is_there && restored.contains(&(element, by));
+        let may_be_uncovered = survives && restored.contains(&(element, by));
         if !is_uncovered && !may_be_uncovered {
-            budget.end(delta, element, mark.written.dot);
+            budget.prune(delta, element, mark.written.dot);
         }
     }
 }

@@ -147,10 +147,10 @@ impl Leader {
             return Err(StateJoinError::Ahead);
         }
         // A context does not list single changes, so skip any state that may include a quarantined one.
-        let shows_exception = |dot: &Dot| {
+        let includes_quarantined = |dot: &Dot| {
             theirs.context().contains(dot) && authority.quarantined.binary_search(dot).is_err()
         };
-        if self.exceptions().dots().any(|dot| shows_exception(&dot)) {
+        if self.exceptions().dots().any(|dot| includes_quarantined(&dot)) {
             return Err(StateJoinError::Quarantined);
         }
         let is_unknown = |stamp: HybridTimestamp| stamp.time() > self.applier.latest_stamp();

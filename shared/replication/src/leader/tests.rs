@@ -83,7 +83,9 @@ fn a_put_replaces_the_visible_write_in_one_change() {
         }
     );
     assert!(!first.existed && second.existed);
-    assert!(matches!(second.shown(), VisibleItem::Value(VisibleValue::Json(v), _) if *v == value));
+    assert!(
+        matches!(second.visible(), VisibleItem::Value(VisibleValue::Json(v), _) if *v == value)
+    );
 }
 
 #[test]
@@ -136,8 +138,8 @@ fn a_counter_refuses_only_steps_away_from_its_range() {
         request: Some(request.into()),
         ..command(table, "k", Operation::Increment(-1))
     };
-    let answer = a.decide(1, step, Some(beyond)).unwrap().change.idempotency.unwrap().response;
-    assert_eq!(answer.body, RecordedBody::Clamped(max));
+    let response = a.decide(1, step, Some(beyond)).unwrap().change.idempotency.unwrap().response;
+    assert_eq!(response.body, RecordedBody::Clamped(max));
 }
 
 /// The returned version covers all siblings, so the next write would replace them unseen.
@@ -155,7 +157,7 @@ fn a_write_that_leaves_siblings_returns_them_all() {
     let second = a.decide(2, on("1", first.state.context()), Some(&first.state)).unwrap();
     let third = a.decide(3, on("2", first.state.context()), Some(&second.state)).unwrap();
     assert_eq!([&first, &second, &third].map(|done| done.returns_value), [false, false, true]);
-    let VisibleItem::Siblings(both) = third.shown() else { panic!("{third:?}") };
+    let VisibleItem::Siblings(both) = third.visible() else { panic!("{third:?}") };
     let shown: Vec<_> = both.values().map(|(value, _)| value.as_str()).collect();
     assert_eq!(shown, ["1", "2"]);
 }
@@ -227,7 +229,7 @@ fn a_future_stamp_is_overwritten_and_does_not_spread() {
         let on_top = command(table, "alice", put("2"));
         let on_top = region.decide(wall_ms, on_top, Some(&ahead.state)).unwrap();
         assert!(on_top.change.stamp > ahead.change.stamp);
-        assert_eq!(on_top.shown().value().unwrap().to_json().as_str(), "2");
+        assert_eq!(on_top.visible().value().unwrap().to_json().as_str(), "2");
         let other = region.decide(wall_ms, command(table, "bob", put("3")), None).unwrap();
         assert!(other.change.stamp.millis() <= wall_ms + 1_000);
     }

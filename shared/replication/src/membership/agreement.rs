@@ -77,16 +77,16 @@ mod tests {
     #[test]
     fn a_new_sequencer_waits_even_for_the_member_it_removes() {
         let list = founding(&["a", "b", "c"]);
-        let prerequisite = |command: Option<&MemberCommand>, heard: &[&str]| {
-            let has_no_more = |peer| heard.iter().any(|name| region(name) == peer);
+        let prerequisite = |command: Option<&MemberCommand>, confirmed: &[&str]| {
+            let has_no_more = |peer| confirmed.iter().any(|name| region(name) == peer);
             list.prerequisite(region("a"), command, Some(has_no_more), |_, _| true)
         };
-        let unheard = |names: &[&str]| {
+        let unconfirmed = |names: &[&str]| {
             Some(Prerequisite::CatalogConfirmed(names.iter().map(|name| region(name)).collect()))
         };
         for command in [None, Some(&add("d")), Some(&remove("c"))] {
-            assert_eq!(prerequisite(command, &[]), unheard(&["b", "c"]));
-            assert_eq!(prerequisite(command, &["b"]), unheard(&["c"]));
+            assert_eq!(prerequisite(command, &[]), unconfirmed(&["b", "c"]));
+            assert_eq!(prerequisite(command, &["b"]), unconfirmed(&["c"]));
             assert_eq!(prerequisite(command, &["b", "c"]), None);
         }
         assert_eq!(list.prerequisite(region("a"), None, NO_NEED, |_, _| false), None);

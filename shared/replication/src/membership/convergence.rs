@@ -11,7 +11,7 @@ use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct RemovalConvergence {
     /// The last sequence of each stream.
-    pub ends: BTreeMap<ReplicaId, u64>,
+    pub last_seqs: BTreeMap<ReplicaId, u64>,
     /// The members that have not caught up.
     pub behind: Vec<RegionId>,
 }
@@ -19,15 +19,15 @@ pub struct RemovalConvergence {
 impl RemovalConvergence {
     /// Computes the progress in the streams of `removed` from the members' `vectors`.
     pub fn of(removed: RegionId, vectors: &[(RegionId, VersionVector)]) -> Self {
-        let mut ends = BTreeMap::new();
+        let mut last_seqs = BTreeMap::new();
         let left = vectors.iter().flat_map(|(_, vector)| vector.iter());
         for (replica, seq) in left.filter(|(replica, _)| replica.region == removed) {
-            let end = ends.entry(replica).or_insert(seq);
+            let end = last_seqs.entry(replica).or_insert(seq);
             *end = seq.max(*end);
         }
-        let lacks = |vector: &VersionVector| ends.iter().any(|(r, seq)| vector.get(r) < *seq);
+        let lacks = |vector: &VersionVector| last_seqs.iter().any(|(r, seq)| vector.get(r) < *seq);
         let behind = vectors.iter().filter(|(_, vector)| lacks(vector));
-        Self { behind: behind.map(|(region, _)| *region).collect(), ends }
+        Self { behind: behind.map(|(region, _)| *region).collect(), last_seqs }
     }
 }
 
@@ -44,10 +44,10 @@ mod tests {
         let c = [(replica_id("x", 1), 9), (replica_id("x", 2), 1)].into_iter().collect();
         let vectors = [(region("a"), a), (region("b"), b), (region("c"), c)];
         let convergence = RemovalConvergence::of(region("x"), &vectors);
-        let ends = [(replica_id("x", 1), 9), (replica_id("x", 2), 1)].into();
-        assert_eq!(convergence, RemovalConvergence { ends, behind: vec![region("a")] });
+        let last_seqs = [(replica_id("x", 1), 9), (replica_id("x", 2), 1)].into();
+        assert_eq!(convergence, RemovalConvergence { last_seqs, behind: vec![region("a")] });
         let converged = RemovalConvergence::of(region("x"), &vectors[1..]);
-        assert!(converged.behind.is_empty() && converged.ends.len() == 2);
+        assert!(converged.behind.is_empty() && converged.last_seqs.len() == 2);
         assert_eq!(RemovalConvergence::of(region("y"), &vectors), RemovalConvergence::default());
     }
 }

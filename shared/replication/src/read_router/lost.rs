@@ -30,27 +30,27 @@ impl ReadRouter {
     /// Call this when no region is known to have the required changes. Delayed changes arrive during the
     /// preceding wait.
     pub fn waive_lost(&mut self, context: &RoutingContext<'_>) -> bool {
-        let lost = context.ends_before(&self.required);
+        let lost = context.lost_streams(&self.required);
         self.required.truncate(&lost);
         let is_any = !lost.is_empty();
-        self.ends.extend(lost);
+        self.last_seqs.extend(lost);
         is_any
     }
 
     /// Returns the last surviving sequence of each stream with lost required changes.
-    pub fn ends(&self) -> &BTreeMap<ReplicaId, u64> {
-        &self.ends
+    pub fn last_seqs(&self) -> &BTreeMap<ReplicaId, u64> {
+        &self.last_seqs
     }
 }
 
 impl RoutingContext<'_> {
-    fn ends_before(&self, required: &VersionVector) -> BTreeMap<ReplicaId, u64> {
+    fn lost_streams(&self, required: &VersionVector) -> BTreeMap<ReplicaId, u64> {
         let mut members = self.members.members().iter();
         let are_all_reachable = self.members.contains(self.own.region)
             && members.all(|member| self.incarnation(member.region).is_some());
         let lost = required.iter().filter(|_| are_all_reachable).filter_map(|(replica, seq)| {
-            let end = self.end(&replica);
-            (seq > end && self.has_ended(&replica)).then_some((replica, end))
+            let last_seq = self.last_seq(&replica);
+            (seq > last_seq && self.has_ended(&replica)).then_some((replica, last_seq))
         });
         lost.collect()
     }
@@ -76,7 +76,7 @@ impl RoutingContext<'_> {
     }
 
     /// Returns the highest sequence of `replica` that any region has.
-    fn end(&self, replica: &ReplicaId) -> u64 {
+    fn last_seq(&self, replica: &ReplicaId) -> u64 {
         let theirs = self.peers.iter().map(|peer| peer.vector.get(replica));
         theirs.fold(self.visible.get(replica), u64::max)
     }
@@ -127,7 +127,7 @@ mod tests {
             RoutingDecision::Refuse
         );
         assert!(router.waive_lost(&context) && !router.waive_lost(&context));
-        assert_eq!(router.ends(), &[(lost, 5)].into());
+        assert_eq!(router.last_seqs(), &[(lost, 5)].into());
         // The surviving changes have not arrived here yet.
         assert_eq!(
             router.route(0, LocalView { vector: &visible, staleness_ms: 0 }, peers),
@@ -189,7 +189,7 @@ mod tests {
                 peers: vec![b],
             };
             let mut router = router(&[(gone, 3)]);
-            router.waive_lost(&context).then(|| router.ends().clone())
+            router.waive_lost(&context).then(|| router.last_seqs().clone())
         };
         assert_eq!(waives(peer("b", 1, &[(by.replica, 7)])), None);
         assert_eq!(waives(peer("b", 1, &[(by.replica, 8)])), Some([(gone, 2)].into()));

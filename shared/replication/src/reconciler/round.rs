@@ -102,8 +102,8 @@ impl RepairRound {
         for (key, _) in offer.items[items.len()..].iter().rev() {
             self.suspects.keys.push_front(key.clone());
         }
-        let is_quarantined = |held: &ItemCopy| {
-            let state = held.state();
+        let is_quarantined = |copy: &ItemCopy| {
+            let state = copy.state();
             state.is_some_and(|state| {
                 peer_only_quarantined.iter().any(|dot| state.context().contains(dot))
             })

@@ -68,7 +68,7 @@ impl Survey {
     }
 
     /// Records the outcome for the peer that [`Self::next_peer`] returned.
-    pub fn ended(&mut self, outcome: ComparisonOutcome) {
+    pub fn record_outcome(&mut self, outcome: ComparisonOutcome) {
         if self.outcomes.len() < self.peers.len() {
             self.outcomes.push(outcome);
         } else {
@@ -92,15 +92,16 @@ mod tests {
     use crate::fixtures::region;
 
     /// Returns the peer and authority of each round of `a`, given the first-round outcomes.
-    fn rounds(ends: &[(&str, ComparisonOutcome)]) -> Vec<String> {
-        let peers = ends.iter().map(|(name, _)| region(name)).collect();
+    fn rounds(outcomes: &[(&str, ComparisonOutcome)]) -> Vec<String> {
+        let peers = outcomes.iter().map(|(name, _)| region(name)).collect();
         let mut survey = Survey::new(region("a"), peers);
         let mut rounds = Vec::new();
         while let Some((peer, authority)) = survey.next_peer() {
             let names: Vec<_> = authority.iter().map(RegionId::to_string).collect();
             rounds.push(format!("{peer} for {}", names.join("")));
-            survey.ended(
-                ends.get(rounds.len() - 1)
+            survey.record_outcome(
+                outcomes
+                    .get(rounds.len() - 1)
                     .map_or(ComparisonOutcome::Different, |(_, outcome)| *outcome),
             );
         }
@@ -112,12 +113,12 @@ mod tests {
         use ComparisonOutcome::{Converged, Different, Incomplete};
         assert_eq!(rounds(&[("b", Different)]), ["b for a"]);
         assert_eq!(rounds(&[("b", Converged), ("c", Converged)]), ["b for b", "c for ab"]);
-        let ends = [("b", Different), ("c", Converged), ("d", Incomplete)];
-        assert_eq!(rounds(&ends), ["b for b", "c for c", "d for ac", "b for ac"]);
+        let outcomes = [("b", Different), ("c", Converged), ("d", Incomplete)];
+        assert_eq!(rounds(&outcomes), ["b for b", "c for c", "d for ac", "b for ac"]);
         // An incomplete comparison leaves the same authority as a single peer does.
-        let ends = [("b", Different), ("c", Incomplete)];
-        assert_eq!(rounds(&ends), ["b for b", "c for c", "b for a"]);
-        let ends = [("b", Different), ("c", Different)];
-        assert_eq!(rounds(&ends), ["b for b", "c for c", "b for ", "c for "]);
+        let outcomes = [("b", Different), ("c", Incomplete)];
+        assert_eq!(rounds(&outcomes), ["b for b", "c for c", "b for a"]);
+        let outcomes = [("b", Different), ("c", Different)];
+        assert_eq!(rounds(&outcomes), ["b for b", "c for c", "b for ", "c for "]);
     }
 }

@@ -35,8 +35,8 @@ fn written(name: &str, seqs: impl IntoIterator<Item = u64>) -> ItemCopy {
     ItemCopy::State(Arc::new(state))
 }
 
-fn state(held: &ItemCopy) -> Arc<ItemState> {
-    Arc::clone(held.state().unwrap())
+fn state(copy: &ItemCopy) -> Arc<ItemState> {
+    Arc::clone(copy.state().unwrap())
 }
 
 /// Lists items by key, with a number in place of each digest.
@@ -80,12 +80,12 @@ fn offer(request: u64, vector: &VersionVector, items: &[(&str, &ItemCopy)]) -> O
         horizon: VersionVector::new(),
         table: table(1),
         authority: vec![region("a")],
-        items: items.iter().map(|(text, held)| (key(text), (*held).clone())).collect(),
+        items: items.iter().map(|(text, copy)| (key(text), (*copy).clone())).collect(),
     })
 }
 
 fn offered(request: u64, vector: &VersionVector, items: &[&ItemCopy]) -> Input {
-    let items = items.iter().map(|held| (*held).clone()).collect();
+    let items = items.iter().map(|copy| (*copy).clone()).collect();
     Input::Offered(Offered {
         request,
         vector: vector.clone(),
@@ -100,7 +100,7 @@ fn load(keys: &[&str], vector: &VersionVector) -> Output {
 }
 
 fn loaded(vector: &VersionVector, items: &[&ItemCopy]) -> Input {
-    let items = items.iter().map(|held| (*held).clone()).collect();
+    let items = items.iter().map(|copy| (*copy).clone()).collect();
     Input::Loaded { vector: vector.clone(), horizon: VersionVector::new(), items }
 }
 

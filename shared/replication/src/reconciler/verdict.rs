@@ -45,7 +45,7 @@ pub fn verdict(
         return ItemVerdict::TooLarge;
     }
     let [initiator_state, responder_state] =
-        [initiator, responder].map(|held| held.state()?.normalized(horizon));
+        [initiator, responder].map(|copy| copy.state()?.normalized(horizon));
     if initiator_state == responder_state {
         return ItemVerdict::Same;
     }
@@ -73,8 +73,8 @@ pub fn verdict(
     }
 }
 
-fn context(held: &ItemCopy) -> VersionVector {
-    held.state().map(|state| state.context().clone()).unwrap_or_default()
+fn context(copy: &ItemCopy) -> VersionVector {
+    copy.state().map(|state| state.context().clone()).unwrap_or_default()
 }
 
 /// Returns the offered states that the responder must join, given its copies, visible changes and horizon.

@@ -13,10 +13,10 @@ pub fn furthest_ahead<'a>(
     visible: &VersionVector,
 ) -> Option<RegionId> {
     let mut furthest: Option<(RegionId, &VersionVector)> = None;
-    for (peer, shown) in peers {
-        let is_further = furthest.is_none_or(|(_, furthest)| !furthest.descends(shown));
-        if is_further && !visible.descends(shown) {
-            furthest = Some((peer, shown));
+    for (peer, peer_visible) in peers {
+        let is_further = furthest.is_none_or(|(_, furthest)| !furthest.descends(peer_visible));
+        if is_further && !visible.descends(peer_visible) {
+            furthest = Some((peer, peer_visible));
         }
     }
     furthest.map(|(peer, _)| peer)
@@ -42,9 +42,9 @@ mod tests {
 
     #[test]
     fn a_peer_with_nothing_new_does_not_hide_a_donor() {
-        let (old, new, here) = (vector(&[("a", 1)]), vector(&[("b", 1)]), vector(&[("a", 1)]));
+        let (old, new, local) = (vector(&[("a", 1)]), vector(&[("b", 1)]), vector(&[("a", 1)]));
         let [a, b] = ["a", "b"].map(region);
-        assert_eq!(furthest_ahead([(b, &new), (a, &old)], &here), Some(b));
-        assert_eq!(furthest_ahead([(a, &old), (b, &new)], &here), Some(b));
+        assert_eq!(furthest_ahead([(b, &new), (a, &old)], &local), Some(b));
+        assert_eq!(furthest_ahead([(a, &old), (b, &new)], &local), Some(b));
     }
 }

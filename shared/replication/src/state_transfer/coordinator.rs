@@ -71,13 +71,14 @@ pub struct TransferCoordinator {
 impl TransferCoordinator {
     /// Creates a coordinator for at most `streams_max` streams, resuming the persisted transfer if there is
     /// one.
-    pub fn resume(streams_max: usize, begun: Option<(RegionId, TransferGoal)>) -> Self {
-        let is_suspended = begun.is_some();
-        let has_adopted = begun.as_ref().is_some_and(|(_, goal)| goal.is_adopted);
+    pub fn resume(streams_max: usize, persisted: Option<(RegionId, TransferGoal)>) -> Self {
+        let is_suspended = persisted.is_some();
+        let has_adopted = persisted.as_ref().is_some_and(|(_, goal)| goal.is_adopted);
         Self {
             truncations: LogTruncations::default(),
             streams_max,
-            attempt: begun.map(|(from, goal)| TransferAttempt::new(from, StateTransfer::new(goal))),
+            attempt: persisted
+                .map(|(from, goal)| TransferAttempt::new(from, StateTransfer::new(goal))),
             is_suspended,
             is_merging: false,
             backoff_ms: BACKOFF_MS_MIN,
@@ -168,7 +169,8 @@ impl TransferCoordinator {
         out: &mut Vec<TransferAction>,
     ) {
         self.is_merging = false;
-        let is_aborted = |u: &TransferAttempt| matches!(u.waiting, TransferWait::ToRestart { .. });
+        let is_aborted =
+            |attempt: &TransferAttempt| matches!(attempt.waiting, TransferWait::ToRestart { .. });
         if !self.attempt.as_ref().is_none_or(is_aborted) {
             self.feed(context, input, out);
         }
@@ -180,7 +182,9 @@ impl TransferCoordinator {
         visible: &VersionVector,
         out: &mut Vec<TransferAction>,
     ) {
-        let Some(attempt) = self.attempt.as_ref().filter(|u| u.asked.is_some()) else { return };
+        let Some(attempt) = self.attempt.as_ref().filter(|u| u.starts_at_pull.is_some()) else {
+            return;
+        };
         let (transfer, goal) = (&attempt.transfer, attempt.transfer.persisted());
         let (can_resume, begins) = (transfer.can_resume_with(visible), transfer.awaits_head());
         if !can_resume || (begins && !self.can_replace_donor(context, &goal, visible)) {
@@ -215,11 +219,13 @@ impl TransferCoordinator {
         pulled: Pulled,
         out: &mut Vec<TransferAction>,
     ) {
-        let Some(attempt) = self.attempt.as_mut().filter(|u| u.asked.is_some()) else { return };
-        if attempt.asked != Some(context.starts) {
+        let Some(attempt) = self.attempt.as_mut().filter(|u| u.starts_at_pull.is_some()) else {
+            return;
+        };
+        if attempt.starts_at_pull != Some(context.starts) {
             return self.lost(context);
         }
-        attempt.asked = None;
+        attempt.starts_at_pull = None;
         self.backoff_ms = BACKOFF_MS_MIN;
         if let PartContent::StateHead(head) = &pulled.content {
             attempt.donor.record_head(head);
@@ -233,8 +239,10 @@ impl TransferCoordinator {
     }
 
     fn lost(&mut self, context: &TransferContext<'_>) {
-        let Some(attempt) = self.attempt.as_mut().filter(|u| u.asked.is_some()) else { return };
-        attempt.asked = None;
+        let Some(attempt) = self.attempt.as_mut().filter(|u| u.starts_at_pull.is_some()) else {
+            return;
+        };
+        attempt.starts_at_pull = None;
         let at_ms = context.now_ms + self.backoff_ms;
         attempt.waiting = TransferWait::ToRetry { at_ms };
         self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MS_MAX);
@@ -247,7 +255,7 @@ impl TransferCoordinator {
         out: &mut Vec<TransferAction>,
     ) {
         let Some(attempt) = &mut self.attempt else { return };
-        attempt.asked = None;
+        attempt.starts_at_pull = None;
         attempt.waiting = TransferWait::ToRestart { at_ms: context.now_ms + self.backoff_ms };
         self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MS_MAX);
         out.push(TransferAction::Disconnect(Some(reason)));
@@ -347,12 +355,12 @@ impl TransferCoordinator {
         let Some(attempt) = &self.attempt else { return };
         let (from, goal) = (attempt.donor.region, attempt.transfer.persisted());
         let (other, peer) = (context.peer_after(from), context.peer(from));
-        let is_away = || {
-            let is_other_there = context.peer(other).is_some_and(|other| other.is_usable);
-            self.backoff_ms >= BACKOFF_MS_MAX && is_other_there
+        let is_unreachable = || {
+            let is_other_usable = context.peer(other).is_some_and(|other| other.is_usable);
+            self.backoff_ms >= BACKOFF_MS_MAX && is_other_usable
         };
-        let is_there = peer.is_some_and(|peer| peer.is_usable || !is_away());
-        if goal == TransferGoal::default() || !is_there {
+        let is_available = peer.is_some_and(|peer| peer.is_usable || !is_unreachable());
+        if goal == TransferGoal::default() || !is_available {
             self.begin(context, other, goal, out);
         } else {
             self.feed(context, Input::Disconnected, out);
@@ -386,7 +394,7 @@ impl TransferCoordinator {
             let from = attempt.donor.region;
             match output {
                 Output::Pull(pull) => {
-                    attempt.asked = Some(self.starts);
+                    attempt.starts_at_pull = Some(self.starts);
                     out.push(TransferAction::Request { from, pull });
                 }
                 Output::Persist(goal) => {

@@ -38,7 +38,7 @@ pub struct RecordPosition {
     /// The stamp of the record's change.
     pub stamp: HybridTimestamp,
     /// The request.
-    pub name: IdempotencyKeyHash,
+    pub key: IdempotencyKeyHash,
 }
 
 /// One part of the donor's state.
@@ -113,7 +113,7 @@ pub struct StateHead {
 
 impl RecordPosition {
     /// Returns the position of a record.
-    pub fn of(kept: &LedgerRecord) -> Self {
-        Self { stamp: kept.stamp, name: kept.record.request.key }
+    pub fn of(stored: &LedgerRecord) -> Self {
+        Self { stamp: stored.stamp, key: stored.record.request.key }
     }
 }

@@ -157,24 +157,24 @@ fn a_crashed_transfer_restarts_or_waits_for_the_log() {
 
 #[test]
 fn only_the_lost_pull_is_repeated() {
-    let shown = vector(&[("a", 5)]);
+    let visible = vector(&[("a", 5)]);
     let mut transfer = StateTransfer::new(TransferGoal::default());
     transfer.begin();
     assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull(2, PartSelector::StateHead)]);
     let head = head(&[1], &[("a", 5)]);
-    transfer.handle(part(2, &shown, PartContent::StateHead(head), true)).unwrap();
+    transfer.handle(part(2, &visible, PartContent::StateHead(head), true)).unwrap();
     transfer.handle(Input::Merged).unwrap();
-    transfer.handle(part(3, &shown, items(&["a"]), false)).unwrap();
+    transfer.handle(part(3, &visible, items(&["a"]), false)).unwrap();
     let rest = PartSelector::Items(Span { after: Some(key("a")), ..Span::of(table(1)) });
     assert_eq!(transfer.handle(Input::Disconnected).unwrap(), [pull(5, rest)]);
     // A response to the lost pull is refused.
-    assert!(transfer.handle(part(4, &shown, items(&["b"]), true)).is_err());
+    assert!(transfer.handle(part(4, &visible, items(&["b"]), true)).is_err());
 }
 
 #[test]
 fn a_part_that_was_not_asked_for_is_refused() {
     let nothing = vector(&[]);
-    let asked = || {
+    let after_head = || {
         let mut transfer = StateTransfer::new(TransferGoal::default());
         transfer.begin();
         let head = PartContent::StateHead(head(&[1], &[]));
@@ -192,15 +192,15 @@ fn a_part_that_was_not_asked_for_is_refused() {
         Input::Adopted,
         Input::Visible,
     ] {
-        assert!(asked().handle(input.clone()).is_err(), "{input:?}");
+        assert!(after_head().handle(input.clone()).is_err(), "{input:?}");
     }
     // Keys must not go backwards.
-    let mut transfer = asked();
+    let mut transfer = after_head();
     transfer.handle(Input::Merged).unwrap();
     transfer.handle(part(2, &nothing, items(&["b"]), false)).unwrap();
     transfer.handle(Input::Merged).unwrap();
     assert!(transfer.handle(part(3, &nothing, items(&["a"]), true)).is_err());
-    let mut transfer = asked();
+    let mut transfer = after_head();
     transfer.handle(Input::Merged).unwrap();
     transfer.handle(part(2, &nothing, PartContent::NoSuchTable, true)).unwrap();
     let disordered = PartContent::Requests(vec![record(1, 5), record(2, 4)]);
@@ -274,8 +274,8 @@ fn quarantined_changes_are_adopted_with_their_stream() {
     // Changes that the donor has also quarantined, or has not reached, do not block adoption.
     assert_eq!(adopt(&quarantine(&[dot("a", 2), dot("c", 5)])), Ok(expected));
     // The donor's items would bring in the effects of the quarantined change.
-    let shown = dot("b", 7);
-    assert_eq!(adopt(&quarantine(&[shown])), Err(AdoptionError::Quarantined { dot: shown }));
+    let visible = dot("b", 7);
+    assert_eq!(adopt(&quarantine(&[visible])), Err(AdoptionError::Quarantined { dot: visible }));
 
     let full = |n: u64| quarantine(&(1..=n).map(|seq| dot("d", seq)).collect::<Vec<_>>());
     assert!(adopt(&full(998)).is_ok());

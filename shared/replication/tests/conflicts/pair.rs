@@ -147,15 +147,15 @@ impl Pair {
     }
 
     #[track_caller]
-    pub(crate) fn settle_first(&mut self, verdict: SettleAction) {
+    pub(crate) fn settle_first(&mut self, action: SettleAction) {
         let record = self.records().remove(0);
-        self.at_a(settle(&record, verdict));
+        self.at_a(settle(&record, action));
     }
 
     /// Returns the refusal of an attempt to settle the first conflict.
     #[track_caller]
-    pub(crate) fn refused(&mut self, verdict: SettleAction) -> WriteRefusal {
-        let operation = settle(&self.records()[0], verdict);
+    pub(crate) fn refused(&mut self, action: SettleAction) -> WriteRefusal {
+        let operation = settle(&self.records()[0], action);
         let state = &self.a.states[&self.item];
         let command = ItemCommand::new(self.item.clone(), operation);
         self.a.leader.decide(self.a.now_ms, command, Some(state)).unwrap_err()

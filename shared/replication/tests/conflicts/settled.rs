@@ -34,10 +34,10 @@ fn a_settled_conflict_stays_listed_and_undo_reopens_it() {
 fn settling_twice_and_undoing_an_open_conflict_are_refused() {
     let mut pair = register(ItemLimits::default());
     assert_eq!(pair.refused(SettleAction::Undo), OperationError::NotSettled.into());
-    for (verdict, outcome) in
+    for (action, outcome) in
         [(SettleAction::Restore, Outcome::Restored), (SettleAction::Dismiss, Outcome::Dismissed)]
     {
-        pair.settle_first(verdict);
+        pair.settle_first(action);
         for again in [SettleAction::Restore, SettleAction::Dismiss] {
             assert_eq!(pair.refused(again), OperationError::AlreadySettled { outcome }.into());
         }
@@ -175,8 +175,10 @@ fn deleting_a_set_removes_a_concurrently_uncovered_element() {
         pair.contend(undo, Operation::Delete);
         pair.at_a(next);
         for region in [&pair.a, &pair.b] {
-            let shown = pair.resolver.resolver().visible(&region.states[&pair.item]);
-            let VisibleItem::Value(VisibleValue::Set(set), _) = shown else { panic!("it exists") };
+            let visible = pair.resolver.resolver().visible(&region.states[&pair.item]);
+            let VisibleItem::Value(VisibleValue::Set(set), _) = visible else {
+                panic!("it exists")
+            };
             assert_eq!(set.elements().cloned().collect::<Vec<_>>(), [element("2")]);
         }
     }
@@ -226,8 +228,8 @@ fn an_undoable_restore_is_kept_until_overwritten() {
     pair.contend(settle(&second, SettleAction::Undo), settle(&first, SettleAction::Dismiss));
     assert_eq!(pair.records(), []);
     for region in [&pair.a, &pair.b] {
-        let shown = pair.resolver.resolver().visible(&region.states[&pair.item]);
-        assert_eq!(shown.value().map(|value| value.to_json().as_str().to_owned()).unwrap(), "4");
+        let visible = pair.resolver.resolver().visible(&region.states[&pair.item]);
+        assert_eq!(visible.value().map(|value| value.to_json().as_str().to_owned()).unwrap(), "4");
     }
 }
 
@@ -246,8 +248,8 @@ fn the_count_limit_spares_a_restore_until_overwritten() {
         let few = ItemLimits { conflicts_max: 1, ..ItemLimits::default() };
         let mut pair = Pair { a: pair.a.with_limits(few), ..pair };
         pair.contend(settle(&last, SettleAction::Undo), settle(&first, SettleAction::Undo));
-        let shown = pair.resolver.resolver().visible(&pair.b.states[&pair.item]);
-        assert_eq!(shown.value().unwrap().to_json().as_str(), winner);
+        let visible = pair.resolver.resolver().visible(&pair.b.states[&pair.item]);
+        assert_eq!(visible.value().unwrap().to_json().as_str(), winner);
     }
 }
 

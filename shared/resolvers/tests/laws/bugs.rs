@@ -94,10 +94,10 @@ fn a_counter_collected_in_one_region_stays_exact() {
     // `b` increments before it learns the horizon, so it keeps the old totals.
     let added = perform(&mut b, Operation::Increment(2));
     a.horizon.clone_from(&horizon);
-    let anew = perform(&mut a, Operation::Increment(1));
+    let restarted = perform(&mut a, Operation::Increment(1));
     assert_eq!(sum(&a.state), 1);
     a.receive(&added);
-    b.receive(&anew);
+    b.receive(&restarted);
     assert_eq!((sum(&a.state), sum(&b.state)), (3, 3));
     a.receive(&perform(&mut b, Operation::Delete));
     b.receive(&perform(&mut a, Operation::Increment(4)));

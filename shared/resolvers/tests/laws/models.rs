@@ -85,13 +85,13 @@ fn concurrently_restored(changes: &[Change]) -> BTreeSet<Dot> {
             && !has_left(by, Outcome::Restored)
     });
     let restored = restoring.filter_map(|by| {
-        let of_it = decided.iter().filter(|(lost, (decider, outcome))| {
+        let candidates = decided.iter().filter(|(lost, (decider, outcome))| {
             lost.written < by.written
                 && *decider > by.written
                 && *outcome != Outcome::Covered
                 && number(lost) == number(by)
         });
-        of_it.min_by_key(|(_, decided)| *decided).map(|(lost, _)| lost.written.dot)
+        candidates.min_by_key(|(_, decided)| *decided).map(|(lost, _)| lost.written.dot)
     });
     restored.collect()
 }
@@ -103,8 +103,8 @@ fn undoes(change: &Change) -> bool {
 
 /// True if an undo removed the change's write, which then counts as never made.
 fn is_undone(changes: &[Change], element: Option<&Element>, change: &Change) -> bool {
-    let ends = |undo: &&Change| undo.delta.superseded(element).contains(&change.written.dot);
-    changes.iter().filter(|change| undoes(change)).any(|undo| ends(&undo))
+    let removes_it = |undo: &&Change| undo.delta.superseded(element).contains(&change.written.dot);
+    changes.iter().filter(|change| undoes(change)).any(|undo| removes_it(&undo))
 }
 
 fn is_in_effect(changes: &[Change], element: Option<&Element>, change: &Change) -> bool {
@@ -159,7 +159,7 @@ fn model_set(changes: &[Change], wins: Presence) -> Option<Vec<Element>> {
 
 /// Models `add_wins` from operations alone, ignoring spellings: an add counts unless a removal observed it.
 fn model_numbers(changes: &[Change]) -> BTreeSet<Element> {
-    let says = |change: &Change, element: &Element, presence: Presence| {
+    let writes_presence = |change: &Change, element: &Element, presence: Presence| {
         let is_among = |elements: &[Element]| elements.iter().any(|other| other.is_same(element));
         match (&change.operation, presence) {
             (Operation::Elements { added, .. }, Presence::Added) => is_among(added),
@@ -173,7 +173,9 @@ fn model_numbers(changes: &[Change]) -> BTreeSet<Element> {
         }
     };
     let present = ELEMENTS.into_iter().map(Element::from_checked).filter(|element| {
-        let of = |presence| changes.iter().filter(move |change| says(change, element, presence));
+        let of = |presence| {
+            changes.iter().filter(move |change| writes_presence(change, element, presence))
+        };
         of(Presence::Added).any(|add| of(Presence::Removed).all(|remove| !sees(remove, add)))
     });
     Element::distinct(present)
@@ -195,10 +197,10 @@ proptest! {
                 let dot = change.written.dot;
                 let replaced = is_replaced(&changes, &dot);
                 let outcome = outcome_of(&changes, None, &dot);
-                let named = records.iter().find(|record| record.lost.written == change.written);
-                let named = named.map(|record| record.outcome);
+                let reported = records.iter().find(|record| record.lost.written == change.written);
+                let reported = reported.map(|record| record.outcome);
                 let winning = winners.contains(&dot);
-                prop_assert!(!(named.is_some() && winning));
+                prop_assert!(!(reported.is_some() && winning));
                 let expected = match outcome {
                     _ if replaced => None,
                     _ if restored.contains(&dot) => Some(Outcome::Restored),
@@ -206,7 +208,7 @@ proptest! {
                     Outcome::Covered => None,
                     outcome => Some(outcome),
                 };
-                prop_assert_eq!(named, expected, "{} {}", kind, dot);
+                prop_assert_eq!(reported, expected, "{} {}", kind, dot);
             }
         }
     }

@@ -77,16 +77,16 @@ fn a_store_with_items_ahead_opens_only_during_a_transfer() {
 }
 
 fn assert_opens_only_during_a_transfer(options: OverlayOptions) {
-    let (there, k) = counted(NEVER_SEALS, 3);
+    let (source, k) = counted(NEVER_SEALS, 3);
     let ahead = || {
-        let mut here = staged_copy(options, &there.view(), [&k]);
-        here.commit_and_install();
-        here
+        let mut recipient = staged_copy(options, &source.view(), [&k]);
+        recipient.commit_and_install();
+        recipient
     };
     let (refused, ..) = ahead().reopen_error(OpenMode::Existing, |_| ());
     assert!(matches!(refused, StorageError::Lost { .. }), "{refused}");
     let (disk, _directory) = ahead().close();
-    PendingTransfer::new(there.leader.replica().region).write(&*disk).unwrap();
+    PendingTransfer::new(source.leader.replica().region).write(&*disk).unwrap();
     open(&disk, OpenMode::Existing, options).unwrap();
 }
 
@@ -126,48 +126,48 @@ fn idempotent_request(nth: u8) -> IdempotentRequest {
 #[test]
 fn transferred_state_survives_a_restart() {
     for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
-        let mut there = TestStore::new(options);
-        let table = there.define("notes", DataType::Register);
+        let mut source = TestStore::new(options);
+        let table = source.define("notes", DataType::Register);
         for nth in 0..7_u8 {
-            there.put_idempotent(
+            source.put_idempotent(
                 &item(table, &format!("k{nth}")),
                 nth.into(),
                 idempotent_request(nth),
             );
-            there.commit_and_install();
+            source.commit_and_install();
         }
-        let mut other = there.other_region("elsewhere");
-        let quarantined = there.apply_remote(forged(&mut other, "k0", table)).change.dot;
-        there.commit_and_install();
-        let (items, requests) = pulled(&there, 2);
+        let mut other = source.other_region("elsewhere");
+        let quarantined = source.apply_remote(forged(&mut other, "k0", table)).change.dot;
+        source.commit_and_install();
+        let (items, requests) = pulled(&source, 2);
         assert_eq!((items.len(), requests), (7, 7));
-        assert_eq!(pulled(&there, 100), (items.clone(), requests));
+        assert_eq!(pulled(&source, 100), (items.clone(), requests));
 
-        let theirs = there.view();
-        let mut here = staged_copy(options, &theirs, &items);
+        let theirs = source.view();
+        let mut recipient = staged_copy(options, &theirs, &items);
         let limits = ListingLimits { items_max: 9, bytes_max: 1 << 20, row_bytes_max: 1 };
-        for kept in theirs.requests(None, limits).unwrap().0 {
-            here.overlay.stage_request(kept).unwrap();
+        for record in theirs.requests(None, limits).unwrap().0 {
+            recipient.overlay.stage_request(record).unwrap();
         }
-        here.commit_and_install();
+        recipient.commit_and_install();
         let position = theirs.position();
-        here.overlay.stage_position(&position.streams, position.stamp_floor).unwrap();
-        here.overlay.stage_exceptions(theirs.exceptions()).unwrap();
-        assert!(here.view().exceptions().is_empty(), "nothing is shown before it is durable");
-        here.commit_and_install();
+        recipient.overlay.stage_position(&position.streams, position.stamp_floor).unwrap();
+        recipient.overlay.stage_exceptions(theirs.exceptions()).unwrap();
+        assert!(recipient.view().exceptions().is_empty(), "nothing is shown before it is durable");
+        recipient.commit_and_install();
 
-        let mut here = here.reopen(options);
-        let view = here.view();
+        let mut recipient = recipient.reopen(options);
+        let view = recipient.view();
         assert_eq!(view.position(), position);
         assert_eq!(view.catalog(), theirs.catalog());
         assert_eq!(view.digest(None).unwrap(), theirs.digest(None).unwrap());
         let expected = [(quarantined, QuarantineReason::WrongType)].into_iter().collect();
-        assert_eq!((&**view.exceptions(), here.leader.exceptions()), (&expected, &expected));
-        assert_eq!(here.leader.applied(), &**theirs.vector());
-        assert_eq!(pulled(&here, 3), (items, 7));
+        assert_eq!((&**view.exceptions(), recipient.leader.exceptions()), (&expected, &expected));
+        assert_eq!(recipient.leader.applied(), &**theirs.vector());
+        assert_eq!(pulled(&recipient, 3), (items, 7));
         for nth in 0..7 {
             assert!(
-                here.leader.repeated(&idempotent_request(nth).into()).unwrap().is_some(),
+                recipient.leader.repeated(&idempotent_request(nth).into()).unwrap().is_some(),
                 "{nth}"
             );
         }
@@ -178,29 +178,31 @@ fn transferred_state_survives_a_restart() {
 /// lacks was removed.
 #[test]
 fn an_old_copy_prunes_only_within_the_donors_horizon() {
-    let mut there = TestStore::new(SEALS_EACH_GROUP);
-    let table = there.define("notes", DataType::Register);
+    let mut source = TestStore::new(SEALS_EACH_GROUP);
+    let table = source.define("notes", DataType::Register);
     let [gone, late, stays] = ["gone", "late", "stays"].map(|key| item(table, key));
-    there.put(&gone, 1);
-    there.put(&stays, 2);
-    there.commit_and_install();
-    there.advance_horizon();
-    there.commit_and_install();
-    there.put(&late, 3);
-    there.commit_and_install();
-    let theirs = there.view();
+    source.put(&gone, 1);
+    source.put(&stays, 2);
+    source.commit_and_install();
+    source.advance_horizon();
+    source.commit_and_install();
+    source.put(&late, 3);
+    source.commit_and_install();
+    let theirs = source.view();
     let horizon = theirs.catalog().horizon().clone();
-    let stays_there = (stays.key.clone(), theirs.get(&stays).unwrap().unwrap());
-    let part = |horizon| PartContent::Items { table, horizon, items: vec![stays_there.clone()] };
-    let donor = Donor { span: Some(Span::of(table)), ..Donor::new(there.leader.replica().region) };
+    let listed = (stays.key.clone(), theirs.get(&stays).unwrap().unwrap());
+    let part = |horizon| PartContent::Items { table, horizon, items: vec![listed.clone()] };
+    let donor = Donor { span: Some(Span::of(table)), ..Donor::new(source.leader.replica().region) };
     for (horizon, left) in
         [(horizon, [None, Some(3), Some(2)]), (VersionVector::new(), [Some(1), Some(3), Some(2)])]
     {
-        let mut here = staged_copy(SEALS_EACH_GROUP, &theirs, [&gone, &late, &stays]);
-        here.commit_and_install();
-        let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+        let mut recipient = staged_copy(SEALS_EACH_GROUP, &theirs, [&gone, &late, &stays]);
+        recipient.commit_and_install();
+        let mut importer =
+            StateImporter { leader: &mut recipient.leader, overlay: &mut recipient.overlay };
         importer.import(part(horizon), &donor).unwrap();
-        let latest = |item| here.overlay.latest(item).unwrap().and_then(|state| number(&state));
+        let latest =
+            |item| recipient.overlay.latest(item).unwrap().and_then(|state| number(&state));
         assert_eq!([&gone, &late, &stays].map(latest), left);
     }
 }
@@ -208,61 +210,62 @@ fn an_old_copy_prunes_only_within_the_donors_horizon() {
 /// Peers may have deleted most of a large table since the copy was made.
 #[test]
 fn pruning_uses_bounded_groups() {
-    let mut there = TestStore::new(NEVER_SEALS);
-    let table = there.define("notes", DataType::Register);
+    let mut source = TestStore::new(NEVER_SEALS);
+    let table = source.define("notes", DataType::Register);
     let items: Vec<_> = (0..2_500).map(|nth| item(table, &format!("k{nth:04}"))).collect();
     for item in &items {
-        there.put(item, 1);
+        source.put(item, 1);
     }
-    there.commit_and_install();
-    there.advance_horizon();
-    there.commit_and_install();
-    let theirs = there.view();
-    let mut here = staged_copy(NEVER_SEALS, &theirs, &items);
-    here.commit_and_install();
+    source.commit_and_install();
+    source.advance_horizon();
+    source.commit_and_install();
+    let theirs = source.view();
+    let mut recipient = staged_copy(NEVER_SEALS, &theirs, &items);
+    recipient.commit_and_install();
     let part = PartContent::Items {
         table,
         horizon: theirs.catalog().horizon().clone(),
         items: Vec::new(),
     };
-    let region = there.leader.replica().region;
+    let region = source.leader.replica().region;
     let mut donor = Donor { span: Some(Span::of(table)), ..Donor::new(region) };
     let mut groups = Vec::new();
     loop {
-        let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+        let mut importer =
+            StateImporter { leader: &mut recipient.leader, overlay: &mut recipient.overlay };
         let is_more = importer.prune_unlisted(&part, &mut donor).unwrap();
-        groups.push(here.overlay.staged_records());
-        here.commit_and_install();
+        groups.push(recipient.overlay.staged_records());
+        recipient.commit_and_install();
         if !is_more {
             break;
         }
     }
     assert_eq!(groups, [1_024, 1_024, 452]);
-    assert!(items.iter().all(|item| visible(&here.view(), item).is_none()));
+    assert!(items.iter().all(|item| visible(&recipient.view(), item).is_none()));
 }
 
 /// The donor was restored from a backup and has not caught up yet.
 #[test]
 fn a_stale_donor_does_not_resurrect_collected_items() {
-    let mut here = TestStore::new(SEALS_EACH_GROUP);
-    let table = here.define("notes", DataType::Register);
+    let mut recipient = TestStore::new(SEALS_EACH_GROUP);
+    let table = recipient.define("notes", DataType::Register);
     let [gone, rewritten, stays] = ["gone", "anew", "stays"].map(|key| item(table, key));
     for item in [&gone, &rewritten, &stays] {
-        here.put(item, 1);
+        recipient.put(item, 1);
     }
-    here.commit_and_install();
-    let before = here.view();
+    recipient.commit_and_install();
+    let before = recipient.view();
     for item in [&gone, &rewritten] {
-        here.operate(item, Operation::Delete);
+        recipient.operate(item, Operation::Delete);
     }
-    here.commit_and_install();
-    here.advance_horizon();
-    here.commit_and_install();
-    here.put(&rewritten, 2);
-    here.commit_and_install();
-    let now = here.view();
+    recipient.commit_and_install();
+    recipient.advance_horizon();
+    recipient.commit_and_install();
+    recipient.put(&rewritten, 2);
+    recipient.commit_and_install();
+    let now = recipient.view();
     // Writes that the copy made after its restore are kept.
-    let mut copy = here.other_region("copy");
+    let mut copy = recipient.other_region("copy");
     let late = item(table, "late");
     let written =
         copy.decide(9_000, ItemCommand::new(late.clone(), Operation::Put(3.into())), None);
@@ -271,15 +274,19 @@ fn a_stale_donor_does_not_resurrect_collected_items() {
     items.extend([&gone, &rewritten, &stays].map(held));
     items.sort_by(|(one, _), (other, _)| one.cmp(other));
     let part = PartContent::Items { table, horizon: before.catalog().horizon().clone(), items };
-    let shows = VersionVector::clone(before.vector());
-    let donor =
-        Donor { visible: shows, span: Some(Span::of(table)), ..Donor::new(copy.replica().region) };
-    let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+    let applied = VersionVector::clone(before.vector());
+    let donor = Donor {
+        visible: applied,
+        span: Some(Span::of(table)),
+        ..Donor::new(copy.replica().region)
+    };
+    let mut importer =
+        StateImporter { leader: &mut recipient.leader, overlay: &mut recipient.overlay };
     importer.import(part, &donor).unwrap();
-    here.commit_and_install();
-    let view = here.view();
-    let lives = [&gone, &rewritten, &stays, &late].map(|item| visible(&view, item));
-    assert_eq!(lives, [None, Some(2), Some(1), Some(3)]);
+    recipient.commit_and_install();
+    let view = recipient.view();
+    let values = [&gone, &rewritten, &stays, &late].map(|item| visible(&view, item));
+    assert_eq!(values, [None, Some(2), Some(1), Some(3)]);
     let is_contested = |item| view.get(item).unwrap().is_some_and(|state| state.is_contested());
     assert!(!is_contested(&rewritten) && !is_contested(&stays));
     assert_eq!(view.get(&gone).unwrap(), now.get(&gone).unwrap());
@@ -288,31 +295,32 @@ fn a_stale_donor_does_not_resurrect_collected_items() {
 /// Pruning without the join would look like a deletion known to all regions.
 #[test]
 fn a_failed_join_does_not_prune_the_item() {
-    let mut there = TestStore::new(SEALS_EACH_GROUP);
-    let table = there.define("notes", DataType::Register);
+    let mut source = TestStore::new(SEALS_EACH_GROUP);
+    let table = source.define("notes", DataType::Register);
     let k = item(table, "k");
-    there.put(&k, 1);
-    there.commit_and_install();
-    there.advance_horizon();
-    there.commit_and_install();
-    let before = there.view();
-    there.put(&k, 2);
-    there.commit_and_install();
-    let after = there.view();
-    let mut here = staged_copy(SEALS_EACH_GROUP, &before, [&k]);
+    source.put(&k, 1);
+    source.commit_and_install();
+    source.advance_horizon();
+    source.commit_and_install();
+    let before = source.view();
+    source.put(&k, 2);
+    source.commit_and_install();
+    let after = source.view();
+    let mut recipient = staged_copy(SEALS_EACH_GROUP, &before, [&k]);
     let horizon = before.catalog().horizon().clone();
     let part = |state| PartContent::Items {
         table,
         horizon: horizon.clone(),
         items: vec![(k.key.clone(), state)],
     };
-    let donor = Donor { span: Some(Span::of(table)), ..Donor::new(there.leader.replica().region) };
+    let donor = Donor { span: Some(Span::of(table)), ..Donor::new(source.leader.replica().region) };
     let wrong_type = Arc::new(ItemState::new(DataType::Flag));
     let right = after.get(&k).unwrap().unwrap();
     for (state, is_imported, left) in [(wrong_type, false, 1), (right, true, 2)] {
-        let mut importer = StateImporter { leader: &mut here.leader, overlay: &mut here.overlay };
+        let mut importer =
+            StateImporter { leader: &mut recipient.leader, overlay: &mut recipient.overlay };
         assert_eq!(importer.import(part(state), &donor).is_ok(), is_imported);
-        let state = here.overlay.latest(&k).unwrap().unwrap();
+        let state = recipient.overlay.latest(&k).unwrap().unwrap();
         assert_eq!(number(&state), Some(left));
     }
 }
@@ -320,14 +328,14 @@ fn a_failed_join_does_not_prune_the_item() {
 /// The horizon may advance after the head is sent, so later parts may lack more tombstones.
 #[test]
 fn each_part_carries_its_collection_horizon() {
-    let mut there = TestStore::new(SEALS_EACH_GROUP);
-    let table = there.define("notes", DataType::Register);
+    let mut source = TestStore::new(SEALS_EACH_GROUP);
+    let table = source.define("notes", DataType::Register);
     for value in 1..=2 {
-        there.put(&item(table, "k"), value);
-        there.commit_and_install();
-        there.advance_horizon();
-        there.commit_and_install();
-        let (view, part) = (there.view(), PartSelector::Items(Span::of(table)));
+        source.put(&item(table, "k"), value);
+        source.commit_and_install();
+        source.advance_horizon();
+        source.commit_and_install();
+        let (view, part) = (source.view(), PartSelector::Items(Span::of(table)));
         let limits = ListingLimits { items_max: 9, bytes_max: 9_999, row_bytes_max: 9_999 };
         let pulled = view.answer_pull(Pull { request: 1, part }, limits).unwrap();
         let PartContent::Items { horizon, items, .. } = pulled.content else {

@@ -93,7 +93,7 @@ fn a_page_holds_the_states_that_fit_and_at_least_one() {
     region.commit();
     let view = region.view();
     let held = |texts: &[&str], limits: ListingLimits| -> Vec<&str> {
-        let held = view.held(table, texts.iter().map(|text| key(text)), limits).unwrap();
+        let held = view.item_copies(table, texts.iter().map(|text| key(text)), limits).unwrap();
         let listed = held.iter().map(|held| match held {
             ItemCopy::Absent => "nothing",
             ItemCopy::State(_) => "state",

@@ -6,63 +6,68 @@ use super::super::Metric;
 use super::metric;
 
 pub(super) static METRICS: [Metric; 18] = [
-    metric("tombolo_group_changes", HISTOGRAM, "Changes that shared one fdatasync.", |now, out| {
-        out.histogram(&[], &now.region.metrics().group_changes);
-    }),
+    metric(
+        "tombolo_group_changes",
+        HISTOGRAM,
+        "Changes that shared one fdatasync.",
+        |scrape, out| {
+            out.histogram(&[], &scrape.region.metrics().group_changes);
+        },
+    ),
     metric(
         "tombolo_journal_sync_duration_seconds",
         HISTOGRAM,
         "Time of one journal write and its fdatasync.",
-        |now, out| out.histogram(&[], &now.region.metrics().sync),
+        |scrape, out| out.histogram(&[], &scrape.region.metrics().sync),
     ),
     metric(
         "tombolo_journal_written_bytes_total",
         COUNTER,
         "Bytes of changes written to the journal.",
-        |now, out| out.value(&[], now.region.metrics().journal_bytes.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().journal_bytes.get()),
     ),
     metric(
         "tombolo_journal_kept_bytes",
         GAUGE,
         "Disk space of the journal's segments, including their unused space.",
-        |now, out| out.value(&[], now.region.journal_kept_bytes()),
+        |scrape, out| out.value(&[], scrape.region.journal_kept_bytes()),
     ),
     metric(
         "tombolo_journal_limit_bytes",
         GAUGE,
         "The setting journal.journal_bytes_max. Above it the journal drops segments that peers still need.",
-        |now, out| out.value(&[], now.region.settings().journal.journal_bytes_max),
+        |scrape, out| out.value(&[], scrape.region.settings().journal.journal_bytes_max),
     ),
     metric(
         "tombolo_storage_full",
         GAUGE,
         "1 while the disk is full and writes get 507 storage_full, else 0.",
-        |now, out| out.value(&[], now.region.is_storage_full()),
+        |scrape, out| out.value(&[], scrape.region.is_storage_full()),
     ),
     metric(
         "tombolo_overlay_bytes",
         GAUGE,
         "Estimated memory of the changes that are not yet in the state file.",
-        |now, out| out.value(&[], now.region.view().overlay_bytes()),
+        |scrape, out| out.value(&[], scrape.region.view().overlay_bytes()),
     ),
     metric(
         "tombolo_overlay_layers",
         GAUGE,
         "Layers of the overlay, including the active one.",
-        |now, out| out.value(&[], now.region.view().overlay_layers()),
+        |scrape, out| out.value(&[], scrape.region.view().overlay_layers()),
     ),
     metric(
         "tombolo_materialize_duration_seconds",
         HISTOGRAM,
         "Time to move one overlay layer into the state file.",
-        |now, out| out.histogram(&[], &now.region.metrics().materialize),
+        |scrape, out| out.histogram(&[], &scrape.region.metrics().materialize),
     ),
     metric(
         "tombolo_changes_applied_total",
         COUNTER,
         "Applied changes, by origin: local or remote.",
-        |now, out| {
-            let metrics = now.region.metrics();
+        |scrape, out| {
+            let metrics = scrape.region.metrics();
             out.value(&[("origin", "local")], metrics.changes_local.get());
             out.value(&[("origin", "remote")], metrics.changes_remote.get());
         },
@@ -71,14 +76,14 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_conflicts_opened_total",
         COUNTER,
         "Writes that lost to a concurrent write and became open conflicts here.",
-        |now, out| out.value(&[], now.region.metrics().conflicts.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().conflicts.get()),
     ),
     metric(
         "tombolo_uncollected_changes",
         GAUGE,
         "Changes past the collection horizon. The region still keeps their tombstones.",
-        |now, out| {
-            let view = now.region.view();
+        |scrape, out| {
+            let view = scrape.region.view();
             let horizon = view.catalog().horizon();
             let beyond =
                 view.vector().iter().map(|(replica, seq)| seq - horizon.get(&replica).min(seq));
@@ -89,36 +94,36 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_items_forgotten_total",
         COUNTER,
         "Deleted items purged from the state file after every region applied the deletion.",
-        |now, out| out.value(&[], now.region.metrics().items_collected.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().items_collected.get()),
     ),
     metric(
         "tombolo_held_back_bytes",
         GAUGE,
         "Size of the received changes that wait for their dependencies.",
-        |now, out| out.value(&[], now.region.metrics().held_back_bytes.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().held_back_bytes.get()),
     ),
     metric(
         "tombolo_set_aside_changes",
         GAUGE,
         "Remote changes that are quarantined because they could not be applied.",
-        |now, out| out.value(&[], now.region.view().exceptions().len()),
+        |scrape, out| out.value(&[], scrape.region.view().exceptions().len()),
     ),
     metric(
         "tombolo_verify_spans_compared_total",
         COUNTER,
         "Key ranges compared with a peer at this region's request.",
-        |now, out| out.value(&[], now.region.metrics().spans_compared.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().spans_compared.get()),
     ),
     metric(
         "tombolo_items_repaired_total",
         COUNTER,
         "Items that changed when this region merged a peer's state.",
-        |now, out| out.value(&[], now.region.metrics().states_joined.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().states_joined.get()),
     ),
     metric(
         "tombolo_states_refused_total",
         COUNTER,
         "Item states from peers that this region refused as invalid.",
-        |now, out| out.value(&[], now.region.metrics().states_refused.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().states_refused.get()),
     ),
 ];

@@ -10,8 +10,8 @@ pub(super) static METRICS: [Metric; 15] = [
         "tombolo_build_info",
         GAUGE,
         "Always 1. The labels name the region and its version.",
-        |now, out| {
-            let name = now.region.name();
+        |scrape, out| {
+            let name = scrape.region.name();
             let labels = [("region", name.as_str()), ("version", env!("CARGO_PKG_VERSION"))];
             out.value(&labels, 1);
         },
@@ -20,59 +20,59 @@ pub(super) static METRICS: [Metric; 15] = [
         "tombolo_start_time_seconds",
         GAUGE,
         "Unix time at which the region started.",
-        |now, out| out.millis(&[], now.region.started_at_ms()),
+        |scrape, out| out.millis(&[], scrape.region.started_at_ms()),
     ),
-    metric("tombolo_ready", GAUGE, "1 while the region accepts writes, else 0.", |now, out| {
-        out.value(&[], now.region.is_ready());
+    metric("tombolo_ready", GAUGE, "1 while the region accepts writes, else 0.", |scrape, out| {
+        out.value(&[], scrape.region.is_ready());
     }),
     metric(
         "tombolo_catching_up",
         GAUGE,
         "1 while the region copies a peer's state and answers 503 catching_up, else 0.",
-        |now, out| out.value(&[], now.region.is_catching_up()),
+        |scrape, out| out.value(&[], scrape.region.is_catching_up()),
     ),
-    metric("tombolo_members", GAUGE, "Cluster members that this region knows.", |now, out| {
-        out.value(&[], now.region.members().members().len());
+    metric("tombolo_members", GAUGE, "Cluster members that this region knows.", |scrape, out| {
+        out.value(&[], scrape.region.members().members().len());
     }),
     metric(
         "tombolo_membership_epoch",
         GAUGE,
         "Membership changes since the cluster began.",
-        |now, out| out.value(&[], now.region.members().epoch()),
+        |scrape, out| out.value(&[], scrape.region.members().epoch()),
     ),
     metric(
         "tombolo_agreement_term",
         GAUGE,
         "The agreement's term. It is 0 until agreement begins and rises with each election.",
-        |now, out| out.value(&[], now.region.agreement().term),
+        |scrape, out| out.value(&[], scrape.region.agreement().term),
     ),
     metric(
         "tombolo_agreement_has_leader",
         GAUGE,
         "1 while this region knows a leader of the agreement, else 0.",
-        |now, out| out.value(&[], now.region.agreement().leader.is_some()),
+        |scrape, out| out.value(&[], scrape.region.agreement().leader.is_some()),
     ),
     metric(
         "tombolo_agreement_voters",
         GAUGE,
         "Regions that vote. Automatic failover needs three.",
-        |now, out| out.value(&[], now.region.agreement().voters.len()),
+        |scrape, out| out.value(&[], scrape.region.agreement().voters.len()),
     ),
     metric(
         "tombolo_agreement_silent_regions",
         GAUGE,
         "Members and witnesses that the agreement does not hear from.",
-        |now, out| out.value(&[], now.region.agreement().silent.len()),
+        |scrape, out| out.value(&[], scrape.region.agreement().silent.len()),
     ),
-    metric("tombolo_clock_seconds", GAUGE, "Unix time of the hybrid clock.", |now, out| {
-        out.millis(&[], now.region.hybrid_clock_ms());
+    metric("tombolo_clock_seconds", GAUGE, "Unix time of the hybrid clock.", |scrape, out| {
+        out.millis(&[], scrape.region.hybrid_clock_ms());
     }),
     metric(
         "tombolo_clock_ahead_seconds",
         GAUGE,
         "Lead of the hybrid clock over the wall clock. It follows peers by at most leader.clock_skew_ms_max.",
-        |now, out| {
-            let ahead_ms = now.region.hybrid_clock_ms().saturating_sub(now.region.now_ms());
+        |scrape, out| {
+            let ahead_ms = scrape.region.hybrid_clock_ms().saturating_sub(scrape.region.now_ms());
             out.millis(&[], ahead_ms);
         },
     ),
@@ -80,24 +80,24 @@ pub(super) static METRICS: [Metric; 15] = [
         "tombolo_backup_configured",
         GAUGE,
         "1 if backup.directory is set, else 0.",
-        |now, out| out.value(&[], now.region.settings().backup.directory.path().is_some()),
+        |scrape, out| out.value(&[], scrape.region.settings().backup.directory.path().is_some()),
     ),
     metric(
         "tombolo_backup_last_success_time_seconds",
         GAUGE,
         "Unix time of the last successful backup. Absent if none has succeeded since the start.",
-        |now, out| since_1970(now.region.last_backups().succeeded_at_ms, out),
+        |scrape, out| unix_time(scrape.region.last_backups().succeeded_at_ms, out),
     ),
     metric(
         "tombolo_backup_last_failure_time_seconds",
         GAUGE,
         "Unix time of the last failed backup. Absent if none has failed since the start.",
-        |now, out| since_1970(now.region.last_backups().failed_at_ms, out),
+        |scrape, out| unix_time(scrape.region.last_backups().failed_at_ms, out),
     ),
 ];
 
 /// Adds no sample for an event that has not happened.
-fn since_1970(at_ms: u64, out: &mut Samples) {
+fn unix_time(at_ms: u64, out: &mut Samples) {
     if at_ms > 0 {
         out.millis(&[], at_ms);
     }

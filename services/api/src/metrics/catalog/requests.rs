@@ -11,8 +11,8 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_http_connections",
         GAUGE,
         "Open connections, by listener: api or admin.",
-        |now, out| {
-            for (listener, connections) in now.connections {
+        |scrape, out| {
+            for (listener, connections) in scrape.connections {
                 out.value(&[("listener", listener)], connections.count());
             }
         },
@@ -21,8 +21,8 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_http_connections_max",
         GAUGE,
         "Connection limit, by listener. Further connections wait.",
-        |now, out| {
-            for (listener, connections) in now.connections {
+        |scrape, out| {
+            for (listener, connections) in scrape.connections {
                 out.value(&[("listener", listener)], connections.limit);
             }
         },
@@ -31,8 +31,8 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_http_requests_total",
         COUNTER,
         "Answered requests, by route, method and status class.",
-        |now, out| {
-            for endpoint in now.requests.used() {
+        |scrape, out| {
+            for endpoint in scrape.requests.used() {
                 for (status, count) in STATUS_CLASSES.iter().zip(&endpoint.by_class) {
                     let count = count.get();
                     if count > 0 {
@@ -53,8 +53,8 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_http_request_duration_seconds",
         HISTOGRAM,
         "Time from the arrival of a request's headers until its response is ready, by route and method.",
-        |now, out| {
-            for endpoint in now.requests.used() {
+        |scrape, out| {
+            for endpoint in scrape.requests.used() {
                 let labels = [("route", endpoint.route), ("method", endpoint.method)];
                 out.histogram(&labels, &endpoint.durations);
             }
@@ -64,14 +64,14 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_write_step_duration_seconds",
         HISTOGRAM,
         "Time of an acknowledged write, by step: parse, mailbox (waiting for the leader), decide, journal (grouping and fdatasync) or reply.",
-        |now, out| {
-            let metrics = now.region.metrics();
+        |scrape, out| {
+            let metrics = scrape.region.metrics();
             let steps = [
-                ("parse", &now.requests.parse),
+                ("parse", &scrape.requests.parse),
                 ("mailbox", &metrics.mailbox),
                 ("decide", &metrics.decide),
                 ("journal", &metrics.journal),
-                ("reply", &now.requests.reply),
+                ("reply", &scrape.requests.reply),
             ];
             for (step, histogram) in steps {
                 out.histogram(&[("step", step)], histogram);
@@ -82,32 +82,32 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_requests_repeated_total",
         COUNTER,
         "Requests that repeated an Idempotency-Key and got the earlier answer without a new write.",
-        |now, out| out.value(&[], now.region.metrics().repeated.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().repeated.get()),
     ),
     metric(
         "tombolo_conditions_unmet_total",
         COUNTER,
         "Writes answered 412 because their precondition failed.",
-        |now, out| out.value(&[], now.region.metrics().conditions_unmet.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().conditions_unmet.get()),
     ),
     metric(
         "tombolo_write_concerns_unmet_total",
         COUNTER,
         "Writes answered 504 because fewer than w regions acknowledged them in time.",
-        |now, out| out.value(&[], now.region.metrics().concerns_unmet.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().concerns_unmet.get()),
     ),
     metric(
         "tombolo_session_wait_duration_seconds",
         HISTOGRAM,
         "Time that requests waited for this region to catch up with their session.",
-        |now, out| out.histogram(&[], &now.region.metrics().freshness_wait),
+        |scrape, out| out.histogram(&[], &scrape.region.metrics().freshness_wait),
     ),
     metric(
         "tombolo_forwards_total",
         COUNTER,
         "Requests forwarded to a peer, by outcome: answered, unanswered or not_sent.",
-        |now, out| {
-            let metrics = now.region.metrics();
+        |scrape, out| {
+            let metrics = scrape.region.metrics();
             out.value(&[("outcome", "answered")], metrics.forwards_answered.get());
             out.value(&[("outcome", "unanswered")], metrics.forwards_unanswered.get());
             out.value(&[("outcome", "not_sent")], metrics.forwards_not_sent.get());
@@ -117,8 +117,8 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_requests_refused_total",
         COUNTER,
         "Requests answered 503 overloaded. The label full names the limit: mailbox, overlay or waiting (requests that wait for other regions).",
-        |now, out| {
-            let metrics = now.region.metrics();
+        |scrape, out| {
+            let metrics = scrape.region.metrics();
             out.value(&[("full", "mailbox")], metrics.refused_mailbox.get());
             out.value(&[("full", "overlay")], metrics.refused_overlay.get());
             out.value(&[("full", "waiting")], metrics.refused_waiting.get());
@@ -128,48 +128,48 @@ pub(super) static METRICS: [Metric; 18] = [
         "tombolo_read_quorums_unmet_total",
         COUNTER,
         "Requests refused because too few regions answered a read.",
-        |now, out| out.value(&[], now.region.metrics().quorums_unmet.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().quorums_unmet.get()),
     ),
     metric(
         "tombolo_home_unavailable_total",
         COUNTER,
         "Requests refused because their table's home region was unavailable.",
-        |now, out| out.value(&[], now.region.metrics().homes_unavailable.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().homes_unavailable.get()),
     ),
     metric(
         "tombolo_takeovers_total",
         COUNTER,
         "New epochs of leader_follower tables that this region has seen.",
-        |now, out| out.value(&[], now.region.metrics().takeovers.get()),
+        |scrape, out| out.value(&[], scrape.region.metrics().takeovers.get()),
     ),
     metric(
         "tombolo_traces_sent_total",
         COUNTER,
         "Traces of local and replicated writes that the collector accepted.",
-        |now, out| out.value(&[], now.tally.traces.sent.get()),
+        |scrape, out| out.value(&[], scrape.tally.traces.sent.get()),
     ),
     metric(
         "tombolo_traces_dropped_total",
         COUNTER,
         "Dropped traces, by reason: queue_full or not_taken (the collector did not accept them).",
-        |now, out| {
-            out.value(&[("reason", "queue_full")], now.tally.traces.queue_full.get());
-            out.value(&[("reason", "not_taken")], now.tally.traces.not_taken.get());
+        |scrape, out| {
+            out.value(&[("reason", "queue_full")], scrape.tally.traces.queue_full.get());
+            out.value(&[("reason", "not_taken")], scrape.tally.traces.not_taken.get());
         },
     ),
     metric(
         "tombolo_trace_spans_sent_total",
         COUNTER,
         "Spans that the collector accepted.",
-        |now, out| out.value(&[], now.tally.spans.sent.get()),
+        |scrape, out| out.value(&[], scrape.tally.spans.sent.get()),
     ),
     metric(
         "tombolo_trace_spans_dropped_total",
         COUNTER,
         "Dropped spans, by reason: queue_full or not_taken.",
-        |now, out| {
-            out.value(&[("reason", "queue_full")], now.tally.spans.queue_full.get());
-            out.value(&[("reason", "not_taken")], now.tally.spans.not_taken.get());
+        |scrape, out| {
+            out.value(&[("reason", "queue_full")], scrape.tally.spans.queue_full.get());
+            out.value(&[("reason", "not_taken")], scrape.tally.spans.not_taken.get());
         },
     ),
 ];

@@ -5,7 +5,7 @@ use tombolo_causality::RegionId;
 
 use super::*;
 
-fn answered(problem: impl Into<Problem>) -> (u16, &'static str, Retry, ProblemOutcome) {
+fn row(problem: impl Into<Problem>) -> (u16, &'static str, Retry, ProblemOutcome) {
     let ProblemEntry { status, code, retry, outcome, .. } = problem.into().entry();
     (status.as_u16(), code, retry, outcome)
 }
@@ -13,54 +13,54 @@ fn answered(problem: impl Into<Problem>) -> (u16, &'static str, Retry, ProblemOu
 #[test]
 fn an_unstarted_request_can_be_retried_later() {
     let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
-    assert_eq!(answered(SubmitError::Overloaded), later("overloaded"));
-    assert_eq!(answered(SubmitError::Starting), later("starting"));
-    assert_eq!(answered(SubmitError::CatchingUp), later("catching_up"));
-    assert_eq!(answered(VerifyError::CatchingUp), later("catching_up"));
-    assert_eq!(answered(SubmitError::Stopping), later("stopping"));
-    assert_eq!(answered(PauseError::Stopping), later("stopping"));
+    assert_eq!(row(SubmitError::Overloaded), later("overloaded"));
+    assert_eq!(row(SubmitError::Starting), later("starting"));
+    assert_eq!(row(SubmitError::CatchingUp), later("catching_up"));
+    assert_eq!(row(VerifyError::CatchingUp), later("catching_up"));
+    assert_eq!(row(SubmitError::Stopping), later("stopping"));
+    assert_eq!(row(PauseError::Stopping), later("stopping"));
     let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
-    assert_eq!(answered(SubmitError::StorageFull), full);
-    assert_eq!(answered(TableError::Submit(SubmitError::StorageFull)), full);
-    assert_eq!(answered(TableError::Submit(SubmitError::Overloaded)), later("overloaded"));
+    assert_eq!(row(SubmitError::StorageFull), full);
+    assert_eq!(row(TableError::Submit(SubmitError::StorageFull)), full);
+    assert_eq!(row(TableError::Submit(SubmitError::Overloaded)), later("overloaded"));
 }
 
 #[test]
 fn one_comparison_is_made_at_a_time() {
     let running = (409, "verify_running", Retry::Yes, ProblemOutcome::NotApplied);
-    assert_eq!(answered(VerifyError::Running), running);
+    assert_eq!(row(VerifyError::Running), running);
     let stopping = (503, "stopping", Retry::Later, ProblemOutcome::NotApplied);
-    assert_eq!(answered(VerifyError::Stopping), stopping);
+    assert_eq!(row(VerifyError::Stopping), stopping);
 }
 
 #[test]
 fn a_backup_is_refused_by_kind_and_leaves_nothing() {
     let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
     let unconfigured = refused(422, "backups_not_configured");
-    assert_eq!(answered(RegionBackupError::NotConfigured), unconfigured);
+    assert_eq!(row(RegionBackupError::NotConfigured), unconfigured);
     let path = || std::path::PathBuf::from("/x");
     let taken = RegionBackupError::Place(BackupTargetError::NotEmpty { path: path() });
-    assert_eq!(answered(taken), refused(409, "backup_path_taken"));
+    assert_eq!(row(taken), refused(409, "backup_path_taken"));
     let outside = BackupTargetError::Outside { path: path(), root: path(), detail: "x" };
-    let outside = answered(RegionBackupError::Place(outside));
+    let outside = row(RegionBackupError::Place(outside));
     assert_eq!(outside, refused(422, "backup_path_refused"));
     let running = (409, "backup_running", Retry::Yes, ProblemOutcome::NotApplied);
-    assert_eq!(answered(RegionBackupError::Running), running);
+    assert_eq!(row(RegionBackupError::Running), running);
     let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
-    assert_eq!(answered(RegionBackupError::Full), full);
+    assert_eq!(row(RegionBackupError::Full), full);
     let failed = RegionBackupError::Failed { detail: String::new() };
     let expected = (500, "backup_failed", Retry::Yes, ProblemOutcome::NotApplied);
-    assert_eq!(answered(failed), expected);
+    assert_eq!(row(failed), expected);
 }
 
 #[test]
 fn an_unroutable_request_can_be_retried_later() {
     let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
-    assert_eq!(answered(RequestError::Route(RouteError::Stale)), later("stale_replica"));
+    assert_eq!(row(RequestError::Route(RouteError::Stale)), later("stale_replica"));
     let peer = RegionId::new("eu-west").unwrap();
-    assert_eq!(answered(RequestError::from(RouteError::TooOld { peer })), later("stale_replica"));
-    assert_eq!(answered(RequestError::Route(RouteError::Overloaded)), later("overloaded"));
-    assert_eq!(answered(RequestError::Route(RouteError::Stopping)), later("stopping"));
+    assert_eq!(row(RequestError::from(RouteError::TooOld { peer })), later("stale_replica"));
+    assert_eq!(row(RequestError::Route(RouteError::Overloaded)), later("overloaded"));
+    assert_eq!(row(RequestError::Route(RouteError::Stopping)), later("stopping"));
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn an_unconfirmed_write_is_not_retryable_without_a_key() {
     let region = RegionId::new("eu-west").unwrap();
     for (is_idempotent, retry) in [(false, Retry::No), (true, Retry::Yes)] {
         assert_eq!(
-            answered(RequestError::ConcernUnmet {
+            row(RequestError::ConcernUnmet {
                 shortfall: Shortfall::default(),
                 is_leaderless: false,
                 is_idempotent
@@ -77,7 +77,7 @@ fn an_unconfirmed_write_is_not_retryable_without_a_key() {
         );
     }
     assert_eq!(
-        answered(RequestError::ForwardUnanswered { region }),
+        row(RequestError::ForwardUnanswered { region }),
         (504, "forward_unanswered", Retry::No, ProblemOutcome::Unknown)
     );
 }
@@ -85,14 +85,14 @@ fn an_unconfirmed_write_is_not_retryable_without_a_key() {
 #[test]
 fn a_write_of_unknown_outcome_is_not_retryable() {
     let unknown = (500, "storage_failed", Retry::No, ProblemOutcome::Unknown);
-    assert_eq!(answered(SubmitError::Unknown), unknown);
-    assert_eq!(answered(TableError::Submit(SubmitError::Unknown)), unknown);
+    assert_eq!(row(SubmitError::Unknown), unknown);
+    assert_eq!(row(TableError::Submit(SubmitError::Unknown)), unknown);
 }
 
 #[test]
 fn leader_refusals_have_the_codes_of_the_contract() {
     let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
-    let submitted = |refusal| answered(SubmitError::Refused(refusal));
+    let submitted = |refusal| row(SubmitError::Refused(refusal));
     let overflow = OperationError::CounterOverflow { value: 1, by: 1 };
     assert_eq!(submitted(WriteRefusal::NoSuchTable), refused(404, "no_such_table"));
     assert_eq!(submitted(WriteRefusal::TableExists), refused(409, "table_exists"));
@@ -108,49 +108,46 @@ fn leader_refusals_have_the_codes_of_the_contract() {
 }
 
 #[test]
-fn a_change_of_members_under_way_is_pending_and_may_be_asked_for_again() {
+fn a_pending_membership_change_is_retryable() {
     let region = RegionId::new("eu-west").unwrap();
     let pending = |outcome| (503, "membership_pending", Retry::Later, outcome);
     let regions = vec![region];
     let under_way = MemberError::Pending { regions: regions.clone() };
-    assert_eq!(answered(under_way), pending(ProblemOutcome::AppliedLocally));
+    assert_eq!(row(under_way), pending(ProblemOutcome::AppliedLocally));
     let waiting = MemberError::RemovalPending { regions: regions.clone() };
-    assert_eq!(answered(waiting), pending(ProblemOutcome::NotApplied));
+    assert_eq!(row(waiting), pending(ProblemOutcome::NotApplied));
     let unsettled = MemberError::Unsettled { regions };
-    assert_eq!(answered(unsettled), pending(ProblemOutcome::NotApplied));
+    assert_eq!(row(unsettled), pending(ProblemOutcome::NotApplied));
     let unreachable = MemberError::SequencerUnreachable { region };
-    assert_eq!(answered(unreachable), pending(ProblemOutcome::Unknown));
+    assert_eq!(row(unreachable), pending(ProblemOutcome::Unknown));
 }
 
 #[test]
 fn a_removed_region_refuses_writes_permanently() {
     let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
-    assert_eq!(answered(SubmitError::NotAMember), refused(409, "not_a_member"));
+    assert_eq!(row(SubmitError::NotAMember), refused(409, "not_a_member"));
     let known = SubmitError::Refused(WriteRefusal::NotAMember);
-    assert_eq!(answered(known), refused(409, "not_a_member"));
-    assert_eq!(answered(MemberError::SelfRemoval), refused(409, "asked_to_leave"));
+    assert_eq!(row(known), refused(409, "not_a_member"));
+    assert_eq!(row(MemberError::SelfRemoval), refused(409, "asked_to_leave"));
 }
 
 #[test]
 fn settings_with_two_sequencers_are_a_conflict() {
     let differ = SubmitError::SettingsDiffer { region: RegionId::new("eu-west").unwrap() };
     let refused = (409, "settings_differ", Retry::No, ProblemOutcome::NotApplied);
-    assert_eq!(answered(TableError::Submit(differ.clone())), refused);
-    assert_eq!(answered(MemberError::Submit(differ)), refused);
+    assert_eq!(row(TableError::Submit(differ.clone())), refused);
+    assert_eq!(row(MemberError::Submit(differ)), refused);
 }
 
 #[test]
-fn a_definition_under_way_is_pending_and_may_be_asked_for_again() {
+fn a_pending_definition_is_retryable() {
     let region = RegionId::new("eu-west").unwrap();
     let pending = |outcome| (503, "definition_pending", Retry::Later, outcome);
     assert_eq!(
-        answered(TableError::Pending { regions: vec![region] }),
+        row(TableError::Pending { regions: vec![region] }),
         pending(ProblemOutcome::AppliedLocally)
     );
     let unsettled = TableError::Unsettled { regions: vec![region] };
-    assert_eq!(answered(unsettled), pending(ProblemOutcome::NotApplied));
-    assert_eq!(
-        answered(TableError::SequencerUnreachable { region }),
-        pending(ProblemOutcome::Unknown)
-    );
+    assert_eq!(row(unsettled), pending(ProblemOutcome::NotApplied));
+    assert_eq!(row(TableError::SequencerUnreachable { region }), pending(ProblemOutcome::Unknown));
 }

@@ -15,18 +15,18 @@ pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result
     source.bar().set_message("checking");
     let mut first = Vec::new();
     let mut count = 0_u64;
-    let mut see = |item| {
+    let mut record = |item| {
         count += 1;
         if first.len() < SHOWN {
             first.push(item);
         }
     };
     while let Some(item) = items.next_item()? {
-        see(item);
+        record(item);
     }
     let notes = items.notes();
     while let Some(item) = source.next_of_stream() {
-        see(item.map_err(|error| source.error(error))?);
+        record(item.map_err(|error| source.error(error))?);
     }
     source.bar().finish_and_clear();
     for note in notes {

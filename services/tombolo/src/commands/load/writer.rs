@@ -177,18 +177,19 @@ impl Writer<'_> {
                 .json(value.as_str()),
         };
         let reply = self.client.send(call)?;
-        let done = if reply.status == 201 { ItemOutcome::Created } else { ItemOutcome::Replaced };
+        let outcome =
+            if reply.status == 201 { ItemOutcome::Created } else { ItemOutcome::Replaced };
         let Written { version } = reply.read()?;
-        Ok((done, version))
+        Ok((outcome, version))
     }
 
     /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
     fn replace_siblings(&self, key: &str, values: &[JsonText]) -> Result<ItemOutcome, CliError> {
-        let (done, before) = self.replace(key, &values[0], None)?;
+        let (outcome, before) = self.replace(key, &values[0], None)?;
         for value in values {
             self.replace(key, value, Some(&before))?;
         }
-        Ok(done)
+        Ok(outcome)
     }
 }
 

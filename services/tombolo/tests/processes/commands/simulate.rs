@@ -15,7 +15,7 @@ fn the_same_seed_gives_the_same_trace() {
 #[test]
 fn a_seed_range_that_overflows_is_refused() {
     let last = u64::MAX.to_string();
-    let asked =
+    let run =
         CliRun::standalone(&["simulate", "--swarm", "--seed", &last, "--seeds", "3"]).expect(2);
-    assert!(asked.errors.contains("there are no 3 seeds from"), "{asked:?}");
+    assert!(run.errors.contains("there are no 3 seeds from"), "{run:?}");
 }

@@ -8,8 +8,8 @@ use crate::support::{CliRun, Cluster, Region, eventually};
 /// Runs a command that must end with `code`. Returns its output and errors with single spaces between words.
 #[track_caller]
 fn run(region: &Region, line: &str, code: i32) -> String {
-    let asked = CliRun::at(region, &line.split(' ').collect::<Vec<_>>()).expect(code);
-    (asked.out + &asked.errors).split_whitespace().collect::<Vec<_>>().join(" ")
+    let output = CliRun::at(region, &line.split(' ').collect::<Vec<_>>()).expect(code);
+    (output.out + &output.errors).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]

@@ -24,7 +24,7 @@ pub(super) struct World {
     seen: [Seen; 3],
     changes: Change,
     /// The id of each conflict, by its losing write. It must never change.
-    names: BTreeMap<(String, String, String, Change), String>,
+    conflict_ids: BTreeMap<(String, String, String, Change), String>,
     /// The number of conflicts per table, and of settlements per outcome.
     pub(super) tally: BTreeMap<String, usize>,
 }
@@ -53,7 +53,7 @@ impl World {
             items: items.collect(),
             seen: Default::default(),
             changes: 0,
-            names: BTreeMap::new(),
+            conflict_ids: BTreeMap::new(),
             tally: BTreeMap::new(),
             cluster,
         };
@@ -108,8 +108,8 @@ impl World {
             }
             let (conflict, id) = &listed[self.below(listed.len())];
             // One action in ten is invalid for the conflict's state.
-            let is_ready = !self.random.one_in(10);
-            let action = match (conflict.record["state"] == "open", is_ready) {
+            let is_valid = !self.random.one_in(10);
+            let action = match (conflict.record["state"] == "open", is_valid) {
                 (true, true) | (false, false) if self.random.one_in(2) => Action::Restore,
                 (true, true) | (false, false) => Action::Dismiss,
                 (true, false) | (false, true) => Action::Undo,
@@ -251,7 +251,7 @@ impl World {
         let all: Vec<_> = expected.into_iter().zip(ids).collect();
         for (Expected { item, path, lost, .. }, id) in &all {
             let named = (item.0.to_owned(), item.1.to_owned(), path.clone(), *lost);
-            let name = self.names.entry(named).or_insert_with(|| id.clone());
+            let name = self.conflict_ids.entry(named).or_insert_with(|| id.clone());
             assert_eq!(name, id, "one conflict has one name everywhere and always");
         }
         all

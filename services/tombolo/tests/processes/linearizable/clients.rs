@@ -52,7 +52,7 @@ impl Clients {
     /// Waits until `count` writes that begin from now on are acknowledged. Returns the time until the first.
     pub(super) fn wait_for_writes(&self, count: usize) -> Duration {
         let since_us = self.record.now_us();
-        let ends = || -> Vec<u64> {
+        let end_times = || -> Vec<u64> {
             let timelines = self.record.timelines.lock().unwrap();
             let calls = timelines.values().flat_map(|timeline| &timeline.0);
             let writes = calls
@@ -62,8 +62,8 @@ impl Clients {
                 .filter_map(|call| call.ended_us)
                 .collect()
         };
-        eventually("writes are acknowledged", || ends().len() >= count);
-        Duration::from_micros(ends().into_iter().min().unwrap() - since_us)
+        eventually("writes are acknowledged", || end_times().len() >= count);
+        Duration::from_micros(end_times().into_iter().min().unwrap() - since_us)
     }
 
     /// Ends the clients, reads every key in `region` and checks all timelines. Returns the failed requests.

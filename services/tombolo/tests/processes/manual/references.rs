@@ -103,7 +103,7 @@ fn has_route(description: &Value, method: Option<&str>, target: &str) -> bool {
 
 #[test]
 fn all_pages_name_only_routes_and_parameters_that_exist() {
-    let _turn = TestPermit::acquire();
+    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
     let [api, admin] = [1, 2].map(|listener| {

@@ -32,7 +32,7 @@ fn matches_shown(output: &str, shown: &str) -> bool {
 }
 
 fn follow(name: &str) {
-    let _turn = TestPermit::acquire();
+    let _permit = TestPermit::acquire();
     let (folder, page) = (tempfile::tempdir().unwrap(), Page::read(name));
     let regions = ["us-east", "eu-west", "ap-southeast"];
     let demo = Demo::start(folder.path(), base_port(3), &regions, &["--wan", "none"]);

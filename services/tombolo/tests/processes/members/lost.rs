@@ -14,8 +14,8 @@ fn cluster_with_table() -> Cluster {
 
 /// Asserts that a removal stays pending while `asked` reaches neither peer.
 #[track_caller]
-fn assert_removal_pending(asked: &Region, gone: &str) {
-    let refused = remove(asked, gone);
+fn assert_removal_pending(receiver: &Region, gone: &str) {
+    let refused = remove(receiver, gone);
     assert_eq!((refused.status, &refused.body["code"]), (503, &json!("membership_pending")));
     assert_eq!(refused.body["outcome"], "not_applied");
     assert_eq!(refused.body["regions"], json!(["b", "c"]));

@@ -33,11 +33,11 @@ impl Worker {
     pub(super) fn step(&mut self) {
         self.steps += 1;
         let key = self.zipf.draw(&mut self.random).to_owned();
-        let (table, asked) = self.draw();
+        let (table, request) = self.draw();
         let outcome =
-            self.caller.send(self.region, (table, &key), asked.clone(), CallOptions::default());
+            self.caller.send(self.region, (table, &key), request.clone(), CallOptions::default());
         if let RecordedOutcome::Refused(code) = &outcome {
-            let nothing_there = asked == RecordedRequest::Delete && code == "no_such_item";
+            let nothing_there = request == RecordedRequest::Delete && code == "no_such_item";
             assert!(code == "overloaded" || nothing_there, "{table} {key}: {outcome:?}");
         }
     }

@@ -66,8 +66,8 @@ impl RoamingClient {
         self.request(region, key, RecordedRequest::Put(value))
     }
 
-    fn request(&mut self, region: &'static str, key: &str, asked: RecordedRequest) -> bool {
-        let outcome = self.caller.send(region, ("notes", key), asked, CallOptions::default());
+    fn request(&mut self, region: &'static str, key: &str, request: RecordedRequest) -> bool {
+        let outcome = self.caller.send(region, ("notes", key), request, CallOptions::default());
         match outcome {
             RecordedOutcome::Refused(code) => {
                 assert!(["stale_replica", "overloaded"].contains(&&*code), "{region}: {code}");

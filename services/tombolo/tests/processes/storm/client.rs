@@ -81,14 +81,14 @@ impl StormClient {
         // An immutable item accepts only one write, so use more keys.
         let keys = if table == "first_write_wins" { 20 * KEYS } else { KEYS };
         let key = format!("k{}", self.random.below(keys));
-        let (asked, options) = if self.random.one_in(3) {
+        let (request, options) = if self.random.one_in(3) {
             (RecordedRequest::Read, CallOptions { level: self.level(), ..CallOptions::default() })
         } else {
             (self.write(table, data_type), self.options((table, &key)))
         };
         for _ in 0..=RETRIES_MAX {
             let outcome =
-                self.caller.send(self.region, (table, &key), asked.clone(), options.clone());
+                self.caller.send(self.region, (table, &key), request.clone(), options.clone());
             self.observe((table, &key), &outcome);
             if outcome != RecordedOutcome::Unknown || options.idempotency_key.is_none() {
                 break;

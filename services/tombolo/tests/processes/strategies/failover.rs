@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::{assert_refused, define, get, home, home_at, isolate, put, reconnect, wait_serving};
 use crate::support::{Cluster, Region, Reply, eventually, item};
 
-fn move_home(region: &Region, table: &str, asked: &Value) -> Reply {
-    region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(asked))
+fn move_home(region: &Region, table: &str, body: &Value) -> Reply {
+    region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(body))
 }
 
 fn stranded(report: &Value) -> Value {
@@ -115,13 +115,13 @@ fn the_tables_of_a_removed_home_move_and_bad_moves_are_refused() {
     let a = cluster.at("a");
     a.define("plain", "register");
     define(a, "t", "register", &home_at("c", "async"));
-    for (table, asked, code) in [
+    for (table, body, code) in [
         ("plain", json!({"region": "a"}), "strategy_mismatch"),
         ("t", json!({"region": "mars"}), "regions_mismatch"),
         ("t", json!({"region": "a", "force": true}), "bad_home"),
         ("t", json!({"to": "a"}), "bad_home"),
     ] {
-        assert_eq!(move_home(a, table, &asked).body["code"], code);
+        assert_eq!(move_home(a, table, &body).body["code"], code);
     }
     assert!(a.call_admin("DELETE", "/v1/members/c").status < 300);
     eventually("a serves", || matches!(put(a, "t", "k", &[], 1).status, 200 | 201));

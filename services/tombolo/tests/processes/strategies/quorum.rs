@@ -44,8 +44,8 @@ fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
     define(a, "hits", "counter", &json!({"mode": "quorum"}));
     isolate(&cluster, "c");
     let increment = |target| {
-        let (path, named) = (item("hits", target), [("Idempotency-Key", "once")]);
-        c.client().send("PATCH", &path, &named, br#"{"increment":1}"#).unwrap()
+        let (path, headers) = (item("hits", target), [("Idempotency-Key", "once")]);
+        c.client().send("PATCH", &path, &headers, br#"{"increment":1}"#).unwrap()
     };
     for (reply, status, code, outcome) in [
         (get(c, "t", "k?wait_ms=0"), 503, "quorum_unavailable", "not_applied"),

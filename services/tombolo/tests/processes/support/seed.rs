@@ -11,8 +11,8 @@ pub(crate) struct Seed {
 
 impl Seed {
     /// Returns the seed for `test`, which defaults to `own`.
-    pub(crate) fn of(test: &'static str, own: u64) -> Self {
-        let seed = std::env::var("TOMBOLO_SEED").map_or(own, |seed| seed.parse().unwrap());
+    pub(crate) fn of(test: &'static str, default_seed: u64) -> Self {
+        let seed = std::env::var("TOMBOLO_SEED").map_or(default_seed, |seed| seed.parse().unwrap());
         Self { test, seed }
     }
 

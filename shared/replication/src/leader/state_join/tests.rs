@@ -55,15 +55,18 @@ fn authority(ours: &str, theirs: &str) -> MergeAuthority {
 fn a_join_restores_an_applied_write_that_was_lost() {
     let (mut a, mut b, item) = two_regions();
     let (change, state) = put(&mut a, &item, 1);
-    let voices = authority("b", "a");
+    let merge_authority = authority("b", "a");
     // The write would be visible before its causes until the log delivers it.
     assert_eq!(
-        b.join(&item, None, &state, &voices, JoinScope::Applied),
+        b.join(&item, None, &state, &merge_authority, JoinScope::Applied),
         Err(StateJoinError::Ahead)
     );
     apply(&mut b, &change);
-    assert_eq!(b.join(&item, None, &state, &voices, JoinScope::Applied), Ok(Some(state.clone())));
-    assert_eq!(b.join(&item, Some(&state), &state, &voices, JoinScope::Applied), Ok(None));
+    assert_eq!(
+        b.join(&item, None, &state, &merge_authority, JoinScope::Applied),
+        Ok(Some(state.clone()))
+    );
+    assert_eq!(b.join(&item, Some(&state), &state, &merge_authority, JoinScope::Applied), Ok(None));
 }
 
 #[test]
@@ -107,9 +110,9 @@ fn the_author_wins_a_dispute() {
         Ok(None)
     );
     // The dispute stays open if neither side, or both, has the author's authority.
-    for voices in [authority("b", "c"), authority("a", "a"), MergeAuthority::default()] {
-        let joined = a.join(&item, Some(&right), &wrong, &voices, JoinScope::Applied);
-        assert_eq!(joined, Err(StateJoinError::Disputed), "{voices:?}");
+    for merge_authority in [authority("b", "c"), authority("a", "a"), MergeAuthority::default()] {
+        let joined = a.join(&item, Some(&right), &wrong, &merge_authority, JoinScope::Applied);
+        assert_eq!(joined, Err(StateJoinError::Disputed), "{merge_authority:?}");
     }
 }
 
@@ -167,13 +170,14 @@ fn a_write_wins_over_a_tombstone_that_the_donor_collected() {
         let delete = ItemCommand::new(item.clone(), Operation::Delete);
         let deleted = a.decide(3_000, delete, Some(&written)).unwrap();
         apply(&mut b, &deleted.change);
-        let away = a.applied().clone();
-        a.decide_horizon(4_000, away.clone()).unwrap().unwrap();
+        let horizon = a.applied().clone();
+        a.decide_horizon(4_000, horizon.clone()).unwrap().unwrap();
         let rewritten = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(0)));
         let rewritten = a.decide(5_000, rewritten, Some(&deleted.state)).unwrap().state;
-        let voices =
+        let merge_authority =
             MergeAuthority { horizon: a.catalog().horizon().clone(), ..authority("b", "a") };
-        let joined = b.join(&item, Some(&deleted.state), &rewritten, &voices, JoinScope::Ahead);
+        let joined =
+            b.join(&item, Some(&deleted.state), &rewritten, &merge_authority, JoinScope::Ahead);
         assert_eq!(joined, Ok(Some(rewritten)), "{resolver}");
     }
 }
@@ -197,11 +201,13 @@ fn a_rolled_back_row_does_not_erase_a_concurrent_removal() {
     let all = a.applied().clone();
     apply(&mut b, &a.decide_horizon(3_000, all.clone()).unwrap().unwrap());
 
-    let mut set_back = removing.state;
-    assert!(set_back.collect_tombstones(&all));
-    let joined = b.join(&item, Some(&whole), &set_back, &authority("b", "a"), JoinScope::Applied);
+    let mut rolled_back = removing.state;
+    assert!(rolled_back.collect_tombstones(&all));
+    let joined =
+        b.join(&item, Some(&whole), &rolled_back, &authority("b", "a"), JoinScope::Applied);
     assert_eq!(joined, Ok(None));
-    let joined = a.join(&item, Some(&set_back), &whole, &authority("a", "b"), JoinScope::Applied);
+    let joined =
+        a.join(&item, Some(&rolled_back), &whole, &authority("a", "b"), JoinScope::Applied);
     assert_eq!(joined, Ok(Some(whole)));
 }
 

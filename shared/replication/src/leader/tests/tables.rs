@@ -30,8 +30,8 @@ fn repeating_an_alteration_changes_nothing() {
     );
     // The original definition no longer matches the table.
     let name = TableName::new("users").unwrap();
-    let asked = a.define(1_000, &name, &shape(DataType::Register));
-    assert_eq!(asked, Err(WriteRefusal::TableExists));
+    let redefined = a.define(1_000, &name, &shape(DataType::Register));
+    assert_eq!(redefined, Err(WriteRefusal::TableExists));
 }
 
 #[test]
@@ -81,19 +81,22 @@ fn an_idempotency_record_replicates_with_its_change() {
         idempotent(to_session, 2, 1),
         idempotent(TableOperation::Drop, 3, 1),
     ];
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for call in calls {
         let request = call.request.unwrap();
         assert_eq!(a.repeated(&request), Ok(None));
         let change = a.decide_table(1_000, call).unwrap().unwrap();
         b.apply(&change, no_state).unwrap();
         for region in [&mut a, &mut b] {
-            let kept = region.repeated(&request).unwrap().unwrap();
-            assert_eq!((kept.dot, Some(&kept.record)), (change.dot, change.idempotency.as_ref()));
+            let stored = region.repeated(&request).unwrap().unwrap();
+            assert_eq!(
+                (stored.dot, Some(&stored.record)),
+                (change.dot, change.idempotency.as_ref())
+            );
             let other = IdempotentRequest { hash: RequestHash([2; 16]), ..request.request }.into();
             assert_eq!(region.repeated(&other), Err(WriteRefusal::IdempotencyKeyReused));
         }
-        answers.push(change.idempotency.unwrap().response);
+        responses.push(change.idempotency.unwrap().response);
     }
     let name = TableName::new("users").unwrap();
     let id = TableId(Dot::new(replica("a"), 1));
@@ -101,10 +104,10 @@ fn an_idempotency_record_replicates_with_its_change() {
     let mut altered =
         TableDefinition { altered: Some(Dot::new(replica("a"), 2)), ..defined.clone() };
     altered.shape.consistency = Consistency::Session;
-    let bodies: Vec<_> = answers.iter().map(|answer| answer.body.clone()).collect();
+    let bodies: Vec<_> = responses.iter().map(|response| response.body.clone()).collect();
     let [defined, altered] = [defined, altered].map(|table| RecordedBody::Table(Arc::new(table)));
     assert_eq!(bodies, [defined, altered, RecordedBody::Empty]);
-    let existed: Vec<_> = answers.iter().map(|answer| answer.existed).collect();
+    let existed: Vec<_> = responses.iter().map(|response| response.existed).collect();
     assert_eq!(existed, [false, true, true]);
 }
 

@@ -34,11 +34,16 @@ pub(super) struct TransferAttempt {
     pub(super) transfer: StateTransfer,
     pub(super) waiting: TransferWait,
     /// The value of [`TransferContext::starts`] when the outstanding pull was sent.
-    pub(super) asked: Option<u64>,
+    pub(super) starts_at_pull: Option<u64>,
 }
 
 impl TransferAttempt {
     pub(super) fn new(from: RegionId, transfer: StateTransfer) -> Self {
-        Self { donor: Donor::new(from), transfer, waiting: TransferWait::ToBegin, asked: None }
+        Self {
+            donor: Donor::new(from),
+            transfer,
+            waiting: TransferWait::ToBegin,
+            starts_at_pull: None,
+        }
     }
 }

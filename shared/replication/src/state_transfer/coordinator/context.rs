@@ -54,8 +54,8 @@ impl TransferContext<'_> {
     pub(super) fn lost(&self, goal: &CausalBound) -> CausalBound {
         let are_all_reachable = self.peers.iter().all(|peer| peer.is_usable);
         let is_lost = |(origin, at): &(ReplicaId, StreamPosition)| {
-            let here = self.visible.get(origin);
-            at.seq > here && self.peers.iter().all(|peer| peer.has.get(origin) <= here)
+            let local_seq = self.visible.get(origin);
+            at.seq > local_seq && self.peers.iter().all(|peer| peer.has.get(origin) <= local_seq)
         };
         let streams = goal.streams.iter().filter(|_| are_all_reachable).filter(is_lost).collect();
         CausalBound { streams, stamp_floor: goal.stamp_floor }

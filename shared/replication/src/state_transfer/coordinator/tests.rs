@@ -38,9 +38,9 @@ impl World {
     fn handle(&mut self, event: TransferEvent) -> Vec<TransferAction> {
         let (now_ms, starts) = (self.now_ms, self.starts);
         let (visible, peers) = (&self.visible, &*self.peers);
-        let here =
+        let context =
             TransferContext { now_ms, starts, visible, peers, adoptable: &|_| self.adoptable };
-        let mut actions = self.coordinator.handle(&here, event);
+        let mut actions = self.coordinator.handle(&context, event);
         // These tests have no connection to close.
         actions.retain(|action| *action != TransferAction::Disconnect(None));
         actions
@@ -57,7 +57,7 @@ impl World {
     }
 }
 
-fn ask(from: &str, request: u64, part: PartSelector) -> TransferAction {
+fn pull_from(from: &str, request: u64, part: PartSelector) -> TransferAction {
     TransferAction::Request { from: region(from), pull: Pull { request, part } }
 }
 
@@ -80,8 +80,8 @@ fn requests() -> PartContent {
 }
 
 /// Starts a transfer from `from` and lets the wait for the log expire.
-fn begun(world: &mut World, from: &str) -> Vec<TransferAction> {
-    assert_eq!(world.report(from, from, 1), [ask(from, 1, PartSelector::StateHead)]);
+fn start_transfer(world: &mut World, from: &str) -> Vec<TransferAction> {
+    assert_eq!(world.report(from, from, 1), [pull_from(from, 1, PartSelector::StateHead)]);
     let theirs = [(from, 9)];
     assert_eq!(world.handle(pulled(1, &theirs, PartContent::StateHead(head(&theirs)))), []);
     assert!(!world.coordinator.is_suspended() && world.coordinator.watches_visibility());
@@ -93,22 +93,22 @@ fn the_region_is_suspended_from_the_first_part_until_the_goal() {
     let mut world = World::new(None);
     let theirs = [("a", 9)];
     let (from, vector) = (region("a"), vector(&theirs));
-    let remember = |is_adopted| {
+    let persist = |is_adopted| {
         let goal = TransferGoal { seen: seen(&theirs), is_adopted };
         TransferAction::Persist { from, goal }
     };
     let donor = Donor { visible: vector.clone(), ..Donor::new(from) };
-    let take = |content| TransferAction::Merge { content, donor: donor.clone() };
+    let merge = |content| TransferAction::Merge { content, donor: donor.clone() };
     let wanted = PartSelector::Requests { after: None };
-    let first = take(PartContent::StateHead(head(&theirs)));
-    let expected = [remember(false), TransferAction::Suspend, first, ask("a", 2, wanted)];
-    assert_eq!(begun(&mut world, "a"), expected);
+    let first = merge(PartContent::StateHead(head(&theirs)));
+    let expected = [persist(false), TransferAction::Suspend, first, pull_from("a", 2, wanted)];
+    assert_eq!(start_transfer(&mut world, "a"), expected);
     assert!(world.coordinator.is_suspended());
     assert_eq!(world.handle(TransferEvent::Merged), []);
-    assert_eq!(world.handle(pulled(2, &theirs, requests())), [take(requests())]);
+    assert_eq!(world.handle(pulled(2, &theirs, requests())), [merge(requests())]);
     assert_eq!(world.handle(TransferEvent::Merged), [TransferAction::Adopt(head(&theirs))]);
     world.visible = self::vector(&[("a", 8)]);
-    assert_eq!(world.handle(TransferEvent::Adopted), [remember(true)]);
+    assert_eq!(world.handle(TransferEvent::Adopted), [persist(true)]);
     assert!(world.coordinator.is_suspended() && world.coordinator.watches_visibility());
     assert_eq!(world.handle(TransferEvent::Poll), []);
     world.visible.join(&vector);
@@ -139,13 +139,13 @@ fn reports_count_at_once_and_pulls_sent_before_a_start_are_repeated() {
     world.starts += 1;
     assert_eq!(world.handle(report(1, &[("a", 9)])), []);
     assert_eq!(world.coordinator.reported(), CausalBound::default());
-    assert_eq!(world.later(250), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(250), [pull_from("b", 1, PartSelector::StateHead)]);
     world.handle(report(1, &[("a", 9)]));
     assert_eq!(world.coordinator.reported(), seen(&[("a", 9)]));
 
     // A part counts even before it is merged.
     let mut world = World::new(None);
-    begun(&mut world, "a");
+    start_transfer(&mut world, "a");
     assert_eq!(world.handle(pulled(2, &[("a", 10)], requests())), []);
     assert_eq!(world.coordinator.reported(), seen(&[("a", 10)]));
 }
@@ -169,17 +169,17 @@ fn a_relayed_stream_needs_a_transfer_only_if_no_reachable_log_has_it() {
     assert_eq!(world.report("b", "a", 1), []);
     // A report about changes that are not missing is ignored.
     assert_eq!(world.report("a", "c", 0), []);
-    assert_eq!(world.report("a", "a", 1), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.report("a", "a", 1), [pull_from("a", 1, PartSelector::StateHead)]);
     let mut world = World::new(None);
     world.peers.iter_mut().for_each(|peer| peer.has = vector(&[("d", 9)]));
     assert_eq!(world.report("a", "d", 3), []);
     assert_eq!(world.report("b", "d", 5), [], "a may have what follows 5");
     world.peers[0].is_usable = false;
-    assert_eq!(world.handle(TransferEvent::Poll), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(TransferEvent::Poll), [pull_from("b", 1, PartSelector::StateHead)]);
     // A peer that is not ahead in the stream cannot help.
     let mut world = World::new(None);
     world.peers[0].has = vector(&[("d", 9)]);
-    assert_eq!(world.report("a", "d", 3), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.report("a", "d", 3), [pull_from("a", 1, PartSelector::StateHead)]);
 }
 
 /// The peer reports a truncated log and then loses its directory.
@@ -191,7 +191,7 @@ fn a_peer_that_lost_the_changes_is_no_donor() {
     // The peer may have just received the changes. Its next heartbeat reports them.
     assert_eq!(world.coordinator.due_ms(), Some(SECOND));
     world.peers[0].has = vector(&[("a", 2)]);
-    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
 }
 
 /// The donor's disk fails before any log has delivered its changes.
@@ -208,7 +208,7 @@ fn lost_changes_are_given_up_after_merging_every_peer() {
     assert_eq!(world.handle(TransferEvent::Poll), []);
     assert_eq!(world.later(9 * SECOND), []);
     // Each peer may hold other parts of the lost changes, even if it was a donor before.
-    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
     let mut next = Vec::new();
     for _ in ["a", "b"] {
         world.handle(pulled(1, &[("b", 2)], PartContent::StateHead(head(&[("b", 2)]))));
@@ -219,7 +219,7 @@ fn lost_changes_are_given_up_after_merging_every_peer() {
     }
     assert_eq!(
         next,
-        [ask("b", 1, PartSelector::StateHead), TransferAction::GiveUp(seen(&[("a", 9)]))]
+        [pull_from("b", 1, PartSelector::StateHead), TransferAction::GiveUp(seen(&[("a", 9)]))]
     );
     assert_eq!(world.later(60 * SECOND), [], "the leader has not answered yet");
     world.visible = vector(&[("a", 9)]);
@@ -235,17 +235,17 @@ fn a_cancelled_transfer_keeps_the_reports_of_other_peers() {
     let mut world = World::new(None);
     world.report("a", "a", 1);
     world.handle(TransferEvent::Disconnected);
-    assert_eq!(world.later(250), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(250), [pull_from("b", 1, PartSelector::StateHead)]);
     world.handle(pulled(1, &[("a", 1)], PartContent::StateHead(head(&[("a", 1)]))));
-    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
 }
 
 #[test]
 fn reconnection_backs_off_and_keeps_merged_parts() {
     let mut world = World::new(None);
-    begun(&mut world, "a");
+    start_transfer(&mut world, "a");
     world.handle(TransferEvent::Merged);
-    let again = |request| ask("a", request, PartSelector::Requests { after: None });
+    let again = |request| pull_from("a", request, PartSelector::Requests { after: None });
     assert_eq!(world.handle(TransferEvent::Disconnected), []);
     assert_eq!(world.coordinator.due_ms(), Some(world.now_ms + 250));
     assert_eq!(world.later(249), []);
@@ -256,12 +256,12 @@ fn reconnection_backs_off_and_keeps_merged_parts() {
 
     // Another peer replaces a donor that stays unreachable.
     world.peers[0].is_usable = false;
-    let mut asked = (0..9).map(|_| {
+    let mut retries = (0..9).map(|_| {
         world.handle(TransferEvent::Disconnected);
         world.later(15 * SECOND)
     });
-    assert!(asked.any(|actions| actions == [ask("b", 1, PartSelector::StateHead)]));
-    drop(asked);
+    assert!(retries.any(|actions| actions == [pull_from("b", 1, PartSelector::StateHead)]));
+    drop(retries);
     assert!(world.coordinator.is_suspended());
 }
 
@@ -269,38 +269,38 @@ fn reconnection_backs_off_and_keeps_merged_parts() {
 #[test]
 fn a_donor_behind_its_first_part_is_replaced() {
     let mut world = World::new(None);
-    begun(&mut world, "a");
+    start_transfer(&mut world, "a");
     world.handle(TransferEvent::Merged);
     world.handle(TransferEvent::Disconnected);
-    let again = ask("a", 3, PartSelector::Requests { after: None });
+    let again = pull_from("a", 3, PartSelector::Requests { after: None });
     assert_eq!(world.later(250), [again]);
     assert_eq!(world.handle(TransferEvent::Welcomed(vector(&[("a", 9), ("b", 1)]))), []);
     let less = TransferEvent::Welcomed(vector(&[("a", 8), ("b", 1)]));
     assert_eq!(world.handle(less), [TransferAction::Disconnect(Some(AbortReason::DonorBehind))]);
-    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("b", 1, PartSelector::StateHead)]);
 }
 
 /// It could send a tombstone that the first donor has collected, which would become a conflict.
 #[test]
 fn a_peer_behind_the_merged_parts_cannot_replace_the_donor() {
     let unexpected = || pulled(2, &[("a", 9)], PartContent::NoSuchTable);
-    let shows_less = [TransferAction::Disconnect(Some(AbortReason::DonorBehind))];
+    let donor_behind = [TransferAction::Disconnect(Some(AbortReason::DonorBehind))];
     let mut world = World::new(None);
-    begun(&mut world, "a");
+    start_transfer(&mut world, "a");
     world.handle(TransferEvent::Merged);
     world.handle(unexpected());
-    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("b", 1, PartSelector::StateHead)]);
     let behind = || TransferEvent::Welcomed(vector(&[("a", 8), ("b", 9)]));
-    assert_eq!(world.handle(behind()), shows_less);
-    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(behind()), donor_behind);
+    assert_eq!(world.later(SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
     assert_eq!(world.handle(TransferEvent::Welcomed(vector(&[("a", 9)]))), []);
 
     // Once no peer has those changes, any peer qualifies.
     world.handle(unexpected());
     world.peers[0].has = vector(&[]);
-    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
-    assert_eq!(world.handle(behind()), shows_less);
-    assert_eq!(world.later(10 * SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(behind()), donor_behind);
+    assert_eq!(world.later(10 * SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
     assert_eq!(world.handle(behind()), []);
 }
 
@@ -310,17 +310,17 @@ fn a_second_transfer_completes_before_the_log_resumes() {
     let goal = TransferGoal { seen: seen(&[("a", 9)]), is_adopted: true };
     let mut world = World::new(Some((region("a"), goal)));
     world.handle(TransferEvent::Poll);
-    assert_eq!(world.report("b", "b", 0), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.report("b", "b", 0), [pull_from("b", 1, PartSelector::StateHead)]);
     let theirs = [("a", 9), ("b", 9)];
     let actions = world.handle(pulled(1, &theirs, PartContent::StateHead(head(&theirs))));
     let goal = TransferGoal { seen: seen(&theirs), is_adopted: false };
     let begins = [TransferAction::Persist { from: region("b"), goal }, TransferAction::Suspend];
     assert_eq!(actions[..2], begins);
     world.handle(TransferEvent::Merged);
-    let because = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
+    let reason = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
     let unexpected = pulled(2, &theirs, PartContent::NoSuchTable);
-    assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(because))]);
-    assert_eq!(world.later(SECOND), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(reason))]);
+    assert_eq!(world.later(SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
     let behind = TransferEvent::Welcomed(vector(&[("a", 9), ("b", 8)]));
     assert_eq!(world.handle(behind), [TransferAction::Disconnect(Some(AbortReason::DonorBehind))]);
 }
@@ -329,27 +329,27 @@ fn a_second_transfer_completes_before_the_log_resumes() {
 fn any_peer_qualifies_before_the_first_merge() {
     let mut world = World::new(Some((region("a"), TransferGoal::default())));
     assert!(world.coordinator.is_suspended());
-    assert_eq!(world.handle(TransferEvent::Poll), [ask("a", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(TransferEvent::Poll), [pull_from("a", 1, PartSelector::StateHead)]);
     world.handle(TransferEvent::Disconnected);
-    assert_eq!(world.later(250), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(250), [pull_from("b", 1, PartSelector::StateHead)]);
 }
 
 #[test]
 fn an_aborted_transfer_switches_donors_after_the_leader_responds() {
     let mut world = World::new(None);
-    begun(&mut world, "a");
-    let because = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
+    start_transfer(&mut world, "a");
+    let reason = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
     let unexpected = pulled(2, &[("a", 9)], PartContent::NoSuchTable);
-    assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(because))]);
+    assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(reason))]);
     assert_eq!(world.later(SECOND), [], "the leader still takes the first part");
-    assert_eq!(world.handle(TransferEvent::Merged), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.handle(TransferEvent::Merged), [pull_from("b", 1, PartSelector::StateHead)]);
 
     let mut world = World::new(None);
     world.adoptable = Err(AdoptionError::Forked { origin: replica("a") });
-    let because = AbortReason::NotAdopted(AdoptionError::Forked { origin: replica("a") });
-    assert_eq!(begun(&mut world, "a"), [TransferAction::Disconnect(Some(because))]);
+    let reason = AbortReason::NotAdopted(AdoptionError::Forked { origin: replica("a") });
+    assert_eq!(start_transfer(&mut world, "a"), [TransferAction::Disconnect(Some(reason))]);
     assert!(!world.coordinator.is_suspended());
-    assert_eq!(world.later(SECOND), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(SECOND), [pull_from("b", 1, PartSelector::StateHead)]);
 }
 
 #[test]
@@ -358,7 +358,7 @@ fn a_resumed_transfer_restarts_if_the_log_is_truncated_again() {
     let mut world = World::new(Some((region("a"), goal)));
     assert_eq!(world.handle(TransferEvent::Poll), []);
     assert!(world.coordinator.is_suspended() && world.coordinator.watches_visibility());
-    assert_eq!(world.report("b", "b", 0), [ask("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.report("b", "b", 0), [pull_from("b", 1, PartSelector::StateHead)]);
     // The earlier goal still applies.
     world.handle(pulled(1, &[("b", 2)], PartContent::StateHead(head(&[("b", 2)]))));
     world.handle(TransferEvent::Merged);

@@ -85,14 +85,14 @@ impl LoadProgress {
         waited.unwrap_or_else(PoisonError::into_inner).0.is_none()
     }
 
-    pub(super) fn wrote(&self, item: &FileItem, done: ItemOutcome) {
-        let counter = match done {
+    pub(super) fn wrote(&self, item: &FileItem, outcome: ItemOutcome) {
+        let counter = match outcome {
             ItemOutcome::Created => &self.created,
             ItemOutcome::Replaced => &self.replaced,
             ItemOutcome::Skipped => &self.skipped,
         };
         let before = counter.fetch_add(1, Ordering::Relaxed);
-        if done == ItemOutcome::Skipped && before < REPORTED_MAX {
+        if outcome == ItemOutcome::Skipped && before < REPORTED_MAX {
             let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner);
             keys.push(plain(&item.key));
         }
@@ -187,19 +187,19 @@ mod tests {
 
     #[test]
     fn a_refusal_concerns_one_item_and_any_other_failure_ends_the_load() {
-        let tally = LoadProgress::new(&ProgressBar::hidden());
-        tally.count_read();
-        tally.failed(TextPosition::line(1), &refused(422));
-        assert!(!tally.is_stopped());
-        let outcome = tally.outcome().unwrap_err().to_string();
+        let progress = LoadProgress::new(&ProgressBar::hidden());
+        progress.count_read();
+        progress.failed(TextPosition::line(1), &refused(422));
+        assert!(!progress.is_stopped());
+        let outcome = progress.outcome().unwrap_err().to_string();
         assert_eq!(outcome, "1 of 1 entries were not written");
-        tally.failed(TextPosition::line(9), &CliError::Reported { code: 5 });
-        assert!(tally.is_stopped());
-        assert!(!tally.continues_after(Duration::MAX));
+        progress.failed(TextPosition::line(9), &CliError::Reported { code: 5 });
+        assert!(progress.is_stopped());
+        assert!(!progress.continues_after(Duration::MAX));
         // Another thread had this item queued.
-        tally.count_abandoned(TextPosition::line(7));
-        tally.count_abandoned(TextPosition::line(8));
-        let outcome = tally.outcome().unwrap_err();
+        progress.count_abandoned(TextPosition::line(7));
+        progress.count_abandoned(TextPosition::line(8));
+        let outcome = progress.outcome().unwrap_err();
         let reported = "the load stopped at line 7; repeat it when the region can write again: what is \
                     written already is not added twice";
         assert_eq!((outcome.to_string().as_str(), outcome.code()), (reported, 5));
@@ -210,25 +210,26 @@ mod tests {
         for (status, is_stopped) in
             [(409, false), (429, true), (500, true), (503, true), (507, true)]
         {
-            let tally = LoadProgress::new(&ProgressBar::hidden());
-            tally.failed(TextPosition::START, &refused(status));
-            assert_eq!(tally.is_stopped(), is_stopped, "{status}");
+            let progress = LoadProgress::new(&ProgressBar::hidden());
+            progress.failed(TextPosition::START, &refused(status));
+            assert_eq!(progress.is_stopped(), is_stopped, "{status}");
         }
     }
 
     #[test]
     fn the_summary_names_skipped_keys() {
-        let tally = LoadProgress::new(&ProgressBar::hidden());
-        tally.wrote(&item("a"), ItemOutcome::Created);
-        tally.wrote(&item("b"), ItemOutcome::Replaced);
+        let progress = LoadProgress::new(&ProgressBar::hidden());
+        progress.wrote(&item("a"), ItemOutcome::Created);
+        progress.wrote(&item("b"), ItemOutcome::Replaced);
         let summary = "2 written (1 created, 1 replaced), 0 not written";
-        assert_eq!(tally.summary(Format::Table), summary);
-        tally.wrote(&item("d"), ItemOutcome::Skipped);
-        tally.wrote(&item("c"), ItemOutcome::Skipped);
+        assert_eq!(progress.summary(Format::Table), summary);
+        progress.wrote(&item("d"), ItemOutcome::Skipped);
+        progress.wrote(&item("c"), ItemOutcome::Skipped);
         let summary = format!("{summary}; 2 there already and left: c, d");
-        assert_eq!(tally.summary(Format::Table), summary);
-        let json: serde_json::Value = serde_json::from_str(&tally.summary(Format::Json)).unwrap();
+        assert_eq!(progress.summary(Format::Table), summary);
+        let json: serde_json::Value =
+            serde_json::from_str(&progress.summary(Format::Json)).unwrap();
         assert_eq!((&json["written"], &json["left_as_they_were"]), (&2.into(), &2.into()));
-        assert!(tally.outcome().is_ok());
+        assert!(progress.outcome().is_ok());
     }
 }
