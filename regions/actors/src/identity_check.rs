@@ -64,10 +64,13 @@ pub(crate) async fn check(
         horizons.record(link.peer, &answer.horizon);
         refusals.extend(answer.refusal.map(|code| (link.peer, code)));
     }
-    let applied = peers.iter().zip(&answers).map(|(link, answer)| (link.peer, &answer.vector));
-    let ahead = || query.is_restored.then(|| furthest_ahead(applied, &query.vector)).flatten();
-    let donor =
-        peer_requiring_transfer(&refusals).or_else(|| horizons.donor(&query.vector)).or_else(ahead);
+    let applied = || peers.iter().zip(&answers).map(|(link, answer)| (link.peer, &answer.vector));
+    let collector = horizons.donor(&query.vector);
+    // A peer with all of that donor's changes has its horizon too, and saves a second transfer.
+    let floor = applied().find(|(peer, _)| Some(*peer) == collector);
+    let able = applied().filter(|(_, vector)| floor.is_none_or(|(_, it)| vector.descends(it)));
+    let ahead = query.is_restored.then(|| furthest_ahead(able, &query.vector)).flatten();
+    let donor = peer_requiring_transfer(&refusals).or(ahead).or(collector);
     let verdict = verdict(answers.iter().map(|answer| answer.finding));
     // Find a peer whose answer alone gives the same verdict.
     let decides = |finding| self::verdict([finding]) == verdict;
