@@ -21,7 +21,7 @@ pub(super) static METRICS: [Metric; 14] = [
         "1 for the current state of the link to a peer, else 0.",
         |scrape, out| {
             each_link(scrape, |labels, link| {
-                out.state(labels, &LINK_STATES, &link.state.to_string())
+                out.state(labels, &LINK_STATES, &link.state.to_string());
             });
         },
     ),
@@ -115,7 +115,7 @@ pub(super) static METRICS: [Metric; 14] = [
         GAUGE,
         "Local changes that a peer has not acknowledged.",
         |scrape, out| {
-            each_link(scrape, |labels, link| out.value(labels, link.outbound_pending_changes))
+            each_link(scrape, |labels, link| out.value(labels, link.outbound_pending_changes));
         },
     ),
     metric(

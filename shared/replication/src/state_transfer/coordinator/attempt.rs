@@ -33,7 +33,7 @@ pub(super) struct TransferAttempt {
     pub(super) donor: Donor,
     pub(super) transfer: StateTransfer,
     pub(super) waiting: TransferWait,
-    /// The value of [`TransferContext::starts`] when the outstanding pull was sent.
+    /// The value of [`super::TransferContext::starts`] when the outstanding pull was sent.
     pub(super) starts_at_pull: Option<u64>,
 }
 
