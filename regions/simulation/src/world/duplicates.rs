@@ -10,7 +10,7 @@ use tombolo_actors::host::enter;
 use tombolo_actors::{Region, StartError};
 
 use super::{ScheduledEvent, World};
-use crate::coverage::{Coverage, FaultKind, PathKind};
+use crate::coverage::{Coverage, PathKind};
 use crate::disk::SimulatedDisk;
 use crate::events::{ObservedEvent, ProcessId};
 use crate::invariant::Invariant;
@@ -42,11 +42,7 @@ impl World {
         if first.open().is_none() || !is_known || self.has_duplicate(region) {
             return false;
         }
-        let mut faults_at_start = self.has_connected_peer(region).then(|| self.fault_counts());
-        if let Some((faults, _)) = &mut faults_at_start {
-            // The caller counts this start as a fault too.
-            faults.fault(FaultKind::StartedTwice);
-        }
+        let faults_at_start = self.has_connected_peer(region).then(|| self.fault_counts());
         let first = &self.regions[region];
         let (disk, hardware) = (first.disk.image(), Rc::new(Hardware::new(&self.env.plan)));
         let (original, name) = (first.process(), first.name);
