@@ -188,6 +188,9 @@ impl World {
     }
 
     fn on_start_failed(&mut self, region: RegionIndex, error: &StartError) {
+        if matches!(error, StartError::Forked { .. }) {
+            self.env.record_path(PathKind::ForkFound);
+        }
         match error {
             // The earlier process's last frames may still be in flight, so the operator retries.
             StartError::Running { .. } => {
