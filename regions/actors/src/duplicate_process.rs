@@ -21,6 +21,8 @@ pub(crate) async fn still_runs(link: &Link, within: Duration) -> bool {
     let started_ms = monotonic_ms();
     loop {
         if let Some(still_runs) = poll(link, started_ms, within_ms) {
+            #[cfg(feature = "planted-bugs")]
+            let still_runs = crate::planted::alter_still_runs(still_runs);
             return still_runs;
         }
         sleep(POLL_INTERVAL).await;

@@ -37,11 +37,13 @@ pub enum Bug {
     /// Spans are compared by the XOR of their visible values. This hides missing pairs, and items that differ
     /// only in metadata.
     XorDigests,
+    /// A region lets a peer start while it still hears that peer's other process.
+    DuplicateAdmitted,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -50,6 +52,7 @@ impl Bug {
         Self::CollectedEarly,
         Self::EpochSkipped,
         Self::XorDigests,
+        Self::DuplicateAdmitted,
     ];
 
     /// Its name on the page of findings.
@@ -63,6 +66,7 @@ impl Bug {
             Self::CollectedEarly => "removal collected early",
             Self::EpochSkipped => "epoch skipped",
             Self::XorDigests => "XOR digests",
+            Self::DuplicateAdmitted => "second process admitted",
         }
     }
 }
@@ -101,6 +105,10 @@ pub(crate) fn acknowledge_early<T>(waiting: &mut Vec<T>, notify: impl FnMut(T)) 
 
 pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
     if is_planted(Bug::IncarnationReused) { IncarnationVerdict::LivesOn } else { verdict }
+}
+
+pub(crate) fn alter_still_runs(still_runs: bool) -> bool {
+    still_runs && !is_planted(Bug::DuplicateAdmitted)
 }
 
 /// Strips the `deps` from an input of the intake.

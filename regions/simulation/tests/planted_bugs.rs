@@ -66,3 +66,8 @@ fn a_list_of_members_whose_epoch_is_skipped_is_found() {
 fn a_difference_that_an_xor_hides_is_found() {
     assert_found(Bug::XorDigests, 71);
 }
+
+#[test]
+fn a_second_process_that_is_admitted_is_found() {
+    assert_found(Bug::DuplicateAdmitted, 20);
+}

@@ -10,13 +10,14 @@ use tombolo_actors::host::enter;
 use tombolo_actors::{Region, StartError};
 
 use super::{ScheduledEvent, World};
-use crate::coverage::{Coverage, PathKind};
+use crate::coverage::{Coverage, FaultKind, PathKind};
 use crate::disk::SimulatedDisk;
 use crate::events::{ObservedEvent, ProcessId};
 use crate::invariant::Invariant;
 use crate::machine::{Hardware, Machine};
 use crate::network::{RegionIndex, secondary_of};
-use crate::region::settings;
+use crate::region::{SimulatedRegion, settings};
+use crate::versions::OLDER;
 
 pub(super) struct Duplicate {
     original: ProcessId,
@@ -42,7 +43,11 @@ impl World {
         if first.open().is_none() || !is_known || self.has_duplicate(region) {
             return false;
         }
-        let faults_at_start = self.has_connected_peer(region).then(|| self.fault_counts());
+        let mut faults_at_start = self.has_connected_peer(region).then(|| self.fault_counts());
+        if let Some((faults, _)) = &mut faults_at_start {
+            // The caller counts this start as a fault too.
+            faults.fault(FaultKind::StartedTwice);
+        }
         let first = &self.regions[region];
         let (disk, hardware) = (first.disk.image(), Rc::new(Hardware::new(&self.env.plan)));
         let (original, name) = (first.process(), first.name);
@@ -81,8 +86,12 @@ impl World {
     fn has_connected_peer(&self, region: RegionIndex) -> bool {
         let first = &self.regions[region];
         let is_cut = |one, other| self.handles.wire.with(|state| state.network.is_cut(one, other));
-        let is_healthy = |region: &crate::region::SimulatedRegion| {
-            region.is_serving() && region.hardware.stopped_until().is_none()
+        // A frame of a newer kind can drop the links of an older process at any moment.
+        let has_newer_kind = self.handles.wire.with(|state| !state.of_newer_kind.is_empty());
+        let is_healthy = |region: &SimulatedRegion| {
+            region.is_serving()
+                && region.hardware.stopped_until().is_none()
+                && !(has_newer_kind && region.protocols == OLDER)
         };
         let mut others = self.members().filter(|other| other.index != region);
         is_healthy(first)
