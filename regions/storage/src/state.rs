@@ -90,6 +90,19 @@ pub(crate) fn catch_damage<T>(
     catch_unwind(AssertUnwindSafe(work)).map_err(|_| StorageError::StateDamaged)?
 }
 
+/// Guards each step of a scan like [`catch_damage`]. The scan ends after a panic.
+fn guard_scan<T, I: Iterator<Item = Result<T, StorageError>>>(
+    mut rows: Option<I>,
+) -> impl Iterator<Item = Result<T, StorageError>> {
+    core::iter::from_fn(move || {
+        let row = catch_damage(|| rows.as_mut().and_then(Iterator::next).transpose());
+        if matches!(row, Err(StorageError::StateDamaged)) {
+            rows = None;
+        }
+        row.transpose()
+    })
+}
+
 impl StateDatabase {
     /// Opens the database, or creates it; repairs it after an unclean stop.
     pub(crate) fn open(
@@ -279,14 +292,15 @@ impl StateSnapshot {
         from: Bound<&[u8]>,
     ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.0 else {
-            return Ok(None.into_iter().flatten());
+            return Ok(guard_scan(None));
         };
         let replicas = Arc::clone(replicas);
-        let entries = items.range::<&[u8]>((from, Bound::Unbounded))?.map(move |entry| {
+        let range = catch_damage(|| Ok(items.range::<&[u8]>((from, Bound::Unbounded))?))?;
+        let entries = range.map(move |entry| {
             let (key, row) = entry?;
             Ok((key.value().into(), decode(&replicas, row.value())?))
         });
-        Ok(Some(entries).into_iter().flatten())
+        Ok(guard_scan(Some(entries)))
     }
 
     /// Iterates over the idempotency records after `after`, oldest first.
@@ -296,8 +310,9 @@ impl StateSnapshot {
     ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError>
     {
         let records = self.0.as_ref().and_then(|tables| tables.requests.as_ref());
-        let found = records.map(|records| requests::scan(records, after)).transpose()?;
-        Ok(found.into_iter().flatten())
+        let found =
+            catch_damage(|| records.map(|records| requests::scan(records, after)).transpose())?;
+        Ok(guard_scan(found))
     }
 
     /// Iterates in order over the keys of contested items, starting at `from`.
@@ -305,11 +320,9 @@ impl StateSnapshot {
         &self,
         from: Bound<&[u8]>,
     ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
-        let range = match &self.0 {
-            Some(tables) => Some(tables.contested.range::<&[u8]>((from, Bound::Unbounded))?),
-            None => None,
-        };
-        Ok(range.into_iter().flatten().map(|entry| Ok(entry?.0.value().into())))
+        let Some(Tables { contested, .. }) = &self.0 else { return Ok(guard_scan(None)) };
+        let range = catch_damage(|| Ok(contested.range::<&[u8]>((from, Bound::Unbounded))?))?;
+        Ok(guard_scan(Some(range.map(|entry| Ok(entry?.0.value().into())))))
     }
 }
 

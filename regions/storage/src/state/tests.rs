@@ -90,3 +90,25 @@ fn repeated_overwrites_use_the_space_of_two_states() {
     let most = (1..6).map(write_all).max().unwrap();
     assert!(most * 2 < one * 5, "{most} bytes, {one} for one state");
 }
+
+#[test]
+fn a_scan_reports_damaged_pages_and_ends() {
+    let mut region = TestStore::new(NEVER_SEALS);
+    let table = region.define("notes", DataType::Register);
+    for number in 0..1_000 {
+        region.put(&item(table, &number.to_string()), number);
+    }
+    materialize(&mut region);
+    let (disk, _directory) = region.close();
+    let uncached = StateDatabase::open(&*disk, OpenMode::Existing, (0, false)).unwrap();
+    let snapshot = uncached.snapshot().unwrap();
+    let begun = snapshot.scan(Bound::Unbounded).unwrap();
+
+    let file = disk.open(FILE).unwrap();
+    for page in 1..file.len_bytes().unwrap() / 4096 {
+        file.write_all_at(&[0xAB; 4096], page * 4096).unwrap();
+    }
+    assert!(matches!(begun.last(), Some(Err(StorageError::StateDamaged))));
+    let later = snapshot.scan(Bound::Unbounded).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    assert!(matches!(later, Err(StorageError::StateDamaged)));
+}
