@@ -6,6 +6,7 @@
 mod breakers;
 mod forwarder;
 mod mode;
+mod pauses;
 mod replacement;
 mod replication_handle;
 mod state_change;
@@ -50,6 +51,8 @@ pub(crate) struct Links {
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
+    /// Serializes the writes to the file of paused links.
+    pause_file: Mutex<()>,
 }
 
 #[derive(Debug)]
@@ -120,7 +123,12 @@ pub(crate) struct PeerFacts {
 
 impl Links {
     pub(crate) fn new(own: RegionId) -> Self {
-        Self { own, peers: ArcSwap::default(), acknowledged: watch::Sender::new(0) }
+        Self {
+            own,
+            peers: ArcSwap::default(),
+            acknowledged: watch::Sender::new(0),
+            pause_file: Mutex::default(),
+        }
     }
 
     /// Adds a link to `peer`, replacing any earlier one.

@@ -2,12 +2,10 @@
 //!
 //! It follows the published view, so confirmations and retention use the new list once it is durable here.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
 use tombolo_replication::{LinkChanges, Member, Membership};
-use tombolo_storage::PausedLinks;
 use tombolo_storage::disk::Disk;
 
 use crate::connector::LinkConnector;
@@ -74,13 +72,8 @@ impl MembershipWatcher {
             // An actor that has stopped needs no notice.
             replication.pause_changed().await.ok();
         }
-        if was_paused {
-            let links = self.links.all();
-            let paused = links.iter().filter(|link| link.is_paused()).map(|link| link.peer);
-            let written = PausedLinks(paused.collect::<BTreeSet<_>>()).write(&*self.disk);
-            if let Err(error) = written {
-                tracing::warn!(%peer, %error, "its pause is remembered, and is without effect");
-            }
+        if was_paused && let Err(error) = self.links.store_pause(&link, false, &*self.disk) {
+            tracing::warn!(%peer, %error, "its pause is remembered, and is without effect");
         }
     }
 }

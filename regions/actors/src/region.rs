@@ -16,7 +16,7 @@ use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{ItemCommand, TableCommand};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{Exhausted, PausedLinks, StorageError, View};
+use tombolo_storage::{Exhausted, StorageError, View};
 use tombolo_topology::Settings;
 
 use crate::backups::{CompletedBackup, LastBackups, RegionBackupError};
@@ -226,12 +226,7 @@ impl Region {
 
     async fn set_paused(&self, peer: RegionId, paused: bool) -> Result<LinkStatus, PauseError> {
         let link = self.0.links.get(&peer).ok_or(UnknownPeer { peer })?;
-        let links = self.0.links.all();
-        let paused_peers =
-            links.iter().filter(|link| if link.peer == peer { paused } else { link.is_paused() });
-        // Store the pause first, so that an acknowledged pause survives a restart.
-        PausedLinks(paused_peers.map(|link| link.peer).collect()).write(&*self.0.disk)?;
-        link.set_paused(paused);
+        self.0.links.store_pause(&link, paused, &*self.0.disk)?;
         if let Some(replication) = link.replication() {
             replication.pause_changed().await.map_err(|_| PauseError::Stopping)?;
         }
