@@ -77,6 +77,33 @@ mod tests {
     }
 
     #[test]
+    fn names_end_in_their_unit() {
+        const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
+        const COUNTS: [&str; 8] = [
+            "_members",
+            "_epoch",
+            "_term",
+            "_voters",
+            "_regions",
+            "_connections",
+            "_connections_max",
+            "_layers",
+        ];
+        for Metric { name, kind, help, .. } in catalog::all() {
+            let measured = name.trim_end_matches("_total");
+            let endings = match help.split(' ').next().unwrap() {
+                "Time" | "Unix" | "Lead" => vec!["_seconds"],
+                "Bytes" | "Size" => vec!["_bytes"],
+                // Flags and counters of events have no unit.
+                "1" | "Always" => continue,
+                _ if *kind == MetricType::COUNTER => continue,
+                _ => [&UNITS[..], &COUNTS].concat(),
+            };
+            assert!(endings.iter().any(|ending| measured.ends_with(ending)), "{name}: {help}");
+        }
+    }
+
+    #[test]
     fn only_counters_end_in_total_and_help_needs_no_escapes() {
         for Metric { name, kind, help, .. } in catalog::all() {
             assert_eq!(name.ends_with("_total"), *kind == MetricType::COUNTER, "{name}");
