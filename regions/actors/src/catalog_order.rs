@@ -5,6 +5,7 @@
 
 mod majority;
 mod proposals;
+mod protocol;
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -156,7 +156,7 @@ pub enum TableError {
     /// The call succeeded, but another call has since dropped the table.
     #[error("the table was dropped by another call at the same time")]
     Gone,
-    /// The call needs agreement, which these regions' release lacks. Nothing was done.
+    /// The call needs a protocol that these regions' release lacks. Nothing was done.
     #[error("{regions:?} must be upgraded first")]
     UpgradeNeeded {
         /// The members that run an earlier release.

@@ -61,6 +61,11 @@ impl MembershipView {
         self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
     }
 
+    /// Returns the protocol that the visible catalog records.
+    pub(crate) fn protocol(&self) -> u8 {
+        self.views.load().catalog().protocol()
+    }
+
     pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {
         self.catalog.subscribe()
     }
@@ -92,10 +97,10 @@ impl MembershipView {
         Arc::clone(agreed.unwrap_or(&self.founding))
     }
 
-    /// Returns the other members, in membership order.
+    /// Returns the other members, also the joining ones, in membership order.
     pub(crate) fn peers(&self) -> Vec<Member> {
         let members = self.members();
-        let peers = members.members().iter().filter(|member| member.region != self.own);
+        let peers = members.listed().iter().filter(|member| member.region != self.own);
         peers.cloned().collect()
     }
 

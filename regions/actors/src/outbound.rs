@@ -76,6 +76,13 @@ impl OutboundConnection {
         {
             return ConnectionError::Refusing { code, detail };
         }
+        if let Err((code, detail)) = Protocols::require_recorded(
+            self.link.peer,
+            welcome.protocol,
+            self.membership.protocol(),
+        ) {
+            return ConnectionError::Refusing { code, detail };
+        }
         if let Err(error) = self.check_incarnation(&welcome) {
             return error;
         }

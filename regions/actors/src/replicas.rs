@@ -17,7 +17,7 @@ use tombolo_storage::View;
 pub(crate) use self::probes::{ProbeResult, RETRY};
 use crate::clock::monotonic_ms;
 use crate::error::Shortfall;
-use crate::links::{Links, RequestPath};
+use crate::links::{Link, Links, RequestPath};
 use crate::membership_view::MembershipView;
 use crate::transfer_status::TransferStatus;
 use crate::watch;
@@ -101,12 +101,17 @@ impl Replicas {
         members.members().iter().map(|member| member.region).filter(holds).collect()
     }
 
-    /// Returns the time since `region` was last active, or `u64::MAX` for a non-member.
+    /// Returns the link to `region`, if that is a peer that counts. A joining region does not.
+    fn counted_link(&self, region: RegionId) -> Option<Arc<Link>> {
+        self.links.get(&region).filter(|_| !self.membership.members().is_joining(region))
+    }
+
+    /// Returns the time since `region` was last active, or `u64::MAX` if it does not count.
     pub(crate) fn silence_ms(&self, region: RegionId) -> u64 {
         if region == self.own.region {
             return 0;
         }
-        self.links.get(&region).map_or(u64::MAX, |link| {
+        self.counted_link(region).map_or(u64::MAX, |link| {
             monotonic_ms().saturating_sub(link.facts().last_heard_ms.unwrap_or(self.started_ms))
         })
     }
@@ -115,9 +120,9 @@ impl Replicas {
         self.silence_ms(region) > self.silence_ms_max
     }
 
-    /// Returns true if `region` is this one, or is connected and not silent.
+    /// Returns true if `region` is this one, or counts, is connected and is not silent.
     pub(crate) fn is_usable(&self, region: RegionId) -> bool {
-        let link = self.links.get(&region);
+        let link = self.counted_link(region);
         link.map_or(region == self.own.region, |link| link.is_usable(self.silence_ms_max))
     }
 
@@ -131,6 +136,9 @@ impl Replicas {
     /// The likely reason why `peer` does not answer.
     pub(crate) fn cause(&self, peer: RegionId) -> String {
         let Some(link) = self.links.get(&peer) else { return "it is no member".to_owned() };
+        if self.membership.members().is_joining(peer) {
+            return "it is joining and has not caught up".to_owned();
+        }
         let status = link.status(self.views.load().vector(), self.silence_ms_max, |_, _| 0);
         let refusing = || {
             [RequestPath::Quorum, RequestPath::Forwarding]

@@ -35,7 +35,7 @@ pub(crate) struct Agreement {
     witnesses: Vec<String>,
     /// Members and witnesses that are not heard.
     silent: Vec<String>,
-    /// Members whose release has no agreement.
+    /// Members and witnesses that run an earlier release.
     upgrade_needed: Vec<String>,
 }
 

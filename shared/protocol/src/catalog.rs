@@ -1,13 +1,14 @@
 //! The stored catalog holds a region's tables, members and collection horizon.
 //!
-//! The encoder uses the lowest version that fits: 1 for tables alone, 2 with members, 3 with a horizon.
+//! The encoder uses the lowest version that fits: 1 for tables alone, 2 with members, 3 with a horizon, 4
+//! with a recorded protocol.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog};
 
 use crate::definition::{TableV1, decode_table, encode_table};
 use crate::envelope::{append, decode_exact, strip_version, take};
-use crate::members::{MembersV1, decode_members, encode_members};
+use crate::members::{MembersV1, MembersV2, decode_members_v2, encode_members_v2, fits_version_1};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{at_most, require};
 use crate::{DecodeError, EncodeError};
@@ -17,6 +18,8 @@ const VERSION: u8 = 1;
 const WITH_MEMBERS: u8 = 2;
 /// The version that appends optional members and the horizon.
 const WITH_HORIZON: u8 = 3;
+/// The version that appends optional members of version 2, an optional horizon and the protocol.
+const WITH_PROTOCOL: u8 = 4;
 const WHAT: &str = "catalog";
 
 /// The replicas, and the tables that refer to them.
@@ -34,29 +37,36 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
         tables.push(encode_table(table, &mut replicas)?);
     }
     require(WHAT, tables.len() == catalog.len())?;
-    let members = catalog.members().map(|members| encode_members(members, &mut replicas));
+    let members = catalog.members().map(|members| encode_members_v2(members, &mut replicas));
     let members = members.transpose()?;
-    if let Some(AgreedHorizon { horizon, by }) = catalog.collected().map(|collected| &**collected) {
-        require(WHAT, !horizon.is_empty())?;
-        let horizon: HorizonV1 = (replicas.vector(horizon)?, replicas.dot(*by)?);
-        return append(
-            WHAT,
-            vec![WITH_HORIZON],
-            &(replicas.into_replicas(), tables, members, horizon),
-        );
+    let horizon = catalog.collected().map(|collected| encode_horizon(collected, &mut replicas));
+    let (horizon, tables) = (horizon.transpose()?, (replicas.into_replicas(), tables));
+    if needs_version_4(catalog) {
+        return append(WHAT, vec![WITH_PROTOCOL], &(tables, members, horizon, catalog.protocol()));
     }
-    match members {
-        None => append(WHAT, vec![VERSION], &(replicas.into_replicas(), tables)),
-        Some(members) => {
-            append(WHAT, vec![WITH_MEMBERS], &(replicas.into_replicas(), tables, members))
-        }
+    match (members.map(|(version_1, ..)| version_1), horizon) {
+        (None, None) => append(WHAT, vec![VERSION], &tables),
+        (Some(members), None) => append(WHAT, vec![WITH_MEMBERS], &(tables, members)),
+        (members, Some(horizon)) => append(WHAT, vec![WITH_HORIZON], &(tables, members, horizon)),
     }
+}
+
+fn needs_version_4(catalog: &Catalog) -> bool {
+    catalog.protocol() > 0 || catalog.members().is_some_and(|members| !fits_version_1(members))
+}
+
+fn encode_horizon(
+    AgreedHorizon { horizon, by }: &AgreedHorizon,
+    replicas: &mut ReplicaTable,
+) -> Result<HorizonV1, EncodeError> {
+    require(WHAT, !horizon.is_empty())?;
+    Ok((replicas.vector(horizon)?, replicas.dot(*by)?))
 }
 
 /// The inverse of [`encode_catalog`].
 pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     let version = *bytes.first().ok_or(DecodeError::EndsEarly)?;
-    let known = if matches!(version, WITH_MEMBERS | WITH_HORIZON) { version } else { VERSION };
+    let known = if matches!(version, WITH_MEMBERS..=WITH_PROTOCOL) { version } else { VERSION };
     let bytes = strip_version(WHAT, known, bytes)?;
     let ((replicas, tables), rest) = take::<TablesV1<'_>>(WHAT, bytes)?;
     let replicas = ReplicaLookup::new(&replicas)?;
@@ -65,25 +75,27 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     for table in &tables {
         catalog.define(decode_table(table, replicas)?);
     }
-    match version {
-        WITH_MEMBERS => {
-            catalog.update_members(decode_members(decode_exact(WHAT, rest)?, replicas)?);
-        }
+    let widen = |members: MembersV1| (members, 0, 0);
+    let (members, horizon, protocol): (Option<MembersV2>, Option<HorizonV1>, u8) = match version {
+        WITH_MEMBERS => (Some(widen(decode_exact(WHAT, rest)?)), None, 0),
         WITH_HORIZON => {
-            let (members, (horizon, by)): (Option<MembersV1>, HorizonV1) =
-                decode_exact(WHAT, rest)?;
-            if let Some(members) = members {
-                catalog.update_members(decode_members(members, replicas)?);
-            }
-            let (horizon, by) = (replicas.vector(&horizon)?, replicas.dot(by)?);
-            require(WHAT, !horizon.is_empty())?;
-            catalog.collect(AgreedHorizon { horizon, by });
+            let (members, horizon): (Option<MembersV1>, HorizonV1) = decode_exact(WHAT, rest)?;
+            (members.map(widen), Some(horizon), 0)
         }
-        _ if !rest.is_empty() => {
-            return Err(DecodeError::Trailing { what: WHAT, bytes: rest.len() });
-        }
-        _ => {}
+        WITH_PROTOCOL => decode_exact(WHAT, rest)?,
+        _ if rest.is_empty() => (None, None, 0),
+        _ => return Err(DecodeError::Trailing { what: WHAT, bytes: rest.len() }),
+    };
+    if let Some(members) = members {
+        catalog.update_members(decode_members_v2(members, replicas)?);
     }
+    if let Some((horizon, by)) = horizon {
+        let (horizon, by) = (replicas.vector(&horizon)?, replicas.dot(by)?);
+        require(WHAT, !horizon.is_empty())?;
+        catalog.collect(AgreedHorizon { horizon, by });
+    }
+    catalog.upgrade(protocol);
+    require(WHAT, needs_version_4(&catalog) == (version == WITH_PROTOCOL))?;
     // A duplicate id would have overwritten another table.
     require(WHAT, catalog.len() == tables.len())?;
     Ok(catalog)

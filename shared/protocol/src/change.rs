@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::{Delta, DeltaBody};
-use tombolo_replication::{Body, Change, SealedChange, SpanContext, TableId};
+use tombolo_replication::{Body, Catalog, Change, SealedChange, SpanContext, TableId};
 
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
@@ -100,6 +100,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
         }
         Body::Redefine(definition) => require("definition", definition.altered == Some(change.dot)),
         Body::Collect(horizon) => require("cut", !horizon.is_empty()),
+        Body::Upgrade(protocol) => require("protocol", *protocol >= Catalog::RECORDED_PROTOCOL_MIN),
         Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),
     }

@@ -1,20 +1,27 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
+//! Version 3 appends an extension, and is written only if that is not empty.
 
+mod extension;
 mod strategy;
 
 use tombolo_causality::Dot;
-use tombolo_replication::{Consistency, TableDefinition, TableId, TableName, TableShape};
+use tombolo_replication::{
+    Consistency, Reign, Strategy, TableDefinition, TableId, TableName, TableShape,
+};
 use tombolo_resolvers::ResolverKind;
 
-use crate::envelope::{append, take};
+use self::extension::ExtensionV3;
+use crate::envelope::{append, decode_exact, strip_version, take};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{FormatViolation, require};
 use crate::wire::DefinitionV1;
 use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "definition";
+const WITH_STRATEGY: u8 = 2;
+const WITH_EXTENSION: u8 = 3;
 
 pub(crate) fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
     check(&definition.shape)?;
@@ -26,13 +33,38 @@ pub(crate) fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>,
         consistency: definition.shape.consistency.name(),
         regions: Vec::new(),
     };
-    strategy::encode(append(WHAT, Vec::new(), &wire)?, definition)
+    let (out, extension) = (append(WHAT, Vec::new(), &wire)?, ExtensionV3::of(definition)?);
+    match version_of(definition, &extension) {
+        None => Ok(out),
+        Some(WITH_STRATEGY) => append(WHAT, out, &(WITH_STRATEGY, strategy::encode(definition)?)),
+        Some(version) => append(WHAT, out, &(version, strategy::encode(definition)?, extension)),
+    }
+}
+
+/// Returns the lowest version that holds `table`, or `None` for version 1, which has no version byte.
+fn version_of(table: &TableDefinition, extension: &ExtensionV3) -> Option<u8> {
+    if *extension != ExtensionV3::default() {
+        return Some(WITH_EXTENSION);
+    }
+    let is_plain = table.shape.strategy == Strategy::MultiLeader && table.reign == Reign::default();
+    (!is_plain).then_some(WITH_STRATEGY)
 }
 
 /// Decodes the definition created by change `id`. The dot of its last alteration is stored separately.
 pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition, DecodeError> {
     let (wire, rest) = take::<DefinitionV1<'_>>(WHAT, bytes)?;
-    let (strategy, reign) = strategy::decode(rest)?;
+    let version = rest.first().copied();
+    let ((strategy, reign), extension) = match version {
+        None => Default::default(),
+        Some(WITH_EXTENSION) => {
+            let (version_2, extension) = decode_exact(WHAT, &rest[1..])?;
+            (strategy::decode(version_2)?, extension)
+        }
+        Some(_) => {
+            let version_2 = decode_exact(WHAT, strip_version(WHAT, WITH_STRATEGY, rest)?)?;
+            (strategy::decode(version_2)?, ExtensionV3::default())
+        }
+    };
     let name = TableName::new(wire.name).map_err(|_| DecodeError::Malformed { what: WHAT })?;
     let unknown = |what| DecodeError::UnknownName { what };
     let data_type = wire.data_type.parse().map_err(|()| unknown("the table's data type"))?;
@@ -46,7 +78,12 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let consistency = decode_consistency(wire.consistency)?;
     let shape = TableShape { data_type, resolver, strategy, consistency };
     check(&shape)?;
-    Ok(TableDefinition { id: TableId(id), name, shape, altered: None, reign })
+    let mut table = TableDefinition { reign, ..TableDefinition::new(TableId(id), name, shape) };
+    extension.apply(&mut table)?;
+    // Equal tables have equal bytes, so the table must hold exactly this extension.
+    let held = ExtensionV3::of(&table)?;
+    require(WHAT, held == extension && version_of(&table, &held) == version)?;
+    Ok(table)
 }
 
 /// A table's id, the change that altered it last, and its definition.

@@ -6,7 +6,7 @@
 
 use tombolo_causality::RegionId;
 use tombolo_replication::incarnation::PeerEvidence;
-use tombolo_replication::{Admission, Membership};
+use tombolo_replication::{Admission, Catalog, Membership};
 
 use crate::{Hello, Purpose, RefusalCode, Welcome};
 
@@ -37,7 +37,7 @@ pub struct HandshakePolicy<'a> {
 
 impl Protocols {
     /// The protocols of this release.
-    pub const SUPPORTED: Self = Self { min: 1, max: Self::WITH_AGREEMENT };
+    pub const SUPPORTED: Self = Self { min: 1, max: Catalog::RECORDED_PROTOCOL_MIN };
 
     /// The first protocol in which a shipper announces [its configured sequencer](crate::Frame::Sequencer).
     pub const WITH_SEQUENCER: u8 = 2;
@@ -52,6 +52,21 @@ impl Protocols {
         }
         let detail = format!(
             "{region} runs an earlier release, and this cluster agrees by majority: upgrade {region}"
+        );
+        Err((RefusalCode::Protocol, detail))
+    }
+
+    /// Refuses a region that cannot read the protocol that the catalog has `recorded`.
+    pub fn require_recorded(
+        region: RegionId,
+        protocol: u8,
+        recorded: u8,
+    ) -> Result<(), HandshakeRefusal> {
+        if protocol >= recorded {
+            return Ok(());
+        }
+        let detail = format!(
+            "{region} speaks protocol {protocol}, and this cluster needs protocol {recorded}: upgrade {region}"
         );
         Err((RefusalCode::Protocol, detail))
     }

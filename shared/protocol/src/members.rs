@@ -1,4 +1,6 @@
 //! This module encodes the member list for changes and catalogs.
+//!
+//! Version 2 adds the joining regions.
 
 use tombolo_causality::RegionId;
 use tombolo_replication::{Member, MemberAddress, Membership, Removed};
@@ -13,13 +15,35 @@ const WHAT: &str = "members";
 pub(crate) type MembersV1 =
     (u64, Vec<(RegionId, String, Option<WireDot>)>, Vec<(RegionId, WireDot)>);
 
+/// Version 1, the revision, and the number of members at the list's end that are joining.
+pub(crate) type MembersV2 = (MembersV1, u64, usize);
+
+pub(crate) fn fits_version_1(list: &Membership) -> bool {
+    list.version().1 == 0 && list.joining().is_empty()
+}
+
+pub(crate) fn encode_members_v2(
+    list: &Membership,
+    replicas: &mut ReplicaTable,
+) -> Result<MembersV2, EncodeError> {
+    Ok((encode_members(list, replicas)?, list.version().1, list.joining().len()))
+}
+
+pub(crate) fn decode_members_v2(
+    (list, revision, joining): MembersV2,
+    replicas: ReplicaLookup<'_>,
+) -> Result<Membership, DecodeError> {
+    let list = decode_members(list, replicas)?.with_joining(revision, joining);
+    list.map_err(|_| DecodeError::Malformed { what: WHAT })
+}
+
 pub(crate) fn encode_members(
     list: &Membership,
     replicas: &mut ReplicaTable,
 ) -> Result<MembersV1, EncodeError> {
     // The initial list comes from the settings and is never encoded.
     require(WHAT, list.epoch() > 0)?;
-    let members = list.members().iter().map(|member| {
+    let members = list.listed().iter().map(|member| {
         let since = member.since.map(|dot| replicas.dot(dot)).transpose()?;
         Ok((member.region, member.address.as_str().to_owned(), since))
     });

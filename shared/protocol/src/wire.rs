@@ -28,6 +28,8 @@ pub(crate) mod body_kind {
     pub(crate) const REDEFINE: u8 = 6;
     pub(crate) const MEMBERS: u8 = 10;
     pub(crate) const COLLECT: u8 = 11;
+    pub(crate) const UPGRADE: u8 = 12;
+    pub(crate) const MEMBERS_V2: u8 = 13;
 }
 
 /// Kinds of deltas and of item states: one number per data type.

@@ -10,6 +10,8 @@ mod agreement;
 mod changes;
 #[path = "golden/frames.rs"]
 mod frames;
+#[path = "golden/protocol_4.rs"]
+mod protocol_4;
 #[path = "golden/rows.rs"]
 mod rows;
 #[path = "golden/stored.rs"]
@@ -66,7 +68,9 @@ fn read_frame(bytes: &[u8]) -> Frame {
 
 #[test]
 fn changes() {
-    for (name, change) in changes::all().into_iter().chain(strategies::changes()) {
+    for (name, change) in
+        changes::all().into_iter().chain(strategies::changes()).chain(protocol_4::changes())
+    {
         let bytes = golden(name, &seal(change.clone()).unwrap().bytes);
         assert_eq!(change_dot(&bytes), Ok(change.dot), "{name}");
         assert_eq!(decode_change(&bytes), Ok(change), "{name}");
@@ -162,6 +166,7 @@ fn catalogs() {
         ("catalog-with-members", stored::catalog_with_members()),
         ("catalog-with-cut", stored::catalog_with_horizon()),
         ("catalog-with-reign", strategies::catalog()),
+        ("catalog-with-protocol", protocol_4::catalog()),
     ] {
         let bytes = golden(name, &encode_catalog(&catalog).unwrap());
         assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
@@ -238,6 +243,7 @@ fn session_tokens() {
 #[test]
 fn every_golden_file_is_checked() {
     let names = changes::all().into_iter().chain(strategies::changes()).map(|(name, _)| name);
+    let names = names.chain(protocol_4::changes().into_iter().map(|(name, _)| name));
     let names = names.chain(rows::all().into_iter().map(|(name, _)| name));
     let names =
         names.chain(frames::all().into_iter().chain(strategies::frames()).map(|(name, _)| name));
@@ -259,6 +265,7 @@ fn every_golden_file_is_checked() {
         "voter-record",
         "row-in-epoch",
         "catalog-with-reign",
+        "catalog-with-protocol",
         "probe",
         "probe-reply",
     ]);

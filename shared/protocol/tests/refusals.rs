@@ -82,8 +82,8 @@ fn an_unknown_version_or_kind_is_reported() {
     assert_eq!(change_dot(&[2]), Err(unknown("change")));
     assert_eq!(decode_row(&[2]), Err(unknown("row")));
     assert_eq!(decode_position(&[2]), Err(unknown("region position")));
-    let later = DecodeError::UnknownVersion { what: "catalog", version: 4 };
-    assert_eq!(decode_catalog(&[4]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "catalog", version: 5 };
+    assert_eq!(decode_catalog(&[5]), Err(later));
     assert_eq!(JournalFrame::decode(&[2]).unwrap_err(), unknown("journal frame"));
 
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
@@ -422,6 +422,6 @@ fn a_definition_of_version_2_has_one_form_and_counts_that_fit() {
         assert_eq!(decode(own, "quorum", &[2, 2, n, w, r, 1]), malformed("definition"));
     }
     assert_eq!(decode(own, "multi_leader", &[2, 0]), malformed("definition"));
-    let later = DecodeError::UnknownVersion { what: "definition", version: 3 };
-    assert_eq!(decode(own, "quorum", &[3]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "definition", version: 4 };
+    assert_eq!(decode(own, "quorum", &[4]), Err(later));
 }

@@ -230,6 +230,7 @@ proptest! {
         if let Some(collected) = catalog.collected() {
             other.collect((**collected).clone());
         }
+        other.upgrade(catalog.protocol());
         prop_assert_eq!(encode_catalog(&other), Ok(bytes.clone()));
         prop_assert_eq!(decode_catalog(&bytes), Ok(catalog));
     }

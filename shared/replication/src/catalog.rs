@@ -1,4 +1,5 @@
-//! The catalog holds the cluster's totally ordered metadata: tables, members and the collection horizon.
+//! The catalog holds the cluster's totally ordered metadata: tables, members, the collection horizon and the
+//! protocol that all regions read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,6 +16,7 @@ pub struct Catalog {
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
     members: Option<Arc<Membership>>,
     collected: Option<Arc<AgreedHorizon>>,
+    protocol: u8,
 }
 
 /// The horizon before any garbage collection.
@@ -23,6 +25,24 @@ static EMPTY_HORIZON: VersionVector = VersionVector::new();
 impl Catalog {
     /// The maximum number of tables in a cluster.
     pub const TABLES_MAX: usize = 10_000;
+
+    /// The first protocol that a catalog records.
+    pub const RECORDED_PROTOCOL_MIN: u8 = 4;
+
+    /// Returns the protocol that all members and witnesses are agreed to read, or 0 before the first record.
+    pub fn protocol(&self) -> u8 {
+        self.protocol
+    }
+
+    /// Returns true if the formats and rules of protocol 4 may be used. It never becomes false again.
+    pub fn has_protocol_4(&self) -> bool {
+        self.protocol >= Self::RECORDED_PROTOCOL_MIN
+    }
+
+    /// Records that all members and witnesses read `protocol`.
+    pub fn upgrade(&mut self, protocol: u8) {
+        self.protocol = self.protocol.max(protocol);
+    }
 
     /// Looks a table up by id.
     pub fn by_id(&self, id: &TableId) -> Option<&Arc<TableDefinition>> {
@@ -44,9 +64,9 @@ impl Catalog {
         self.members.as_ref()
     }
 
-    /// Replaces the membership if `members` has a later epoch.
+    /// Replaces the membership if `members` has a later version.
     pub fn update_members(&mut self, members: Membership) {
-        if self.members.as_ref().is_none_or(|before| before.epoch() < members.epoch()) {
+        if self.members.as_ref().is_none_or(|before| before.version() < members.version()) {
             self.members = Some(Arc::new(members));
         }
     }
@@ -66,7 +86,7 @@ impl Catalog {
     pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> + '_ {
         let tables = self.iter().flat_map(|table| [Some(table.id.0), table.altered]);
         let members = self.members.iter().flat_map(|list| {
-            let added = list.members().iter().map(|member| member.since);
+            let added = list.listed().iter().map(|member| member.since);
             added.chain(list.removed().iter().map(|removed| Some(removed.by)))
         });
         tables.chain(members).flatten()
@@ -105,6 +125,7 @@ impl Catalog {
             }
         };
         let mut joined = Self { collected: self.collected.clone(), ..Self::default() };
+        joined.protocol = self.protocol.max(other.protocol);
         let ids: BTreeSet<_> = self.by_id.keys().chain(other.by_id.keys()).collect();
         for id in ids {
             let winner = match (self.by_id.get(id), other.by_id.get(id)) {
@@ -119,7 +140,7 @@ impl Catalog {
             }
         }
         let lists = [self, other].into_iter().filter_map(Self::members);
-        joined.members = lists.max_by_key(|members| members.epoch()).cloned();
+        joined.members = lists.max_by_key(|members| members.version()).cloned();
         joined
     }
 
@@ -159,13 +180,14 @@ impl Catalog {
         }
     }
 
-    /// Takes the strategy, consistency and reign of `next`, if the table is still there.
+    /// Takes all that can change from `next`, if the table is still there.
     pub fn redefine(&mut self, next: &TableDefinition) {
         if let Some(definition) = self.by_id.get_mut(&next.id) {
             let definition = Arc::make_mut(definition);
             definition.shape.strategy = next.shape.strategy;
             definition.shape.consistency = next.shape.consistency;
             definition.reign = next.reign.clone();
+            definition.created_with = next.created_with;
             definition.altered = next.altered;
         }
     }
@@ -288,6 +310,15 @@ mod tests {
         let joined = ours.joined(&at(1), &theirs, &right);
         assert_eq!(joined, theirs.joined(&right, &ours, &at(1)));
         assert_eq!(joined.iter().map(|table| table.name.as_str()).collect::<Vec<_>>(), ["a", "c"]);
+    }
+
+    #[test]
+    fn a_merge_keeps_the_recorded_protocol() {
+        let (before, mut after) = (of(&[]), of(&[]));
+        after.upgrade(4);
+        assert!(after.has_protocol_4() && !before.has_protocol_4());
+        assert_eq!(before.joined(&at(0), &after, &at(1)), after);
+        assert_eq!(after.joined(&at(1), &before, &at(0)), after);
     }
 
     #[test]

@@ -48,10 +48,12 @@ pub enum Body {
     },
     /// Changes the strategy or the reign of a table: the definition after it.
     Redefine(Box<TableDefinition>),
-    /// Adds or removes a member: the list after it.
+    /// Changes the members: the list after it.
     Members(Box<Membership>),
     /// Advances the collection horizon to this vector, which every member has applied.
     Collect(VersionVector),
+    /// Records that all members and witnesses read this protocol.
+    Upgrade(u8),
     /// Wrote items of tables that the receiver does not hold: no keys, no values.
     Stub(Vec<TableId>),
 }

@@ -99,7 +99,7 @@ pub fn horizon(
     reports: impl Fn(RegionId) -> Option<VersionVector>,
 ) -> Option<VersionVector> {
     let mut horizon = visible.clone();
-    for member in members.members().iter().filter(|member| member.region != own) {
+    for member in members.listed().iter().filter(|member| member.region != own) {
         let stable = reports(member.region)?;
         if members.removed().iter().any(|removed| !stable.contains(&removed.by)) {
             return None;

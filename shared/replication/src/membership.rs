@@ -4,6 +4,9 @@
 //! membership change carries the whole new list and raises the epoch by one. Epoch 0 is the list from the
 //! settings.
 //!
+//! An added region is *joining* until it has caught up. It gets the log, but counts for no acknowledgement,
+//! quorum, staleness bound or failover.
+//!
 //! A sequencer may remove itself as its last change. The next member takes over after applying that removal,
 //! so its changes depend on it and all regions see the same order.
 //!
@@ -76,7 +79,11 @@ pub struct Removed {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Membership {
     epoch: u64,
+    /// The changes to joining regions within this epoch.
+    revision: u64,
+    /// The members that count, then the joining ones.
     members: Vec<Member>,
+    joining: usize,
     removed: Vec<Removed>,
 }
 
@@ -145,17 +152,45 @@ impl Membership {
         if !names.is_sorted_by(|before, after| before < after) {
             return rule("it names a region once");
         }
-        Ok(Self { epoch, members, removed })
+        Ok(Self { epoch, members, removed, ..Self::default() })
     }
 
-    /// Returns the number of membership changes so far.
+    /// Validates the rest of a decoded list, whose last `joining` members have not caught up.
+    pub fn with_joining(self, revision: u64, joining: usize) -> Result<Self, InvalidMembership> {
+        if joining >= self.members.len() {
+            return Err(InvalidMembership { rule: "one member counts" });
+        }
+        Ok(Self { revision, joining, ..self })
+    }
+
+    /// Returns the number of additions and removals so far.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// Returns the members, with the sequencer first.
+    /// Returns the epoch and the revision within it. Every change raises this pair.
+    pub fn version(&self) -> (u64, u64) {
+        (self.epoch, self.revision)
+    }
+
+    /// Returns the members that count, with the sequencer first.
     pub fn members(&self) -> &[Member] {
+        &self.members[..self.members.len() - self.joining]
+    }
+
+    /// Returns the added regions that have not caught up yet.
+    pub fn joining(&self) -> &[Member] {
+        &self.members[self.members.len() - self.joining..]
+    }
+
+    /// Returns all regions that get the log: the members that count, then the joining ones.
+    pub fn listed(&self) -> &[Member] {
         &self.members
+    }
+
+    /// Returns true if `region` was added and has not caught up yet.
+    pub fn is_joining(&self, region: RegionId) -> bool {
+        self.joining().iter().any(|member| member.region == region)
     }
 
     /// Returns the removed regions that have not returned, oldest first.
@@ -173,7 +208,7 @@ impl Membership {
         self.members.iter().find(|member| member.region == region)
     }
 
-    /// Returns true if `region` is a member.
+    /// Returns true if `region` is listed, even as joining.
     pub fn contains(&self, region: RegionId) -> bool {
         self.member(region).is_some()
     }

@@ -40,13 +40,15 @@ pub struct TableDefinition {
     pub altered: Option<Dot>,
     /// The reign of its home. Its epoch outlives a change to another strategy.
     pub reign: Reign,
+    /// The strategy and consistency that it was created with, once either has changed.
+    pub created_with: Option<(Strategy, Consistency)>,
 }
 
 impl TableDefinition {
     /// A table as the change `id` defines it.
     pub fn new(id: TableId, name: TableName, shape: TableShape) -> Self {
         let reign = if shape.strategy.home().is_some() { Reign::first() } else { Reign::default() };
-        Self { id, name, shape, altered: None, reign }
+        Self { id, name, shape, altered: None, reign, created_with: None }
     }
 
     /// Returns true if `replica` may write its items. With a home, only the holder of the open reign may.

@@ -67,6 +67,7 @@ impl Driver {
             let agreement = Arc::clone(&self.agreement);
             // Hold the lock until the status is published, so that a waiting sequencer sees the new group.
             let fence = agreement.sequencer_lock.try_lock();
+            transport.require(member.as_ref().map_or(0, |member| member.membership.protocol()));
             let facts = member.as_mut().map(LocalMember::facts).unwrap_or_default();
             let is_ready = facts.is_ready && fence.is_ok();
             self.node.observe(RegionFacts { is_ready, connected: transport.connected(), ..facts });

@@ -47,7 +47,7 @@ impl LocalMember {
             (Arc::clone(catalog), catalog.named(), catalog.digest(&members))
         });
         RegionFacts {
-            members: members.members().iter().map(|it| (it.region, it.since)).collect(),
+            members: members.listed().iter().map(|it| (it.region, it.since)).collect(),
             applied: VersionVector::clone(view.vector()),
             catalog: Catalog::changes(named, view.vector()),
             digest: *digest,

@@ -42,6 +42,10 @@ struct Connections {
     /// Keyed by peer and dialler.
     outboxes: BTreeMap<(RegionId, RegionId), mpsc::Sender<Box<Packet>>>,
     dialled: BTreeSet<RegionId>,
+    /// The protocol of each witness's last handshake.
+    witness_protocols: BTreeMap<RegionId, u8>,
+    /// The protocol that the catalog records.
+    required: u8,
 }
 
 impl Transport {
@@ -80,6 +84,29 @@ impl Transport {
         self.connections().outboxes.keys().map(|(peer, _)| *peer).collect()
     }
 
+    /// Returns each witness with its protocol, if it has been heard.
+    pub(crate) fn witness_protocols(&self) -> Vec<(RegionId, Option<u8>)> {
+        let heard = &self.connections().witness_protocols;
+        self.witnesses.keys().map(|witness| (*witness, heard.get(witness).copied())).collect()
+    }
+
+    /// Refuses regions with an earlier protocol from now on.
+    pub(super) fn require(&self, protocol: u8) {
+        self.connections().required = protocol;
+    }
+
+    /// Records the protocol of a handshake, and refuses an outdated one.
+    fn check_protocol(&self, peer: RegionId, protocol: u8) -> Result<(), HandshakeRefusal> {
+        if let Some(link) = self.links.get(&peer) {
+            link.facts().protocol = Some(protocol);
+        }
+        let mut connections = self.connections();
+        if self.witnesses.contains_key(&peer) {
+            connections.witness_protocols.insert(peer, protocol);
+        }
+        Protocols::require_recorded(peer, protocol, connections.required)
+    }
+
     pub(super) fn send(&self, peer: RegionId, packet: Packet) {
         let connections = self.connections();
         let outbox = connections.outboxes.iter().find(|((to, _), _)| *to == peer);
@@ -106,8 +133,11 @@ impl Transport {
         let pause = sleep(self.silence_max / 2);
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
         let reason = match timeout(self.dial_timeout, dial((&host, port), hello, peer)).await {
-            Ok(Ok((reader, writer, _))) => {
-                self.run_connection((peer, self.own.region), reader, writer).await
+            Ok(Ok((reader, writer, welcome))) => {
+                match self.check_protocol(peer, welcome.protocol) {
+                    Ok(()) => self.run_connection((peer, self.own.region), reader, writer).await,
+                    Err(refusal) => refusing(refusal),
+                }
             }
             Ok(Err(error)) => error,
             Err(_) => ConnectionError::Silent,
@@ -147,7 +177,8 @@ impl Transport {
         if self.connected().len() >= REGIONS_MAX / 2 {
             return Err((RefusalCode::Unavailable, "too many regions are connected".to_owned()));
         }
-        self.check(hello.region).map(|()| protocol)
+        self.check(hello.region)?;
+        self.check_protocol(hello.region, protocol).map(|()| protocol)
     }
 
     /// Checks that `peer` may exchange packets. A witness knows no members, and a removed member must still

@@ -41,6 +41,9 @@ struct Call {
 impl CatalogOrder {
     /// Proposes `command` and waits for a majority.
     pub(crate) async fn agree(&self, command: CatalogCommand) -> Result<Agreed, OrderError> {
+        if !matches!(command, CatalogCommand::Upgrade { .. }) {
+            self.await_first_record().await;
+        }
         let id = random().map_err(|error| OrderError::Refused(unreadable(&error)))?;
         let mut call = Call { id, command, proposed_on: None };
         match timeout(self.wait, self.attempts(&mut call)).await {

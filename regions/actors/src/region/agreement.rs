@@ -24,7 +24,7 @@ pub struct AgreementReport {
     pub witnesses: Vec<RegionId>,
     /// Members and witnesses that are reachable neither directly nor through another region.
     pub silent: Vec<RegionId>,
-    /// Members that run a release without agreement.
+    /// Members and witnesses that run an earlier release.
     pub upgrade_needed: Vec<RegionId>,
 }
 
@@ -49,7 +49,7 @@ impl Region {
         let catalog_order = &self.0.members.catalog_order;
         AgreementReport {
             has_begun: catalog_order.has_begun(),
-            upgrade_needed: catalog_order.earlier_releases(),
+            upgrade_needed: catalog_order.outdated(),
             ..AgreementReport::new(&catalog_order.agreement.status(), self.settings())
         }
     }

@@ -43,7 +43,7 @@ impl Replicas {
             body: probe.encode().map_err(|error| error.to_string())?,
             timeout: deadline.saturating_duration_since(Instant::now()),
         };
-        let link = self.links.get(&peer);
+        let link = self.counted_link(peer);
         let forwarder = link.as_ref().and_then(|link| link.forwarder());
         let asked = forwarder.ok_or_else(|| self.cause(peer))?.forward(request).await;
         let reply = asked.map_err(|_| self.cause(peer))?;
@@ -81,11 +81,15 @@ impl Replicas {
                 Err(cause) => return (peer, Err(cause)),
             }
         };
-        let mut asked: FuturesUnordered<_> =
-            self.links.all().iter().map(|link| ask(link.peer)).collect();
+        let (own, list) = (self.own.region, self.membership.members());
+        let counted = list.members().iter().map(|member| member.region);
+        let mut asked: FuturesUnordered<_> = counted.filter(|it| *it != own).map(ask).collect();
         let (mut received, mut uncounted, mut causes) = (Vec::new(), Vec::new(), Vec::new());
-        let members = asked.len() + 1;
-        if self.has_amnesia() { &mut uncounted } else { &mut received }.push(self.own.region);
+        let mut members = asked.len();
+        if !list.is_joining(own) {
+            members += 1;
+            if self.has_amnesia() { &mut uncounted } else { &mut received }.push(own);
+        }
         // All members together have every write that still exists.
         while received.len() < needed && received.len() + uncounted.len() < members {
             match timeout_at(deadline, asked.next()).await {

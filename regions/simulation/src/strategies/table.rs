@@ -150,5 +150,5 @@ fn any_quorum(plan: &WorldPlan, random: &mut Random) -> Quorum {
     let w = random.pick([fewest, 2, n / 2 + 1, n]);
     let (w, r) =
         if plan.weakening == Some(Weakening::SmallQuorums) { (n - 1, 1) } else { (w, n - w + 1) };
-    Quorum { n, w, r, is_ordered: plan.weakening != Some(Weakening::UnorderedWrites) }
+    Quorum { n, w, r, preset: None, is_ordered: plan.weakening != Some(Weakening::UnorderedWrites) }
 }

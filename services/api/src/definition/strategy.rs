@@ -49,7 +49,7 @@ impl StrategyBody {
                 }
             }
             Strategy::Quorum(quorum) => {
-                let Quorum { n, w, r, is_ordered } = quorum.among(members);
+                let Quorum { n, w, r, is_ordered, .. } = quorum.among(members);
                 Self::Quorum { n, w, r, ordered: is_ordered }
             }
         }
@@ -128,6 +128,7 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
         n,
         w,
         r,
+        preset: None,
         is_ordered: is_ordered.ok_or_else(|| bad("`ordered` is neither true nor false"))?,
     })
 }

@@ -148,7 +148,7 @@ async fn a_region_reports_its_identity_and_progress() {
     let incarnation = region["incarnation"].as_str().unwrap();
     assert_eq!(
         region["version_vector"],
-        serde_json::json!({format!("us-east:{incarnation}:0"): 1, format!("us-east:{incarnation}:65535"): 2})
+        serde_json::json!({format!("us-east:{incarnation}:0"): 1, format!("us-east:{incarnation}:65535"): 3})
     );
     let (clock, started_at) =
         (region["clock"].as_str().unwrap(), region["started_at"].as_str().unwrap());

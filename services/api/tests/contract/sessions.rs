@@ -56,10 +56,10 @@ async fn a_token_records_writes_and_reads() {
         assert_eq!(session(&gone), Session::from_parts(VersionVector::new(), own(3)));
     }
     let digests = call(running.admin, "GET", "/v1/digests", "", "").await;
-    // A digest also covers the two definitions.
+    // A digest also covers the recorded protocol and the two definitions.
     let mut all = own(3);
     let replica = all.iter().next().unwrap().0;
-    all.raise(ReplicaId { partition: Partition::AGREED, ..replica }, 2);
+    all.raise(ReplicaId { partition: Partition::AGREED, ..replica }, 3);
     assert_eq!(session(&digests), Session::from_parts(VersionVector::new(), all));
     running.stop().await;
 }

@@ -154,7 +154,8 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
                 "An earlier release runs in {}",
                 format::list(&agreement.upgrade_needed)
             ),
-            effect: "Homes, quorum tables and global claims are refused with 503.".into(),
+            effect: "The earlier rules stay in force, and calls that need this release get 503."
+                .into(),
             advice: "Finish the upgrade, one region after the other.".into(),
             ..Alarm::default()
         });

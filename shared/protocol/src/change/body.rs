@@ -10,8 +10,11 @@ use crate::definition::{
     TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
 };
 use crate::envelope::{append, collect_exact, decode_exact};
-use crate::members::{decode_members, encode_members};
+use crate::members::{
+    decode_members, decode_members_v2, encode_members, encode_members_v2, fits_version_1,
+};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
 use crate::wire::{ItemDeltaV1, body_kind};
 use crate::{DecodeError, EncodeError};
@@ -34,10 +37,15 @@ pub(super) fn encode(
             let tables: Vec<_> = tables.collect::<Result<_, _>>()?;
             (body_kind::STUB, append("stub", Vec::new(), &tables)?)
         }
-        Body::Members(members) => {
+        Body::Members(members) if fits_version_1(members) => {
             let wire = encode_members(members, replicas)?;
             (body_kind::MEMBERS, append("members", Vec::new(), &wire)?)
         }
+        Body::Members(members) => {
+            let wire = encode_members_v2(members, replicas)?;
+            (body_kind::MEMBERS_V2, append("members", Vec::new(), &wire)?)
+        }
+        Body::Upgrade(protocol) => (body_kind::UPGRADE, vec![*protocol]),
         Body::Collect(horizon) => {
             (body_kind::COLLECT, append("cut", Vec::new(), &replicas.vector(horizon)?)?)
         }
@@ -78,6 +86,12 @@ pub(super) fn decode(
             let members = decode_members(decode_exact("members", bytes)?, replicas)?;
             Ok(Body::Members(Box::new(members)))
         }
+        body_kind::MEMBERS_V2 => {
+            let members = decode_members_v2(decode_exact("members", bytes)?, replicas)?;
+            require("members", !fits_version_1(&members))?;
+            Ok(Body::Members(Box::new(members)))
+        }
+        body_kind::UPGRADE => Ok(Body::Upgrade(decode_exact("protocol", bytes)?)),
         body_kind::COLLECT => {
             let horizon: Vec<WireDot> = decode_exact("cut", bytes)?;
             Ok(Body::Collect(replicas.vector(&horizon)?))

@@ -7,22 +7,19 @@ use tombolo_replication::{
     Strategy, TableDefinition, Takeover,
 };
 
-use crate::envelope::{append, decode_exact, strip_version};
 use crate::rules::{FormatViolation, ascending, at_most, require};
-use crate::{DecodeError, EncodeError};
 
-const VERSION: u8 = 2;
 const WHAT: &str = "definition";
 
-#[derive(Serialize, Deserialize)]
-enum StrategyV2 {
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) enum StrategyV2 {
     MultiLeader,
     LeaderFollower(RegionId, AcksV2, Option<u64>),
     Quorum(usize, usize, usize, bool),
 }
 
-#[derive(Serialize, Deserialize)]
-enum AcksV2 {
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) enum AcksV2 {
     Async,
     SemiSync(usize),
     Sync,
@@ -38,7 +35,7 @@ enum PhaseV2 {
 }
 
 #[derive(Serialize, Deserialize)]
-struct ReignV2 {
+pub(super) struct ReignV2 {
     epoch: u32,
     phase: PhaseV2,
     holder: Option<(ReplicaId, u32, usize, usize, bool)>,
@@ -46,39 +43,34 @@ struct ReignV2 {
     ends: Vec<(u32, ReplicaId, u64, Option<Dot>)>,
 }
 
-pub(super) fn encode(out: Vec<u8>, table: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
+pub(super) fn encode(table: &TableDefinition) -> Result<(StrategyV2, ReignV2), FormatViolation> {
     let (strategy, reign) = (table.shape.strategy, &table.reign);
-    if fits_version_1(strategy, reign) {
-        return Ok(out);
-    }
     check(strategy, reign)?;
-    append(WHAT, out, &(VERSION, StrategyV2::from(strategy), ReignV2::from(reign)))
+    Ok((strategy.into(), reign.into()))
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Result<(Strategy, Reign), DecodeError> {
-    if bytes.is_empty() {
-        return Ok(Default::default());
-    }
-    let (strategy, reign): (StrategyV2, ReignV2) =
-        decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+pub(super) fn decode(
+    (strategy, reign): (StrategyV2, ReignV2),
+) -> Result<(Strategy, Reign), FormatViolation> {
     ascending("deposed regions", &reign.deposed)?;
     let (strategy, reign) = (strategy.into(), reign.into());
-    require(WHAT, !fits_version_1(strategy, &reign))?;
     check(strategy, &reign)?;
     Ok((strategy, reign))
 }
 
-fn fits_version_1(strategy: Strategy, reign: &Reign) -> bool {
-    strategy == Strategy::MultiLeader && *reign == Reign::default()
+fn counts(some: usize, all: usize) -> Result<(), FormatViolation> {
+    require(WHAT, (1..=all).contains(&some) && all <= Membership::MEMBERS_MAX)
 }
 
 fn check(strategy: Strategy, reign: &Reign) -> Result<(), FormatViolation> {
-    let counts =
-        |some, all| require(WHAT, (1..=all).contains(&some) && all <= Membership::MEMBERS_MAX);
     at_most("former reigns", reign.ends.len(), Reign::ENDS_MAX)?;
     if let Some(Holder { redundancy, .. }) = reign.holder {
         counts(redundancy.copies, redundancy.members)?;
     }
+    check_strategy(strategy)
+}
+
+pub(super) fn check_strategy(strategy: Strategy) -> Result<(), FormatViolation> {
     match strategy {
         Strategy::Quorum(Quorum { n, w, r, .. }) => counts(w, n).and(counts(r, n)),
         Strategy::LeaderFollower(LeaderFollower { acks: Acks::SemiSync(acks), .. }) => {
@@ -92,7 +84,9 @@ impl From<Strategy> for StrategyV2 {
     fn from(strategy: Strategy) -> Self {
         match strategy {
             Strategy::MultiLeader => Self::MultiLeader,
-            Strategy::Quorum(Quorum { n, w, r, is_ordered }) => Self::Quorum(n, w, r, is_ordered),
+            Strategy::Quorum(Quorum { n, w, r, is_ordered, .. }) => {
+                Self::Quorum(n, w, r, is_ordered)
+            }
             Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms }) => {
                 let acks = match acks {
                     Acks::Async => AcksV2::Async,
@@ -109,7 +103,9 @@ impl From<StrategyV2> for Strategy {
     fn from(wire: StrategyV2) -> Self {
         match wire {
             StrategyV2::MultiLeader => Self::MultiLeader,
-            StrategyV2::Quorum(n, w, r, is_ordered) => Self::Quorum(Quorum { n, w, r, is_ordered }),
+            StrategyV2::Quorum(n, w, r, is_ordered) => {
+                Self::Quorum(Quorum { n, w, r, is_ordered, preset: None })
+            }
             StrategyV2::LeaderFollower(home, acks, failover_after_ms) => {
                 let acks = match acks {
                     AcksV2::Async => Acks::Async,

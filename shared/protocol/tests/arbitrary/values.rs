@@ -228,7 +228,9 @@ pub(crate) fn members() -> impl Strategy<Value = Membership> {
             .collect();
         let lost = (loses && members.len() > 1).then(|| members.remove(0));
         let removed = lost.into_iter().map(|lost| Removed { region: lost.region, by }).collect();
-        Membership::from_parts(epoch, members, removed).unwrap()
+        let (revision, joining) = (epoch % 2, usize::from(epoch % 3 == 0 && members.len() > 1));
+        let listed = Membership::from_parts(epoch, members, removed).unwrap();
+        listed.with_joining(revision, joining).unwrap()
     })
 }
 
@@ -250,6 +252,7 @@ fn body(dot: Dot) -> impl Strategy<Value = Body> {
         1 => vec(table(), 0..4).prop_map(Body::Stub),
         1 => members().prop_map(|members| Body::Members(Box::new(members))),
         1 => horizon().prop_map(Body::Collect),
+        1 => (4..=u8::MAX).prop_map(Body::Upgrade),
     ]
 }
 

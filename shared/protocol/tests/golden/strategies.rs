@@ -27,7 +27,7 @@ fn leader_follower(acks: Acks, failover_after_ms: Option<u64>) -> Strategy {
 }
 
 /// A table in its third failover.
-fn failing_over() -> TableDefinition {
+pub(crate) fn failing_over() -> TableDefinition {
     let redundancy = Redundancy { copies: 2, members: 5 };
     let end = |epoch, replica, fenced_by| ReignEnd { epoch, replica, accepted: 300, fenced_by };
     let reign = Reign {
@@ -48,7 +48,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let second = |takeover| Reign { epoch: 2, takeover, ..Reign::default() };
     let moving =
         |takeover| redefine(table(leader_follower(Acks::Sync, None), second(Some(takeover))));
-    let quorum = Strategy::Quorum(Quorum { n: 5, w: 4, r: 2, is_ordered: true });
+    let quorum = Strategy::Quorum(Quorum { n: 5, w: 4, r: 2, is_ordered: true, preset: None });
     vec![
         ("change-put-in-epoch", Change { stamp: in_epoch(3, 300), ..put(1, "1") }),
         ("change-define-quorum", define(table(quorum, Reign::default()))),

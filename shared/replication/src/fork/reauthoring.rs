@@ -101,8 +101,8 @@ impl Reauthorer {
                 left_over.push(LeftOver::Members { dot });
                 Body::Stub(Vec::new())
             }
-            // The other regions have agreed on their horizon without this change.
-            Body::Collect(_) => Body::Stub(Vec::new()),
+            // The other regions have agreed on their horizon and protocol without this change.
+            Body::Collect(_) | Body::Upgrade(_) => Body::Stub(Vec::new()),
             Body::Stub(tables) => Body::Stub(tables.clone()),
         };
         let mut deps = self.vector(&change.deps);

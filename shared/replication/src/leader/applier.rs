@@ -141,6 +141,7 @@ impl Applier {
             (None, Body::Collect(horizon)) => {
                 self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot });
             }
+            (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
             (None, Body::Stub(_)) => {}
         }
         self.ledger.record_applied(change);
@@ -176,6 +177,7 @@ impl Applier {
             | Body::Drop(_)
             | Body::Alter { .. }
             | Body::Members(_)
+            | Body::Upgrade(_)
             | Body::Stub(_) => None,
         }
     }

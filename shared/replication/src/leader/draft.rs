@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
 use super::{Applier, Leader, MemberDecision, TableCommand, WriteRefusal};
-use crate::{Catalog, Change, MemberCommand, Membership, RunningHash};
+use crate::{Body, Catalog, Change, MemberCommand, Membership, RunningHash};
 
 /// A call that changes the catalog.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,13 @@ pub enum CatalogCommand {
     Table(Box<TableCommand>),
     /// A call on the members.
     Members(MemberCommand),
+    /// Records a protocol. It has no effect if a member is missing from `readers`.
+    Upgrade {
+        /// The protocol.
+        protocol: u8,
+        /// The regions that are known to read it.
+        readers: Vec<RegionId>,
+    },
 }
 
 /// The result of a call on the present catalog.
@@ -61,6 +68,15 @@ impl Leader {
                     MemberDecision::Change(change) => change,
                     MemberDecision::Unchanged(by) => return Ok(Draft::Unchanged(by)),
                 }
+            }
+            CatalogCommand::Upgrade { protocol, readers } => {
+                let members = self.catalog().members().map_or(founding, |members| &**members);
+                let all_read = members.listed().iter().all(|it| readers.contains(&it.region));
+                if !all_read || self.catalog().protocol() >= protocol {
+                    return Ok(Draft::Unchanged(None));
+                }
+                let written = scratch.allocate_dot(now_ms, None)?;
+                Box::new(scratch.change(written, Body::Upgrade(protocol)))
             }
         };
         change.deps = Arc::new(basis.iter().filter(|(replica, _)| *replica != stream).collect());

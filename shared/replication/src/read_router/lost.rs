@@ -45,7 +45,7 @@ impl ReadRouter {
 
 impl RoutingContext<'_> {
     fn lost_streams(&self, required: &VersionVector) -> BTreeMap<ReplicaId, u64> {
-        let mut members = self.members.members().iter();
+        let mut members = self.members.listed().iter();
         let are_all_reachable = self.members.contains(self.own.region)
             && members.all(|member| self.incarnation(member.region).is_some());
         let lost = required.iter().filter(|_| are_all_reachable).filter_map(|(replica, seq)| {

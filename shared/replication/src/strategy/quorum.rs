@@ -18,6 +18,8 @@ pub struct Quorum {
     pub r: usize,
     /// True if a write first reads its item, so that it wins over all previously acknowledged writes.
     pub is_ordered: bool,
+    /// The preset that W and R follow when N changes. Without one they are fixed numbers.
+    pub preset: Option<Preset>,
 }
 
 /// A usual choice of W and R.
@@ -39,7 +41,7 @@ impl Quorum {
             Preset::WriteHeavy => (1, n),
             Preset::ReadHeavy => (n, 1),
         };
-        Self { n, w, r, is_ordered: true }
+        Self { n, w, r, is_ordered: true, preset: None }
     }
 
     /// The quorums once the cluster has `members`.

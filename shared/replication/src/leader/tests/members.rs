@@ -67,3 +67,20 @@ fn a_removed_sender_is_refused_at_once() {
     decide(&mut a, MemberCommand::Remove { region: region("b"), is_lost: false });
     assert!(!a.accepts_from(region("b")) && a.accepts_from(region("c")));
 }
+
+#[test]
+fn a_protocol_is_recorded_once_and_only_if_every_member_reads_it() {
+    let mut a = leader("a");
+    let draft = |leader: &mut Leader, readers: &[&str]| {
+        let readers = readers.iter().map(|name| region(name)).collect();
+        let command = CatalogCommand::Upgrade { protocol: 4, readers };
+        let on = (replica("b"), &VersionVector::new());
+        leader.draft(1_000, on, &founding(&["a", "b"]), command).unwrap()
+    };
+    assert_eq!(draft(&mut a, &["a"]), Draft::Unchanged(None));
+    let Draft::Change(change) = draft(&mut a, &["a", "b"]) else { panic!("no change") };
+    assert_eq!(a.catalog().protocol(), 0);
+    a.apply(&change, no_state).unwrap();
+    assert_eq!(a.catalog().protocol(), 4);
+    assert_eq!(draft(&mut a, &["a", "b"]), Draft::Unchanged(None));
+}

@@ -1,0 +1,88 @@
+//! The catalog records a protocol once all members and witnesses read it.
+//!
+//! Every region that has heard all of them with that protocol proposes the record. It then holds while one of
+//! them is down, and after restarts.
+
+use core::time::Duration;
+
+use tokio::time::sleep;
+use tombolo_causality::RegionId;
+use tombolo_protocol::Protocols;
+use tombolo_replication::leader::CatalogCommand;
+
+use super::{CatalogOrder, WaitError};
+use crate::error::TableError;
+
+const NEWEST: u8 = Protocols::SUPPORTED.max;
+
+/// The pause before the record is proposed again.
+const RETRY: Duration = Duration::from_millis(250);
+
+impl CatalogOrder {
+    /// Succeeds once the catalog records protocol 4. The error names the regions that hold that back.
+    #[expect(dead_code, reason = "no call needs protocol 4 yet")]
+    pub(crate) async fn require_protocol_4(&self) -> Result<(), TableError> {
+        self.await_record(self.wait).await;
+        if self.is_recorded() {
+            return Ok(());
+        }
+        self.sequencer()?;
+        let regions = self.outdated();
+        Err(if regions.is_empty() {
+            TableError::Unsettled { regions: self.speaking(|protocol| protocol.is_none()) }
+        } else {
+            TableError::UpgradeNeeded { regions }
+        })
+    }
+
+    /// Gives a new cluster a moment to record its protocol, so that its first call follows the newest rules.
+    pub(super) async fn await_first_record(&self) {
+        if !self.membership.has_agreed() && self.views.load().catalog().is_empty() {
+            self.await_record(self.wait / 2).await;
+        }
+    }
+
+    async fn await_record(&self, wait: Duration) {
+        let is_due = || !self.is_recorded() && self.outdated().is_empty();
+        self.until_none(|| is_due().then_some(()), wait).await.ok();
+    }
+
+    /// Proposes the record when it is due, and returns once the catalog has it.
+    pub(crate) async fn record_protocol(self) {
+        let is_due = || {
+            self.agreement.status().stream.is_some()
+                && self.speaking(|protocol| protocol < Some(NEWEST)).is_empty()
+        };
+        loop {
+            let waits = || (!self.is_recorded() && !is_due()).then_some(());
+            match self.until_none(waits, RETRY).await {
+                Err(WaitError::TimedOut(())) => continue,
+                Ok(()) if !self.is_recorded() => {}
+                Ok(()) | Err(WaitError::Stopping) => return,
+            }
+            let mut readers = self.speaking(|protocol| protocol >= Some(NEWEST));
+            readers.push(self.own.region);
+            let command = CatalogCommand::Upgrade { protocol: NEWEST, readers };
+            if let Err(error) = self.agree(command).await {
+                tracing::debug!(?error, "the protocol is not recorded yet; retrying");
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Returns the members and witnesses that are known to run an earlier release.
+    pub(crate) fn outdated(&self) -> Vec<RegionId> {
+        self.speaking(|protocol| protocol.is_some_and(|protocol| protocol < NEWEST))
+    }
+
+    fn is_recorded(&self) -> bool {
+        self.views.load().catalog().protocol() >= NEWEST
+    }
+
+    /// Returns the peers and witnesses whose protocol passes `test`. It is `None` before a handshake.
+    fn speaking(&self, test: impl Fn(Option<u8>) -> bool) -> Vec<RegionId> {
+        let peers = self.links.all().into_iter().map(|link| (link.peer, link.facts().protocol));
+        let all = peers.chain(self.agreement.transport.witness_protocols());
+        all.filter(|(_, protocol)| test(*protocol)).map(|(region, _)| region).collect()
+    }
+}

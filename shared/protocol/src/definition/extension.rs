@@ -1,0 +1,69 @@
+//! Version 3 of a definition appends what version 2 cannot hold.
+//!
+//! Each field's default means "as in version 2". A field is read from a table in [`ExtensionV3::of`] and
+//! written to one in [`ExtensionV3::apply`].
+
+use serde::{Deserialize, Serialize};
+use tombolo_replication::{Preset, Strategy, TableDefinition};
+
+use super::decode_consistency;
+use super::strategy::{StrategyV2, check_strategy};
+use crate::DecodeError;
+use crate::rules::FormatViolation;
+
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct ExtensionV3 {
+    preset: Option<PresetV3>,
+    created_with: Option<(StrategyV2, String)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+enum PresetV3 {
+    Balanced,
+    WriteHeavy,
+    ReadHeavy,
+}
+
+impl ExtensionV3 {
+    pub(super) fn of(table: &TableDefinition) -> Result<Self, FormatViolation> {
+        let preset = match table.shape.strategy {
+            Strategy::Quorum(quorum) => quorum.preset.map(PresetV3::from),
+            Strategy::MultiLeader | Strategy::LeaderFollower(_) => None,
+        };
+        let created_with = table.created_with.map(|(strategy, consistency)| {
+            check_strategy(strategy).map(|()| (strategy.into(), consistency.name().to_owned()))
+        });
+        Ok(Self { preset, created_with: created_with.transpose()? })
+    }
+
+    /// Completes a table that was decoded as far as version 2 goes.
+    pub(super) fn apply(&self, table: &mut TableDefinition) -> Result<(), DecodeError> {
+        if let Strategy::Quorum(quorum) = &mut table.shape.strategy {
+            quorum.preset = self.preset.map(Preset::from);
+        }
+        if let Some((strategy, consistency)) = &self.created_with {
+            table.created_with = Some(((*strategy).into(), decode_consistency(consistency)?));
+        }
+        Ok(())
+    }
+}
+
+impl From<Preset> for PresetV3 {
+    fn from(preset: Preset) -> Self {
+        match preset {
+            Preset::Balanced => Self::Balanced,
+            Preset::WriteHeavy => Self::WriteHeavy,
+            Preset::ReadHeavy => Self::ReadHeavy,
+        }
+    }
+}
+
+impl From<PresetV3> for Preset {
+    fn from(wire: PresetV3) -> Self {
+        match wire {
+            PresetV3::Balanced => Self::Balanced,
+            PresetV3::WriteHeavy => Self::WriteHeavy,
+            PresetV3::ReadHeavy => Self::ReadHeavy,
+        }
+    }
+}
