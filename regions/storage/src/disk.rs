@@ -9,12 +9,14 @@
 //! Names are relative: `file` or `folder/file`. Deliberately absent: permissions, links, memory maps and
 //! asynchronous I/O.
 
+mod file_error;
 mod log_file;
 mod private;
 mod real;
 
 use std::{fmt::Debug, io, sync::Arc};
 
+pub(crate) use file_error::{AtPath, original};
 pub(crate) use private::{create_directory, make_private};
 pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};

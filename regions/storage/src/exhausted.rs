@@ -7,6 +7,8 @@ use std::io;
 
 use rustix::io::Errno;
 
+use crate::disk::original;
+
 /// An exhausted resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exhausted {
@@ -23,7 +25,7 @@ impl Exhausted {
             return Some(Self::Space);
         }
         let is_descriptors =
-            matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE));
+            matches!(Errno::from_io_error(original(error)), Some(Errno::MFILE | Errno::NFILE));
         is_descriptors.then_some(Self::Descriptors)
     }
 }
@@ -44,10 +46,15 @@ pub(crate) fn is_full(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::AtPath as _;
 
     #[test]
     fn exhaustion_is_distinguished_from_other_errors() {
-        let classify = |errno: Errno| Exhausted::from_error(&errno.into());
+        let classify = |errno: Errno| {
+            let named = Err::<(), _>(io::Error::from(errno)).at("file".as_ref()).unwrap_err();
+            assert_eq!(Exhausted::from_error(&named), Exhausted::from_error(&errno.into()));
+            Exhausted::from_error(&named)
+        };
         assert_eq!([Errno::NOSPC, Errno::DQUOT].map(classify), [Some(Exhausted::Space); 2]);
         assert_eq!([Errno::MFILE, Errno::NFILE].map(classify), [Some(Exhausted::Descriptors); 2]);
         assert_eq!([Errno::IO, Errno::ROFS, Errno::ACCESS, Errno::NOENT].map(classify), [None; 4]);

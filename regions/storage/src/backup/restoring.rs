@@ -21,7 +21,7 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::encode_position;
 
 use super::manifest::{self, BackupManifest, ManifestError};
-use crate::disk::{Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk};
+use crate::disk::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk};
 use crate::journal::{Journal, OpenError};
 use crate::state::{FILE, OpenMode, StateDatabase};
 use crate::{Identity, StorageError, Store, StoreOptions, small_file};
@@ -118,7 +118,8 @@ pub fn restore(
     if !is_empty(to)? {
         return Err(RestoreError::NotEmpty { path: to.to_owned() });
     }
-    let state = File::open(from.join(FILE)).map_err(RestoreError::Unreadable)?;
+    let path = from.join(FILE);
+    let state = File::open(&path).at(&path).map_err(RestoreError::Unreadable)?;
     copy(&state, &manifest, |_, _| Ok(()))?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to)?);
     install(&state, &manifest, &identity, &disk, &options.store)?;

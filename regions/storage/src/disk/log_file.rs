@@ -13,8 +13,8 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::DiskFile;
 use super::real::RealFile;
+use super::{AtPath as _, DiskFile};
 use crate::exhausted::is_full;
 
 /// The alignment for direct I/O. Disk blocks are 512 bytes or 4 KiB.
@@ -79,7 +79,7 @@ impl DiskFile for LogFile {
             return writer.reposition(offset + bytes.len() as u64, &self.file);
         }
         writer.add(bytes);
-        match writer.file.write_all_at(writer.blocks(), writer.at) {
+        match writer.file.write_all_at(writer.blocks(), writer.at).at(&self.file.path) {
             Ok(()) => {
                 writer.keep_partial_block();
                 return Ok(());

@@ -18,7 +18,7 @@ use thiserror::Error;
 
 use super::log_file::LogFile;
 use super::private::{create_directories, create_directory, file_options, make_data_private};
-use super::{Disk, DiskFile};
+use super::{AtPath as _, Disk, DiskFile};
 use crate::Exhausted;
 
 /// The lock file. [`RealDisk::path`] refuses a leading dot, so no other file can have this name.
@@ -99,7 +99,8 @@ impl RealDisk {
             create_directories(directory)?;
             sync_parent(directory)?;
         }
-        file_options().create(true).truncate(false).open(directory.join(LOCK_NAME))
+        let path = directory.join(LOCK_NAME);
+        file_options().create(true).truncate(false).open(&path).at(&path)
     }
 
     /// Returns the cached handle of a directory, opening it on first use.
@@ -108,7 +109,8 @@ impl RealDisk {
         if let Some(folder) = folders.get(name) {
             return Ok(Arc::clone(folder));
         }
-        let folder = Arc::new(File::open(self.folder_path(name)?)?);
+        let path = self.folder_path(name)?;
+        let folder = Arc::new(File::open(&path).at(&path)?);
         folders.insert(name.to_owned(), Arc::clone(&folder));
         Ok(folder)
     }
@@ -127,8 +129,9 @@ impl RealDisk {
     }
 
     fn file(&self, name: &str, options: &OpenOptions) -> io::Result<RealFile> {
-        let file = options.open(self.path(name)?)?;
-        Ok(RealFile { file, _lock: Arc::clone(&self.lock) })
+        let path = self.path(name)?;
+        let file = options.open(&path).at(&path)?;
+        Ok(RealFile { file, path, _lock: Arc::clone(&self.lock) })
     }
 }
 
@@ -140,7 +143,7 @@ impl Disk for RealDisk {
     fn create_folder(&self, folder: &str) -> io::Result<()> {
         let path = self.path(folder)?;
         if !path.is_dir() {
-            create_directory(&path)?;
+            create_directory(&path).at(&path)?;
         }
         self.sync_dir("")
     }
@@ -160,16 +163,17 @@ impl Disk for RealDisk {
     }
 
     fn exists(&self, name: &str) -> io::Result<bool> {
-        Ok(self.path(name)?.try_exists()? && self.path(name)?.is_file())
+        let path = self.path(name)?;
+        Ok(path.try_exists().at(&path)? && path.is_file())
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        let mut names = Vec::new();
-        for entry in fs::read_dir(self.folder_path(folder)?)? {
-            let entry = entry?;
+        let (path, mut names) = (self.folder_path(folder)?, Vec::new());
+        for entry in fs::read_dir(&path).at(&path)? {
+            let entry = entry.at(&path)?;
             if let Ok(name) = entry.file_name().into_string()
                 && is_plain(&name)
-                && entry.file_type()?.is_file()
+                && entry.file_type().at(&entry.path())?.is_file()
             {
                 names.push(name);
             }
@@ -179,21 +183,24 @@ impl Disk for RealDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.path(name)?)
+        let path = self.path(name)?;
+        fs::remove_file(&path).at(&path)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.path(from)?, self.path(to)?)
+        let to = self.path(to)?;
+        fs::rename(self.path(from)?, &to).at(&to)
     }
 
     fn sync_dir(&self, folder: &str) -> io::Result<()> {
-        self.folder(folder)?.sync_all()
+        self.folder(folder)?.sync_all().at(&self.folder_path(folder)?)
     }
 }
 
 #[derive(Debug)]
 pub(super) struct RealFile {
     file: File,
+    pub(super) path: PathBuf,
     /// Keeps the directory locked while the file is open.
     _lock: Arc<File>,
 }
@@ -201,29 +208,29 @@ pub(super) struct RealFile {
 #[cfg(test)]
 impl RealFile {
     pub(super) fn unlocked(file: File) -> Self {
-        Self { _lock: Arc::new(file.try_clone().unwrap()), file }
+        Self { _lock: Arc::new(file.try_clone().unwrap()), file, path: PathBuf::new() }
     }
 }
 
 impl DiskFile for RealFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        self.file.read_exact_at(bytes, offset)
+        self.file.read_exact_at(bytes, offset).at(&self.path)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.file.write_all_at(bytes, offset)
+        self.file.write_all_at(bytes, offset).at(&self.path)
     }
 
     fn set_len(&self, len_bytes: u64) -> io::Result<()> {
-        self.file.set_len(len_bytes)
+        self.file.set_len(len_bytes).at(&self.path)
     }
 
     fn len_bytes(&self) -> io::Result<u64> {
-        Ok(self.file.metadata()?.len())
+        Ok(self.file.metadata().at(&self.path)?.len())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        self.file.sync_data().at(&self.path)
     }
 }
 
@@ -256,6 +263,29 @@ mod tests {
         assert!(refused.to_string().contains("in use by another process"));
         drop(file);
         RealDisk::open(directory.path()).unwrap();
+    }
+
+    #[test]
+    fn every_error_names_its_path() {
+        let directory = tempfile::tempdir().unwrap();
+        let disk = RealDisk::open(directory.path()).unwrap();
+        let file = disk.create("a").unwrap();
+        for (name, error) in [
+            ("a", disk.create("a").err()),
+            ("a", disk.create_folder("a").err()),
+            ("a", file.read_exact_at(&mut [0], 0).err()),
+            ("a", file.write_all_at(&[0], u64::MAX).err()),
+            ("a/b", disk.exists("a/b").err()),
+            ("b", disk.open("b").err()),
+            ("b", disk.open_log("b").err()),
+            ("b", disk.list("b").err()),
+            ("b", disk.remove("b").err()),
+            ("b", disk.sync_dir("b").err()),
+            ("b/c", disk.rename("a", "b/c").err()),
+        ] {
+            let (text, path) = (error.unwrap().to_string(), directory.path().join(name));
+            assert!(text.starts_with(&format!("{}: ", path.display())), "{text}");
+        }
     }
 
     #[test]
