@@ -46,8 +46,11 @@ pub enum RegionBackupError {
     #[error("the region catches up with the others: until it has, its items do not fit together")]
     CatchingUp,
     /// The destination's disk is full.
-    #[error("there is no room for the backup")]
-    Full,
+    #[error("there is no room for the backup {}", path.display())]
+    Full {
+        /// The backup's directory.
+        path: PathBuf,
+    },
     /// Reading the region or writing the backup failed.
     #[error("the backup failed: {detail}")]
     Failed {
@@ -177,12 +180,13 @@ impl Shared {
     fn write(&self, path: PathBuf, view: &View) -> Result<CompletedBackup, RegionBackupError> {
         let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
         let (taken_at_ms, began) = (wall_ms(), instant());
+        let full = || RegionBackupError::Full { path: path.clone() };
         let target = BackupTarget::create(root, &path).map_err(|error| match error {
-            error if error.is_full_disk() => RegionBackupError::Full,
+            error if error.is_full_disk() => full(),
             error => RegionBackupError::Place(error),
         })?;
         let disk = target.open().map_err(|error| match error.exhausted() {
-            Some(Exhausted::Space) => RegionBackupError::Full,
+            Some(Exhausted::Space) => full(),
             _ => failed(&error),
         })?;
         let should_continue = || !self.is_stopping.load(Ordering::Relaxed);
@@ -192,7 +196,7 @@ impl Shared {
             Err(error) => {
                 target.remove();
                 Err(match error {
-                    backup::BackupWriteError::Full => RegionBackupError::Full,
+                    backup::BackupWriteError::Full => full(),
                     backup::BackupWriteError::Cancelled => RegionBackupError::Stopping,
                     error => failed(&error),
                 })

@@ -2,11 +2,12 @@
 
 use core::time::Duration;
 
+use tokio::time::timeout_at;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Hello, Protocols, Purpose, Welcome};
 
 use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
-use crate::host::connect;
+use crate::endpoint::Endpoint;
 
 /// Builds the hello of `own`, which has applied `vector`.
 pub(crate) fn hello(
@@ -26,19 +27,27 @@ pub(crate) fn hello(
     }
 }
 
-/// Dials `address`, sends `hello`, and returns the connection with the peer's welcome.
+/// Dials `endpoint`, sends `hello`, and returns the connection with the peer's welcome. The connection and the
+/// handshake together may take `wait`.
 pub(crate) async fn dial(
-    address: (&str, u16),
+    endpoint: &Endpoint,
     hello: Hello,
     expected: RegionId,
+    wait: Duration,
 ) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
-    let (read, write) = connect(address).await?;
+    let ((read, write), attempt) = endpoint.connect(wait).await?;
     let (mut reader, mut writer) = (FrameReader::new(read), FrameWriter::new(write));
-    writer.write(&Frame::Hello(hello)).await?;
-    // The caller sets a timeout for the whole handshake.
-    match reader.read(HELLO_BYTES_MAX, Duration::MAX).await? {
+    let answer = timeout_at(attempt.deadline, async {
+        writer.write(&Frame::Hello(hello)).await?;
+        reader.read(HELLO_BYTES_MAX, Duration::MAX).await
+    });
+    let answer = answer.await.unwrap_or(Err(ConnectionError::Silent));
+    match answer.map_err(|error| ConnectionError::Handshake(Box::new(error)))? {
         Frame::Welcome(welcome) => match Protocols::SUPPORTED.check(&welcome, expected) {
-            Ok(()) => Ok((reader, writer, welcome)),
+            Ok(()) => {
+                attempt.confirm();
+                Ok((reader, writer, welcome))
+            }
             Err((code, detail)) => Err(ConnectionError::Refusing { code, detail }),
         },
         Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),

@@ -33,6 +33,7 @@ use crate::catalog_order::ConfirmationScope;
 use crate::clock::monotonic_ms;
 use crate::error::TableError;
 use crate::replicas::Replicas;
+use crate::supervisor::spawn;
 use crate::tables::TableCalls;
 
 /// The pause between two rounds of a table's task.
@@ -102,14 +103,12 @@ impl Homes {
                             table,
                             settings.home,
                         );
-                        TaskGuard(actix_rt::spawn(
-                            Arc::clone(&self).drive_reign(Arc::clone(table), settings),
-                        ))
+                        TaskGuard(spawn(Arc::clone(&self).drive_reign(Arc::clone(table), settings)))
                     }
                 };
                 tasks.insert(table.id, (Arc::clone(table), task));
                 awake.get_or_insert_with(|| {
-                    TaskGuard(actix_rt::spawn(Arc::clone(&self).keep_catalog_trusted()))
+                    TaskGuard(spawn(Arc::clone(&self).keep_catalog_trusted()))
                 });
             }
             drop(before);

@@ -101,7 +101,7 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
     let still_runs = Cell::new(false);
     let answered = timeout(wait, async {
         loop {
-            let answered = query_once(query, link).await;
+            let answered = query_once(query, link, wait).await;
             still_runs.set(matches!(
                 answered,
                 Err(ConnectionError::Refused { code: RefusalCode::Running, .. })
@@ -110,9 +110,7 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
                 // The previous process's last frames may still have been in transit.
                 Err(_) if still_runs.get() => sleep(REDIAL_INTERVAL).await,
                 // A peer that is starting as well may not listen yet.
-                Err(ConnectionError::Closed | ConnectionError::Io(_)) => {
-                    sleep(REDIAL_INTERVAL).await;
-                }
+                Err(error) if error.is_unreachable() => sleep(REDIAL_INTERVAL).await,
                 answered => break answered,
             }
         }
@@ -157,13 +155,14 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
 async fn query_once(
     query: &IdentityQuery,
     link: &Link,
+    wait: Duration,
 ) -> Result<(PeerEvidence, Welcome), ConnectionError> {
     let IdentityQuery { replica, local, vector, .. } = query;
-    let (welcome, diverges) = compare_history(query, link, Purpose::Identify).await?;
+    let (welcome, diverges) = compare_history(query, link, wait, Purpose::Identify).await?;
     // Answers name no stream, so two swapped in transit look like a fork. A fork prevents the start, so check
     // again.
-    let diverges =
-        diverges && !matches!(compare_history(query, link, Purpose::History).await, Ok((_, false)));
+    let diverges = diverges
+        && !matches!(compare_history(query, link, wait, Purpose::History).await, Ok((_, false)));
     let Welcome { dialer_position, vector: theirs, knows_more_members, .. } = &welcome;
     let finding = if diverges {
         PeerEvidence::KnowsOtherwise
@@ -179,12 +178,12 @@ async fn query_once(
 async fn compare_history(
     query: &IdentityQuery,
     link: &Link,
+    wait: Duration,
     purpose: Purpose,
 ) -> Result<(Welcome, bool), ConnectionError> {
     let IdentityQuery { cluster, replica, vector, incarnations, journal, .. } = query;
     let hello = hello(cluster, *replica, vector.clone(), purpose);
-    let (host, port) = &link.address;
-    let mut client = HistoryClient::connect(hello, link.peer, (host, *port)).await?;
+    let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
     let (_, diverges) = client.find_divergence(incarnations, journal.log()).await?;
     Ok((client.welcome, diverges.is_some()))
 }

@@ -16,7 +16,6 @@ use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
 
 use crate::clock::monotonic_ms;
-use crate::failure_guard::FailureGuard;
 use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange, send_reply};
 use crate::links::Links;
 use crate::metrics::RegionMetrics;
@@ -32,7 +31,6 @@ pub(crate) struct IntakeActor {
     /// The bytes added to that run since the handover.
     added_bytes: usize,
     queue: VecDeque<Queued>,
-    _failure_guard: FailureGuard,
 }
 
 #[derive(Debug)]
@@ -82,7 +80,6 @@ impl IntakeActor {
         leader: Addr<LeaderActor>,
         links: Arc<Links>,
         metrics: Arc<RegionMetrics>,
-        failure_guard: FailureGuard,
     ) -> Self {
         Self {
             machine,
@@ -92,7 +89,6 @@ impl IntakeActor {
             handed_over: None,
             added_bytes: 0,
             queue: VecDeque::new(),
-            _failure_guard: failure_guard,
         }
     }
 }

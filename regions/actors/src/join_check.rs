@@ -10,7 +10,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{Hello, Purpose, RefusalCode, Welcome, initial_donor};
 use tombolo_replication::state_transfer::furthest_ahead;
@@ -34,8 +34,7 @@ pub(crate) async fn initial_transfer(
     joins: bool,
 ) -> Result<Option<PendingTransfer>, StartError> {
     let hello = hello(cluster, own, VersionVector::new(), Purpose::Identify);
-    let until = Instant::now() + wait;
-    let answers = join_all(peers.iter().map(|link| query_peer(link, &hello, until))).await;
+    let answers = join_all(peers.iter().map(|link| query_peer(link, &hello, wait))).await;
     let (mut refusals, mut vectors) = (Vec::new(), Vec::new());
     for (link, answer) in peers.iter().zip(answers) {
         match answer {
@@ -54,24 +53,21 @@ pub(crate) async fn initial_transfer(
     Ok(donor.map(PendingTransfer::new))
 }
 
-/// Returns the peer's last answer before `until`. Retries if the peer is not listening, since it may be
+/// Returns the peer's last answer within `wait`. Retries if the peer is not listening, since it may be
 /// starting too, or if it reports a duplicate, since old frames may be in transit.
 async fn query_peer(
     link: &Link,
     hello: &Hello,
-    until: Instant,
+    wait: Duration,
 ) -> Option<Result<Welcome, ConnectionError>> {
     let mut last_answer = None;
     let attempts = async {
         loop {
-            let (host, port) = &link.address;
-            let answer = dial((host, *port), hello.clone(), link.peer).await;
-            let may_change = matches!(
-                answer,
-                Err(ConnectionError::Closed
-                    | ConnectionError::Io(_)
-                    | ConnectionError::Refused { code: RefusalCode::Running, .. })
-            );
+            let answer = dial(&link.endpoint, hello.clone(), link.peer, wait).await;
+            let may_change = answer.as_ref().is_err_and(|error| {
+                error.is_unreachable()
+                    || matches!(error, ConnectionError::Refused { code: RefusalCode::Running, .. })
+            });
             last_answer = Some(answer.map(|(_, _, welcome)| welcome));
             if !may_change {
                 return;
@@ -79,6 +75,6 @@ async fn query_peer(
             sleep(REDIAL_INTERVAL).await;
         }
     };
-    timeout_at(until, attempts).await.ok();
+    timeout(wait, attempts).await.ok();
     last_answer
 }

@@ -42,13 +42,13 @@ pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
 use crate::clock::{instant, wall_ms};
 use crate::error::SubmitError;
-use crate::failure_guard::FailureGuard;
 use crate::journal::LeaderJournal;
 use crate::materializer::{Close, MaterializerActor};
 use crate::membership_status::MembershipStatus;
 use crate::membership_view::MembershipView;
 use crate::metrics::{RegionMetrics, WriteTimes};
 use crate::observer::{Authored, ObserverSlot};
+use crate::supervisor::Supervisor;
 use crate::watch;
 
 #[derive(Clone, Copy, Debug)]
@@ -91,7 +91,7 @@ pub(crate) struct LeaderActor {
     materializer: Addr<MaterializerActor>,
     /// Signals each published view.
     published: watch::Sender<u64>,
-    failure_guard: FailureGuard,
+    supervisor: Supervisor,
     /// Publishes the position from which a restart would replay.
     replay_from: watch::Sender<Option<JournalPosition>>,
     metrics: Arc<RegionMetrics>,
@@ -127,7 +127,7 @@ pub(crate) struct LeaderParts {
     /// A sealed layer to materialize first.
     pub(crate) sealed: Option<SealedLayer>,
     pub(crate) published: watch::Sender<u64>,
-    pub(crate) failure_guard: FailureGuard,
+    pub(crate) supervisor: Supervisor,
     pub(crate) replay_from: watch::Sender<Option<JournalPosition>>,
     pub(crate) metrics: Arc<RegionMetrics>,
     pub(crate) observer_slot: ObserverSlot,
@@ -146,7 +146,7 @@ impl LeaderActor {
             journal: parts.journal,
             materializer: parts.materializer,
             published: parts.published,
-            failure_guard: parts.failure_guard,
+            supervisor: parts.supervisor,
             replay_from: parts.replay_from,
             metrics: parts.metrics,
             observer_slot: parts.observer_slot,
@@ -377,7 +377,7 @@ impl LeaderActor {
     fn fail(&mut self, error: &(dyn std::error::Error + 'static)) {
         tracing::error!(error, "the region cannot go on and stops");
         self.is_failed = true;
-        self.failure_guard.fail();
+        self.supervisor.fail("leader");
         let pending_group = self.pending_group.take().map(|pending_group| pending_group.waiters);
         let waiting = pending_group.into_iter().flatten().chain(self.group_waiters.drain(..));
         waiting.for_each(|waiter| waiter.notify(Err(SubmitError::Unknown), &self.metrics));

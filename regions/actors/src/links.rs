@@ -37,6 +37,7 @@ use self::state_change::StateChange;
 pub use self::status::{LinkState, LinkStatus};
 use crate::clock::{monotonic_ms, wall_ms};
 use crate::connection::ConnectionError;
+use crate::endpoint::Endpoint;
 use crate::watch;
 
 /// The capacity of one peer's queue of control frames.
@@ -59,7 +60,7 @@ pub(crate) struct Links {
 pub(crate) struct Link {
     own: RegionId,
     pub(crate) peer: RegionId,
-    pub(crate) address: (String, u16),
+    pub(crate) endpoint: Endpoint,
     /// The change that added the peer, or `None` for a founding member.
     pub(crate) since: Option<Dot>,
     facts: Mutex<PeerFacts>,
@@ -135,14 +136,14 @@ impl Links {
     pub(crate) fn add(
         &self,
         peer: RegionId,
-        address: (String, u16),
+        (host, port): (String, u16),
         since: Option<Dot>,
         paused: bool,
     ) -> Arc<Link> {
         let link = Arc::new(Link {
             own: self.own,
             peer,
-            address,
+            endpoint: Endpoint::new(&host, port),
             since,
             facts: Mutex::new(PeerFacts::new()),
             breakers: Arc::new(Breakers::new(peer)),

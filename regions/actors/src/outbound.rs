@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::clock_skew::RoundTrip;
@@ -62,12 +62,10 @@ impl OutboundConnection {
     ) -> ConnectionError {
         let vector = (**self.views.load().vector()).clone();
         let hello = hello(&self.cluster, self.own, vector, Purpose::Replicate);
-        let (host, port) = &self.link.address;
-        let dialled = dial((host, *port), hello, self.link.peer);
-        let (reader, mut writer, welcome) = match timeout(self.dial_timeout, dialled).await {
-            Ok(Ok(dialled)) => dialled,
-            Ok(Err(error)) => return error,
-            Err(_) => return ConnectionError::Silent,
+        let dialled = dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout);
+        let (reader, mut writer, welcome) = match dialled.await {
+            Ok(dialled) => dialled,
+            Err(error) => return error,
         };
         self.link.facts().protocol = Some(welcome.protocol);
         if self.membership.has_agreed()

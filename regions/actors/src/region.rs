@@ -101,7 +101,7 @@ impl Region {
     /// Returns true if the region accepts commands.
     pub fn is_ready(&self) -> bool {
         self.0.leader.connected()
-            && !*self.0.failed.borrow()
+            && !self.0.supervisor.has_failed()
             && !self.is_catching_up()
             && self.is_member()
     }
@@ -116,11 +116,10 @@ impl Region {
         self.0.disk_space.exhausted() == Some(Exhausted::Space)
     }
 
-    /// Waits until the disk fails or an essential actor ends, also by a stop. The process must then exit, and
-    /// recovers at its next start.
-    pub async fn failed(&self) {
-        // A closed channel means that all actors have ended.
-        self.0.failed.clone().wait_for(|failed| *failed).await.ok();
+    /// Waits until the disk fails or an essential task ends, also by a stop, and returns the name of the part.
+    /// The process must then exit, and recovers at its next start.
+    pub async fn failed(&self) -> &'static str {
+        self.0.supervisor.failed().await
     }
 
     /// The region's metrics.

@@ -23,6 +23,7 @@ use crate::membership_view::MembershipView;
 use crate::metrics::RegionMetrics;
 use crate::observer::ObserverSlot;
 use crate::replicas::Replicas;
+use crate::supervisor::Supervisor;
 use crate::tables::TableCalls;
 use crate::transfer_status::TransferStatus;
 use crate::verification::Verifier;
@@ -55,6 +56,6 @@ pub(crate) struct RegionParts {
     pub(crate) published: watch::Receiver<u64>,
     /// The permits for requests that wait for other regions.
     pub(crate) wait_permits: Arc<Semaphore>,
-    pub(crate) failed: watch::Receiver<bool>,
+    pub(crate) supervisor: Supervisor,
     pub(crate) threads: Vec<Thread>,
 }

@@ -15,14 +15,14 @@ use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_topology::Settings;
 
+use crate::AgreementReport;
 use crate::agreement::{AgreementHandle, Transport, Voter, read_record};
 use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::data_directory::{check_owner, new_incarnation};
 use crate::error::StartError;
-use crate::failure_guard::FailureGuard;
 use crate::host::{Connection, Socket};
 use crate::links::Links;
-use crate::{AgreementReport, watch};
+use crate::supervisor::{Supervisor, spawn, spawn_isolated};
 
 /// A running witness. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct Witness {
     agreement: Arc<AgreementHandle>,
     settings: Arc<Settings>,
     address: SocketAddr,
-    failed: watch::Receiver<bool>,
+    supervisor: Supervisor,
 }
 
 impl Witness {
@@ -44,11 +44,10 @@ impl Witness {
         let address = settings.listen.replication;
         let bound = Socket::bind(address).await;
         let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
-        let (fails, failed) = watch::channel(false);
-        let failure_guard = FailureGuard::new(&fails);
-        actix_rt::spawn(driver.run(None, failure_guard));
-        let witness = Self { agreement, settings: Arc::new(settings), address, failed };
-        actix_rt::spawn(witness.clone().listen(socket));
+        let supervisor = Supervisor::default();
+        spawn(supervisor.essential("agreement", driver.run(None)));
+        let witness = Self { agreement, settings: Arc::new(settings), address, supervisor };
+        spawn(witness.supervisor.essential("replication listener", witness.clone().listen(socket)));
         Ok(witness)
     }
 
@@ -62,10 +61,9 @@ impl Witness {
         AgreementReport::new(&self.agreement.status(), &self.settings)
     }
 
-    /// Waits until the witness fails.
-    pub async fn failed(&self) {
-        // A closed channel means that the driver has ended.
-        self.failed.clone().wait_for(|failed| *failed).await.ok();
+    /// Waits until the witness fails. Returns the name of the part that did.
+    pub async fn failed(&self) -> &'static str {
+        self.supervisor.failed().await
     }
 
     async fn listen(self, mut socket: Socket) {
@@ -86,7 +84,7 @@ impl Witness {
                 continue;
             };
             let transport = Arc::clone(&self.agreement.transport);
-            actix_rt::spawn(async move {
+            spawn_isolated(async move {
                 let reason = handle_connection(&transport, connection, permit, wait).await;
                 tracing::debug!(%from, %reason, "a peer's connection ended");
             });

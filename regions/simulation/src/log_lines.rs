@@ -22,7 +22,7 @@ const PATH_PATTERNS: [(&str, &str, PathKind); 33] = [
     ("the state was not closed in good order", "", PathKind::LookedThrough),
     ("the link is up", "", PathKind::LinkUp),
     ("the link is down", "it was silent for too long", PathKind::SilenceEnded),
-    ("the link is down", "the connection failed", PathKind::DialFailed),
+    ("the link is down", "cannot connect to", PathKind::DialFailed),
     ("the link is down", "is spoken here", PathKind::ProtocolRefused),
     ("the link is down", "is not known here", PathKind::NewerKindRefused),
     ("the link is down", "checksum", PathKind::FrameRefused),

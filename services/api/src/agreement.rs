@@ -12,6 +12,7 @@ use tombolo_causality::RegionId;
 use utoipa::ToSchema;
 
 use crate::context::ApiContext;
+use crate::metrics;
 use crate::problem::Problem;
 
 /// The most concurrent connections to a witness's health checks. Further ones wait.
@@ -81,6 +82,7 @@ pub fn serve_witness(witness: Witness, listener: TcpListener) -> io::Result<Serv
             .app_data(witness.clone())
             .route("/livez", web::get().to(HttpResponse::Ok))
             .route("/readyz", web::get().to(ready))
+            .route("/metrics", web::get().to(async || metrics::get_for_witness()))
     };
     let server = HttpServer::new(app).workers(1).max_connections(WITNESS_CONNECTIONS_MAX);
     Ok(server.disable_signals().listen(listener)?.run())

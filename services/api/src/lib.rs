@@ -68,6 +68,7 @@ mod verify;
 mod vocabulary;
 
 pub use agreement::serve_witness;
+pub use metrics::DROPPED_LOG_LINES;
 pub use rfc3339::text as rfc3339;
 pub use server::{
     Listeners, RunningServers, StartingServers, UNAUTHENTICATED_DIVISOR, open, serve,

@@ -9,6 +9,8 @@ mod monitoring_tests;
 mod requests;
 mod samples;
 
+use core::sync::atomic::AtomicU64;
+
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
@@ -24,6 +26,9 @@ use crate::traces::TraceTally;
 /// The text format that every collector reads.
 const CONTENT_TYPE: HeaderValue =
     HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+
+/// The lines that this process could not write to standard error or standard output. Its log counts them.
+pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 
 struct Metric {
     name: &'static str,
@@ -60,6 +65,13 @@ pub(crate) fn get(cx: &ApiContext, requests: &RequestMetrics) -> HttpResponse {
         page += &samples.encode(metric);
     }
     cx.responses.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
+}
+
+/// Answers `GET /metrics` of a witness, which has only the metric of its log.
+pub(crate) fn get_for_witness() -> HttpResponse {
+    let mut samples = Samples::default();
+    catalog::dropped_log_lines(&mut samples);
+    HttpResponse::Ok().content_type(CONTENT_TYPE).body(samples.encode(&catalog::LOG))
 }
 
 #[cfg(test)]

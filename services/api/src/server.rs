@@ -21,7 +21,7 @@ use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tombolo_actors::{ForwardHandler, Region};
+use tombolo_actors::{ForwardHandler, Region, Supervisor};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::Http;
 
@@ -62,6 +62,7 @@ pub struct RunningServers {
     _forward_handler: Arc<dyn ForwardHandler>,
     api: Api,
     statistics: JoinHandle<()>,
+    supervisor: Supervisor,
 }
 
 /// The servers of a region that is still starting.
@@ -71,6 +72,7 @@ pub struct StartingServers {
     tasks: [JoinHandle<io::Result<()>>; 2],
     gate: StartupGate,
     connections: [Arc<Connections>; 2],
+    supervisor: Supervisor,
 }
 
 /// Starts the servers on their own threads, before the region runs.
@@ -86,7 +88,9 @@ pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<StartingSer
         server(listeners.admin, &gate, ListenerKind::Admin, &settings.http, 1, admin_connections)?,
     ];
     let handles = servers.each_ref().map(Server::handle);
-    Ok(StartingServers { handles, tasks: servers.map(tokio::spawn), gate, connections })
+    let supervisor = Supervisor::default();
+    let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
+    Ok(StartingServers { handles, tasks, gate, connections, supervisor })
 }
 
 /// Starts the servers for a running region.
@@ -104,13 +108,21 @@ impl StartingServers {
 
     /// Serves `region` from now on.
     pub fn serve(self, region: Region) -> io::Result<RunningServers> {
-        let Self { handles, tasks, gate, connections } = self;
+        let Self { handles, tasks, gate, connections, supervisor } = self;
         let api = Api::new(region, connections);
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
         api.cx().region.set_forward_handler(&forward_handler);
         gate.open(api.clone());
-        let statistics = tokio::spawn(api.clone().gather_statistics());
-        Ok(RunningServers { handles, tasks, _forward_handler: forward_handler, api, statistics })
+        let statistics =
+            tokio::spawn(supervisor.essential("statistics", api.clone().gather_statistics()));
+        Ok(RunningServers {
+            handles,
+            tasks,
+            _forward_handler: forward_handler,
+            api,
+            statistics,
+            supervisor,
+        })
     }
 }
 
@@ -173,6 +185,11 @@ fn set_options(stream: &TcpStream, stall_timeout: Duration) {
 }
 
 impl RunningServers {
+    /// Waits until a server or one of their essential tasks ends, and returns its name.
+    pub async fn failed(&self) -> &'static str {
+        self.supervisor.failed().await
+    }
+
     /// Stops accepting connections, finishes running requests and flushes their traces.
     pub async fn stop(self) -> io::Result<()> {
         self.statistics.abort();

@@ -151,7 +151,8 @@ pub(crate) enum DemoLatency {
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     let mut out = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);
-    io::Write::write_all(&mut io::stdout().lock(), &out).context("cannot write to standard output")
+    io::Write::write_all(&mut crate::output::Report, &out)
+        .context("cannot write to standard output")
 }
 
 /// Exits with a usage error, as the parser does. Checks that need all arguments use this.

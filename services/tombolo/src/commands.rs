@@ -40,7 +40,6 @@ pub(crate) struct CommandContext<'a> {
 pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
     match execute(options, command) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) if failure.is_broken_pipe() => ExitCode::SUCCESS,
         Err(failure) => {
             report(options.output, &failure);
             ExitCode::from(&failure)
@@ -81,7 +80,9 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     let flushed = cx.printer.flush().map_err(CliError::Output);
     // Save the session even if the command failed halfway.
     let saved = cx.client.session().save();
-    result.and(flushed).and(saved)
+    // A closed pipe is no failure, so it must hide none.
+    let mut failures = [result, flushed, saved].into_iter().filter_map(Result::err);
+    failures.find(|failure| !failure.is_broken_pipe()).map_or(Ok(()), Err)
 }
 
 /// Prints a failure to standard error. With JSON output, a region's refusal is printed verbatim.

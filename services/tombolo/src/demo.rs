@@ -1,12 +1,14 @@
 //! `tombolo demo` runs a cluster on this machine, with one process per region and measured latencies.
 //!
 //! This process starts and stops the regions and hosts the relay between them. They are unaware of both.
+//! SIGHUP keeps its default here: a closed terminal ends the demo, and its regions end with it.
 
 mod plan;
 mod regions;
 mod walkthrough;
 
 use std::fs;
+use std::io::Write as _;
 
 use anyhow::{Context as _, bail};
 use tombolo_storage::disk::RealDisk;
@@ -15,15 +17,16 @@ use tombolo_topology::places::PLACES;
 use self::plan::DemoPlan;
 use self::regions::DemoProcesses;
 use crate::cli::{Demo, exit_with_usage_error};
-use crate::logging::print_line;
-use crate::open_files;
+use crate::output::Report;
 use crate::signals::Signals;
+use crate::{logging, open_files};
 
 pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
     if arguments.list {
         return list();
     }
     let plan = DemoPlan::new(arguments).unwrap_or_else(|error| exit_with_usage_error(&error));
+    logging::detach()?;
     // The relay needs two sockets per connection. Each region raises its own limit.
     open_files::raise_limit();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -56,7 +59,8 @@ async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
 
 fn list() -> anyhow::Result<()> {
     for place in &PLACES {
-        print_line(&format!("{:20} {:16} {}", place.name, place.aws, place.city))?;
+        writeln!(Report, "{:20} {:16} {}", place.name, place.aws, place.city)
+            .context("cannot write to standard output")?;
     }
     Ok(())
 }

@@ -91,13 +91,13 @@ pub(crate) enum CliError {
     /// The region's settings cannot be loaded.
     #[error("{0}")]
     Settings(#[source] SettingsError),
-    #[error("{0}")]
-    Restore(#[from] RegionRestoreError),
+    #[error("cannot restore {} to {}: {source}", from.display(), to.display())]
+    Restore { from: PathBuf, to: PathBuf, source: Box<RegionRestoreError> },
     /// The runtime for contacting peers cannot start.
     #[error("peers cannot be asked: {0}")]
     Runtime(#[source] io::Error),
-    #[error("{0}")]
-    Recover(#[from] ForkRecoveryError),
+    #[error("cannot recover {}: {source}", directory.display())]
+    Recover { directory: PathBuf, source: Box<ForkRecoveryError> },
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
 }
@@ -136,12 +136,14 @@ impl CliError {
             Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } => 5,
-            Self::Restore(RegionRestoreError::Restore(error)) => match error {
-                RestoreError::NoBackup { .. } => 3,
-                RestoreError::NotEmpty { .. } | RestoreError::Foreign { .. } => 4,
+            Self::Restore { source, .. } => match **source {
+                RegionRestoreError::Restore(RestoreError::NoBackup { .. }) => 3,
+                RegionRestoreError::Restore(
+                    RestoreError::NotEmpty { .. } | RestoreError::Foreign { .. },
+                ) => 4,
                 _ => 1,
             },
-            Self::Recover(error) => match error {
+            Self::Recover { source, .. } => match **source {
                 ForkRecoveryError::Unanswered { .. } => 5,
                 ForkRecoveryError::Io { .. }
                 | ForkRecoveryError::Start(_)

@@ -1,19 +1,51 @@
 //! Logs go to standard error; a command's results go to standard output.
+//!
+//! A process that runs regions [detaches](detach) both streams. Their readers can then end, stall or run out
+//! of space without any effect on it.
 
-use std::io::{self, Write as _};
+mod outlet;
 
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::io::{self, Write};
+use std::panic::PanicHookInfo;
+use std::sync::OnceLock;
+
+use anyhow::Context as _;
+use tombolo_api::DROPPED_LOG_LINES;
 use tombolo_storage::with_causes;
 use tombolo_topology::settings::{Log, LogFormat, LogLevel};
 use tracing_subscriber::EnvFilter;
 
+use self::outlet::Outlet;
+
+static STDOUT: OnceLock<Outlet> = OnceLock::new();
+static STDERR: OnceLock<Outlet> = OnceLock::new();
+
+/// Sends all later lines and panics through outlets. The process must [`flush`] before it exits.
+pub(crate) fn detach() -> anyhow::Result<()> {
+    let report = |lines| tracing::warn!(lines, "log lines were dropped");
+    // These writes bypass the standard library's locks and buffers.
+    let out = |bytes: &[u8]| Ok(rustix::io::write(io::stdout(), bytes)?);
+    let errors = |bytes: &[u8]| Ok(rustix::io::write(io::stderr(), bytes)?);
+    let out = Outlet::start(out, &DROPPED_LOG_LINES, report).context("logging cannot start")?;
+    let errors =
+        Outlet::start(errors, &DROPPED_LOG_LINES, report).context("logging cannot start")?;
+    STDOUT.get_or_init(|| out);
+    STDERR.get_or_init(|| errors);
+    std::panic::set_hook(Box::new(print_panic));
+    Ok(())
+}
+
+/// Starts a region's log, detached.
 pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
+    detach()?;
     // actix logs invalid HTTP as an error, which would let any client fill the log.
     let dispatcher_level =
         if settings.level < LogLevel::Debug { "off" } else { settings.level.as_str() };
     let filter =
         format!("{},actix_http::h1::dispatcher={dispatcher_level}", settings.level.as_str());
     let filter = EnvFilter::try_new(filter)?;
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
+    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| EventWriter);
     let started = match settings.format {
         LogFormat::Text => builder.with_ansi(false).try_init(),
         LogFormat::Json => builder.json().try_init(),
@@ -21,15 +53,59 @@ pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
     started.map_err(|error| anyhow::anyhow!("logging cannot start: {error}"))
 }
 
-/// Prints an error with its causes.
-pub(crate) fn print_error(error: &anyhow::Error) {
-    // A failed write to standard error cannot be reported.
-    writeln!(io::stderr(), "tombolo: {}", with_causes(&**error)).ok();
+/// Waits for the lines that a healthy reader has not got yet.
+pub(crate) fn flush() {
+    [&STDOUT, &STDERR].into_iter().filter_map(OnceLock::get).for_each(Outlet::flush);
 }
 
-/// Prints and flushes a line on standard output.
-pub(crate) fn print_line(line: &str) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    writeln!(out, "{line}")?;
-    out.flush()
+/// Prints an error with its causes.
+pub(crate) fn print_error(error: &anyhow::Error) {
+    print_note(&format!("tombolo: {}", with_causes(&**error)));
+}
+
+/// Prints a line on standard error.
+pub(crate) fn print_note(line: &str) {
+    print(&STDERR, io::stderr(), line);
+}
+
+/// Prints a status line on standard output. Unlike a command's result, it may be lost.
+pub(crate) fn print_status(line: &str) {
+    print(&STDOUT, io::stdout(), line);
+}
+
+fn print(outlet: &OnceLock<Outlet>, mut stream: impl Write, line: &str) {
+    let line = format!("{line}\n").into_bytes();
+    let Some(outlet) = outlet.get() else {
+        // A failed write cannot be reported.
+        return drop(stream.write_all(&line));
+    };
+    // Both streams may go to one place, so keep their order.
+    flush();
+    outlet.send(line);
+    outlet.flush();
+}
+
+fn print_panic(panic: &PanicHookInfo<'_>) {
+    let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+    let text = format!("thread '{}' {panic}", thread.name().unwrap_or("<unnamed>"));
+    match backtrace.status() {
+        BacktraceStatus::Captured => print_note(&format!("{text}\n{backtrace}")),
+        _ => print_note(&text),
+    }
+}
+
+/// Takes the subscriber's events, each of which comes in one write.
+struct EventWriter;
+
+impl Write for EventWriter {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        if let Some(outlet) = STDERR.get() {
+            outlet.send(event.to_vec());
+        }
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }

@@ -33,11 +33,13 @@ fn main() -> ExitCode {
         CliCommand::Completions { shell } => cli::completions(shell),
         other => return commands::run(&asking, &other),
     };
-    match done {
+    let code = match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             logging::print_error(&error);
             ExitCode::FAILURE
         }
-    }
+    };
+    logging::flush();
+    code
 }

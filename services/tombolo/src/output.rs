@@ -50,6 +50,25 @@ impl Printer {
     }
 }
 
+/// Standard output for a command whose work is done before it prints. A closed pipe discards the rest, so
+/// the exit code still gives the result.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Report;
+
+impl io::Write for Report {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match io::stdout().write_all(bytes) {
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
+            _ => Ok(bytes.len()),
+        }
+    }
+
+    /// Does nothing, because standard output flushes each line.
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 /// Creates a progress bar on standard error, if that is a terminal. Without a total in `bytes` it is a
 /// spinner.
 pub(crate) fn progress(bytes: Option<u64>) -> ProgressBar {

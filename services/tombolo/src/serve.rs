@@ -2,9 +2,11 @@
 
 use std::net::TcpListener;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
+use tokio::time::timeout;
 use tombolo_actors::{Region, StartError, Witness};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_storage::StorageError;
@@ -13,10 +15,13 @@ use tombolo_topology::Settings;
 use crate::cli::Serve;
 use crate::logging;
 use crate::open_files;
-use crate::signals::Signals;
+use crate::signals::{Signals, outlive_hangups};
 
 /// The word printed before a region's addresses once it accepts requests.
 pub(crate) const READY: &str = "ready";
+
+/// The time for running requests and an orderly stop after a failure.
+const FAILED_STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
     let mut settings = Settings::load(&arguments.config, std::env::vars_os())?;
@@ -41,7 +46,9 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
 fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     let advice = match &error {
         // These errors explain themselves.
-        StartError::Storage(StorageError::Foreign { .. } | StorageError::HalfRestored) => None,
+        StartError::Storage(StorageError::Foreign { .. } | StorageError::HalfRestored)
+        | StartError::Agreement(_)
+        | StartError::Forked { .. } => None,
         StartError::Storage(error) if error.is_newer_release() => {
             Some("a newer release wrote it, and it is whole; start that release or a later one")
         }
@@ -50,20 +57,17 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
              regions as docs/disks.md says",
         ),
         StartError::Storage(_) => Some("nothing in it is known to be damaged, so keep it"),
-        _ => None,
+        _ => return error.into(),
     };
-    let error = anyhow::Error::new(error);
-    match advice {
-        Some(advice) => {
-            let directory = directory.display();
-            error.context(format!("cannot go on from the data directory {directory}: {advice}"))
-        }
-        None => error,
-    }
+    let advice = advice.map(|advice| format!(": {advice}")).unwrap_or_default();
+    let directory = directory.display();
+    anyhow::Error::new(error)
+        .context(format!("cannot go on from the data directory {directory}{advice}"))
 }
 
 async fn serve(settings: Settings) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot catch signals")?;
+    outlive_hangups().context("cannot catch signals")?;
     let bind = |what: &str, address| {
         TcpListener::bind(address)
             .with_context(|| format!("cannot listen on {address}, the setting listen.{what}"))
@@ -94,23 +98,32 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         }
     };
     let server = gate.serve(region.clone())?;
-    logging::print_line(&format!(
+    logging::print_status(&format!(
         "{} {READY} api=http://{api} admin=http://{admin} replication={} pid={}",
         region.name(),
         region.replication_address(),
         std::process::id(),
-    ))?;
+    ));
     let failed = tokio::select! {
-        () = signals.next() => false,
-        () = region.failed() => true,
+        () = signals.next() => None,
+        part = region.failed() => Some(part),
+        part = server.failed() => Some(part),
     };
-    region.stop_waiting_for_space();
-    server.stop().await?;
-    region.stop().await;
-    if failed {
-        bail!("the region could not go on; what was acknowledged is there when it starts again");
+    let stop = async {
+        region.stop_waiting_for_space();
+        let stopped = server.stop().await;
+        region.stop().await;
+        Ok(stopped?)
+    };
+    let Some(part) = failed else { return stop.await };
+    // The stop may wait for the part that has failed.
+    if !matches!(timeout(FAILED_STOP_TIMEOUT, stop).await, Ok(Ok(()))) {
+        tracing::warn!("the region did not stop in good order");
     }
-    Ok(())
+    bail!(
+        "the region could not go on after a failure in its {part}; what was acknowledged is there when \
+         it starts again"
+    )
 }
 
 /// Runs a region that votes and holds no data.
@@ -123,15 +136,18 @@ async fn witness(
     let witness = Witness::start(settings).await.map_err(|error| with_advice(error, &directory))?;
     let admin = listener.local_addr()?;
     let server = tombolo_api::serve_witness(witness.clone(), listener)?;
-    logging::print_line(&format!(
+    logging::print_status(&format!(
         "{name} {READY} witness admin=http://{admin} replication={} pid={}",
         witness.replication_address(),
         std::process::id(),
-    ))?;
+    ));
     tokio::select! {
         biased;
         () = signals.next() => Ok(()),
-        () = witness.failed() => bail!("the witness could not go on"),
-        ended = server => Ok(ended?),
+        part = witness.failed() => bail!("the witness could not go on after a failure in its {part}"),
+        ended = server => {
+            ended?;
+            bail!("the witness could not go on without its HTTP server")
+        }
     }
 }

@@ -1,6 +1,17 @@
-//! Catches shutdown signals.
+//! Catches the signals that would end the process at once.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// Makes the process outlive SIGHUP, which a closed terminal and log rotation send.
+pub(crate) fn outlive_hangups() -> std::io::Result<()> {
+    let mut hangups = signal(SignalKind::hangup())?;
+    tokio::spawn(async move {
+        while hangups.recv().await.is_some() {
+            tracing::info!("SIGHUP is ignored; new settings need a restart");
+        }
+    });
+    Ok(())
+}
 
 /// SIGINT and SIGTERM.
 #[derive(Debug)]

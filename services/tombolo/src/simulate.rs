@@ -19,7 +19,7 @@ use tombolo_simulation::{
 
 use crate::cli::Simulate;
 use crate::logging;
-use crate::output::{Grid, progress};
+use crate::output::{Grid, Report, progress};
 
 /// The number of failing worlds that are reported in full.
 const FAILURES_REPORTED_MAX: usize = 3;
@@ -82,8 +82,6 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     match report {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
-        // The reader closed the pipe before it got the verdict.
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::FAILURE,
         Err(error) => {
             logging::print_error(
                 &anyhow::Error::new(error).context("cannot write to standard output"),
@@ -99,7 +97,7 @@ fn faults(names: &[String]) -> Result<Vec<FaultKind>, &str> {
 }
 
 fn one(arguments: &Simulate, plan: &WorldPlan) -> io::Result<bool> {
-    let mut out = io::stdout().lock();
+    let mut out = Report;
     let mut plan = plan.clone();
     plan.logs_events = arguments.tell;
     let outcome = run_world(&plan);
@@ -160,7 +158,7 @@ fn many(
     let missing = missing(arguments, &summary, count);
     let complete = missing.is_empty();
     if !complete {
-        writeln!(io::stdout().lock(), "never in {count} worlds: {}", missing.join(", "))?;
+        writeln!(Report, "never in {count} worlds: {}", missing.join(", "))?;
     }
     for failed in summary.failed.iter().take(FAILURES_REPORTED_MAX) {
         explain(arguments, &plan(failed.seed), failed)?;
@@ -192,7 +190,7 @@ fn missing(arguments: &Simulate, summary: &CampaignSummary, count: u64) -> Vec<&
 }
 
 fn print_summary(summary: &CampaignSummary, took: Duration) -> io::Result<()> {
-    let mut out = io::stdout().lock();
+    let mut out = Report;
     let mut grid = Grid::new(["WHAT WENT WRONG", "TIMES"]);
     summary.coverage.faults().for_each(|(fault, n)| grid.row([fault.name().into(), n.to_string()]));
     grid.write(&mut out)?;
@@ -220,7 +218,7 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
     bar.enable_steady_tick(Duration::from_millis(100));
     let (smallest, outcome) = shrink(plan, &failed.violation);
     bar.finish_and_clear();
-    let mut out = io::stdout().lock();
+    let mut out = Report;
     writeln!(out, "\nseed {}: {}", failed.seed, failed.violation)?;
     let begin = outcome.history.len().saturating_sub(HISTORY_LINES);
     writeln!(
@@ -260,7 +258,7 @@ fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
         };
         grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
     }
-    let mut out = io::stdout().lock();
+    let mut out = Report;
     grid.write(&mut out)?;
     writeln!(out, "{}", if all { "every one was found" } else { "not every one was found" })?;
     Ok(all)

@@ -13,7 +13,6 @@ use tombolo_storage::disk::Disk;
 use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
 use super::{AgreementHandle, INPUTS_MAX, Input, LocalMember};
-use crate::failure_guard::FailureGuard;
 use crate::{host, watch};
 
 /// The task that owns the agreement's state machine.
@@ -38,12 +37,11 @@ enum DriverError {
 }
 
 impl Driver {
-    /// Runs until the region stops. `member` is `None` on a witness.
-    pub(crate) async fn run(mut self, member: Option<LocalMember>, failure_guard: FailureGuard) {
+    /// Runs until an error, which stops the region. `member` is `None` on a witness.
+    pub(crate) async fn run(mut self, member: Option<LocalMember>) {
         let Err(error) = self.drive(member).await;
         let error = &error as &dyn std::error::Error;
         tracing::error!(error, "the region cannot go on and stops");
-        failure_guard.fail();
     }
 
     async fn drive(&mut self, mut member: Option<LocalMember>) -> Result<Infallible, DriverError> {

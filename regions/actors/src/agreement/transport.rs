@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
@@ -17,8 +17,10 @@ use tombolo_topology::Settings;
 
 use super::Input;
 use crate::connection::{ConnectionError, FrameReader, FrameWriter};
+use crate::endpoint::Endpoint;
 use crate::handshake::{dial, hello};
 use crate::links::Links;
+use crate::supervisor::spawn;
 use crate::watch;
 
 /// The queue capacity of one connection. Excess packets are dropped, and Raft repeats them.
@@ -29,7 +31,7 @@ pub(crate) struct Transport {
     cluster: String,
     own: ReplicaId,
     links: Arc<Links>,
-    witnesses: BTreeMap<RegionId, (String, u16)>,
+    witnesses: BTreeMap<RegionId, Endpoint>,
     silence_max: Duration,
     dial_timeout: Duration,
     status: watch::Receiver<Arc<Status>>,
@@ -57,7 +59,7 @@ impl Transport {
         inputs: mpsc::Sender<Input>,
     ) -> Self {
         let witnesses = settings.cluster.witnesses.iter().map(|witness| {
-            (witness.name, (witness.replication.host().to_owned(), witness.replication.port()))
+            (witness.name, Endpoint::new(witness.replication.host(), witness.replication.port()))
         });
         Self {
             cluster: settings.cluster.id.as_str().to_owned(),
@@ -121,26 +123,23 @@ impl Transport {
         }
         let (links, connected) = (self.links.all(), self.connected());
         let members = links.iter().filter(|link| !link.is_closed() && !link.lacks_agreement());
-        let all = members.map(|link| (&link.peer, &link.address)).chain(&self.witnesses);
-        for (peer, address) in all.filter(|(peer, _)| !connected.contains(peer)) {
+        let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&self.witnesses);
+        for (peer, endpoint) in all.filter(|(peer, _)| !connected.contains(peer)) {
             if self.connections().dialled.insert(*peer) {
-                actix_rt::spawn(Arc::clone(self).dial(*peer, address.clone()));
+                spawn(Arc::clone(self).dial(*peer, endpoint.clone()));
             }
         }
     }
 
-    async fn dial(self: Arc<Self>, peer: RegionId, (host, port): (String, u16)) {
+    async fn dial(self: Arc<Self>, peer: RegionId, endpoint: Endpoint) {
         let pause = sleep(self.silence_max / 2);
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
-        let reason = match timeout(self.dial_timeout, dial((&host, port), hello, peer)).await {
-            Ok(Ok((reader, writer, welcome))) => {
-                match self.check_protocol(peer, welcome.protocol) {
-                    Ok(()) => self.run_connection((peer, self.own.region), reader, writer).await,
-                    Err(refusal) => refusing(refusal),
-                }
-            }
-            Ok(Err(error)) => error,
-            Err(_) => ConnectionError::Silent,
+        let reason = match dial(&endpoint, hello, peer, self.dial_timeout).await {
+            Ok((reader, writer, welcome)) => match self.check_protocol(peer, welcome.protocol) {
+                Ok(()) => self.run_connection((peer, self.own.region), reader, writer).await,
+                Err(refusal) => refusing(refusal),
+            },
+            Err(error) => error,
         };
         tracing::debug!(%peer, %reason, "a connection of the agreement ended");
         pause.await;

@@ -1,5 +1,7 @@
 //! The history client compares a peer's running hashes with the local ones.
 
+use core::time::Duration;
+
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::{Frame, Hello, Welcome};
 use tombolo_replication::incarnation::is_forked;
@@ -7,10 +9,11 @@ use tombolo_replication::{RunningHash, StreamPosition};
 use tombolo_storage::{LogReader, StorageError, View};
 
 use crate::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::endpoint::Endpoint;
 use crate::handshake::dial;
 use crate::host;
 
-/// A connection for history requests. The caller sets all timeouts.
+/// A connection for history requests. The caller sets their timeouts.
 pub(crate) struct HistoryClient {
     pub(crate) peer: RegionId,
     pub(crate) welcome: Welcome,
@@ -43,12 +46,13 @@ pub(crate) fn local_hash(
 
 impl HistoryClient {
     pub(crate) async fn connect(
+        endpoint: &Endpoint,
         hello: Hello,
         peer: RegionId,
-        address: (&str, u16),
+        wait: Duration,
     ) -> Result<Self, ConnectionError> {
         let own = hello.replica;
-        let (reader, writer, welcome) = dial(address, hello, peer).await?;
+        let (reader, writer, welcome) = dial(endpoint, hello, peer, wait).await?;
         Ok(Self { peer, welcome, own, reader, writer })
     }
 
@@ -88,7 +92,7 @@ impl HistoryClient {
                 hashes.push(Some(position.hash));
                 continue;
             }
-            match self.reader.read(HELLO_BYTES_MAX, core::time::Duration::MAX).await? {
+            match self.reader.read(HELLO_BYTES_MAX, Duration::MAX).await? {
                 Frame::History { seq, hash } if seq == dot.seq => hashes.push(hash),
                 _ => {
                     return Err(ConnectionError::Unexpected {

@@ -14,8 +14,12 @@ use tombolo_topology::Settings;
 use super::ForkRecoveryError;
 use super::history_client::{HistoryClient, incarnations, local_hash};
 use crate::connection::ConnectionError;
+use crate::endpoint::Endpoint;
 use crate::handshake::hello;
 use crate::membership_view::MembershipView;
+
+/// The time for resolving a peer's name.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The combined result from all members.
 #[derive(Debug)]
@@ -89,8 +93,10 @@ pub(super) async fn find(
         let (host, port) = address.ok_or_else(|| unanswered("it has no address".to_owned()))?;
         let vector = (**view.vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), own, vector, Purpose::Identify);
-        let called = timeout(wait, HistoryClient::connect(hello, peer, (&host, port))).await;
-        let called = called.unwrap_or(Err(ConnectionError::Silent));
+        let endpoint = Endpoint::new(&host, port);
+        // No later dial can use a slow look-up, so this one waits for it.
+        endpoint.resolve(LOOKUP_TIMEOUT).await.map_err(|error| unanswered(error.to_string()))?;
+        let called = HistoryClient::connect(&endpoint, hello, peer, wait).await;
         called.map_err(|error| unanswered(error.to_string()))
     };
     let mut inconclusive = Vec::new();

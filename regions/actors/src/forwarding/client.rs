@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{MissedTickBehavior, interval, sleep};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Purpose};
 use tombolo_replication::circuit_breaker::{BreakerFault, Cause};
@@ -77,8 +77,7 @@ impl ForwardClient {
         loop {
             let was_down = outage.borrow_and_update().is_some();
             let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Forward);
-            let (host, port) = &self.link.address;
-            let dialled = timeout(self.dial_timeout, dial((host, *port), hello, self.link.peer));
+            let dialled = dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout);
             let dialled = tokio::select! {
                 biased;
                 closed = self.link.closed() => return Err(closed),
@@ -87,7 +86,7 @@ impl ForwardClient {
                 // An attempt that began during the outage may hang, and would reopen the breakers.
                 _ = outage.wait_for(Option::is_none), if was_down => continue,
             };
-            let (reader, writer, _) = dialled.map_err(|_| ConnectionError::Silent)??;
+            let (reader, writer, _) = dialled?;
             if was_down && let Some(replication) = self.link.replication() {
                 // The peer is back, so replication need not wait for the end of its backoff.
                 replication.peer_connected().await.map_err(|_| ConnectionError::Stopped)?;

@@ -16,6 +16,7 @@ use super::{ForwardHandlers, ForwardReply, ForwardRequest, HEALTH_CHECK, NOT_DON
 use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::host::Thread;
 use crate::links::{Link, PROBES_IN_FLIGHT_MAX, RequestPath};
+use crate::supervisor::spawn_isolated;
 
 const HEALTHY: u16 = 204;
 
@@ -128,7 +129,7 @@ impl ForwardServer {
         let bytes_max = self.answer_bytes_max;
         let wait = Duration::from_millis(forward.timeout_ms).min(self.timeout_max);
         self.thread.call(move || {
-            actix_rt::spawn(async move {
+            spawn_isolated(async move {
                 let Forward { request, method, target, headers, body, .. } = forward;
                 let oversize_status = if is_safe(&method) { NOT_DONE } else { UNKNOWN };
                 let incoming = ForwardRequest { method, target, headers, body, timeout: wait };

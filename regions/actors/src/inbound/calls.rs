@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tombolo_protocol::Frame;
 
 use crate::links::Link;
+use crate::supervisor::spawn_isolated;
 
 /// Sends the result of `decided`, or `refused` at once if the peer is at its limit.
 pub(super) fn answer(
@@ -19,7 +20,7 @@ pub(super) fn answer(
         return send(link, refused);
     };
     let link = Arc::clone(link);
-    actix_rt::spawn(async move {
+    spawn_isolated(async move {
         send(&link, decided.await);
         drop(permit);
     });

@@ -8,6 +8,7 @@ use actix::prelude::*;
 use tokio::task::yield_now;
 
 use super::LeaderActor;
+use crate::supervisor::spawn;
 
 type Continuation = dyn FnOnce(&mut LeaderActor, &mut Context<LeaderActor>) + Send;
 
@@ -23,7 +24,7 @@ impl LeaderActor {
         continuation: impl FnOnce(&mut Self, T, &mut Context<Self>) + Send + 'static,
     ) {
         let leader = ctx.address();
-        actix_rt::spawn(async move {
+        spawn(async move {
             let done = work.await;
             let continuation = Resume(Box::new(move |leader, ctx| continuation(leader, done, ctx)));
             // A stopped leader needs no result.

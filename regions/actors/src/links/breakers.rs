@@ -139,7 +139,7 @@ impl Breakers {
 impl From<&ConnectionError> for BreakerFault {
     fn from(error: &ConnectionError) -> Self {
         let cause = match error {
-            ConnectionError::Silent => Cause::Silence,
+            _ if error.is_silence() => Cause::Silence,
             ConnectionError::Refused { code: RefusalCode::Paused, .. }
             | ConnectionError::Refusing { code: RefusalCode::Paused, .. } => Cause::Paused,
             _ => Cause::Errors,

@@ -59,11 +59,9 @@ impl OutboundConnection {
         }
         let vector = (**self.views.load().vector()).clone();
         let hello = hello(&self.cluster, self.own, vector, Purpose::History);
-        let (host, port) = &link.address;
-        let search = timeout(self.dial_timeout, async {
-            let mut client = HistoryClient::connect(hello, link.peer, (host, *port)).await?;
-            client.find_divergence(&earlier, log).await
-        });
+        let wait = self.dial_timeout;
+        let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
+        let search = timeout(wait, client.find_divergence(&earlier, log));
         let (log, forked) = search.await.unwrap_or(Err(ConnectionError::Silent))?;
         if forked.is_none() {
             link.facts().confirmed_by = Some(welcome.replica);

@@ -6,6 +6,7 @@ use tombolo_topology::Settings;
 
 use super::Region;
 use crate::error::{MemberError, SubmitError};
+use crate::supervisor::spawn;
 
 /// The agreement at one moment, as far as one region knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,8 +62,7 @@ impl Region {
         // Long enough for an election.
         let majority_timeout = 3 * self.settings().replication.silence_max;
         // It runs to its end even if the caller goes away, so that no region stays declared lost.
-        let promoted =
-            actix_rt::spawn(async move { catalog_order.promote(majority_timeout).await });
+        let promoted = spawn(async move { catalog_order.promote(majority_timeout).await });
         promoted.await.map_err(|_| SubmitError::Stopping)?
     }
 }

@@ -171,8 +171,6 @@ impl Region {
         let concern = WriteConcern { regions_min, until_ms };
         let mut published = self.0.published.clone();
         let mut acknowledged = self.0.links.watch_acknowledged();
-        // This channel closes with the region, which ends the wait.
-        let mut failed = self.0.failed.clone();
         loop {
             published.mark_seen();
             acknowledged.mark_seen();
@@ -189,7 +187,7 @@ impl Region {
                         biased;
                         changed = published.changed(), if !is_here => changed,
                         changed = acknowledged.changed() => changed,
-                        changed = failed.changed() => changed,
+                        _ = self.failed() => Err(crate::watch::Closed),
                         () = sleep_until_ms(until_ms) => Ok(()),
                     };
                     if changed.is_err() {

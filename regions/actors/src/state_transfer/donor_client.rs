@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Purpose};
 use tombolo_replication::state_transfer::coordinator::{DonorCandidate, TransferEvent};
@@ -15,6 +14,7 @@ use tombolo_storage::View;
 use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::handshake::{dial, hello};
 use crate::links::{Link, Links};
+use crate::supervisor;
 
 /// The longest silence allowed from a donor.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -57,7 +57,7 @@ impl DonorClient {
         // Only one pull is in flight at a time.
         let ((pulls, requests), (to_recipient, events)) = (mpsc::channel(1), mpsc::channel(1));
         let client = Arc::clone(self);
-        actix_rt::spawn(async move {
+        supervisor::spawn(async move {
             let error = tokio::select! {
                 biased;
                 error = client.run_connection(donor, requests, &to_recipient) => error,
@@ -79,12 +79,10 @@ impl DonorClient {
             return ConnectionError::Unexpected { what: "another region's name" };
         };
         let result = async {
-            let (host, port) = &link.address;
             let vector = VersionVector::clone(self.views.load().vector());
             let hello = hello(&self.cluster, self.own, vector, Purpose::CatchUp);
-            let dialled = timeout(self.dial_timeout, dial((host, *port), hello, donor)).await;
             let (mut reader, mut writer, welcome) =
-                dialled.map_err(|_| ConnectionError::Silent)??;
+                dial(&link.endpoint, hello, donor, self.dial_timeout).await?;
             let mut event = TransferEvent::Welcomed(welcome.vector);
             loop {
                 events.send(Ok(event)).await.map_err(|_| ConnectionError::Stopped)?;

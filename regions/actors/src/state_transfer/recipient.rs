@@ -18,7 +18,6 @@ use tombolo_storage::{PendingTransfer, StorageError, with_causes};
 
 use super::donor_client::{DonorClient, DonorConnection};
 use crate::clock::monotonic_ms;
-use crate::failure_guard::FailureGuard;
 use crate::host;
 use crate::intake::{IntakeActor, deliver_to_intake};
 use crate::leader::{LeaderActor, RunTransferStep, TransferStep, TransferStepError};
@@ -35,8 +34,6 @@ pub(crate) struct TransferRecipient {
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) intake: Addr<IntakeActor>,
     pub(crate) published: watch::Receiver<u64>,
-    /// Stops the region if the progress cannot be stored.
-    pub(crate) failure_guard: FailureGuard,
 }
 
 /// The region is stopping: a thread has ended, or the disk has failed.
@@ -60,7 +57,7 @@ impl TransferRecipient {
         gaps: mpsc::Receiver<EndOfLog>,
     ) {
         let pending = pending.map(|PendingTransfer { from, goal }| (from, goal));
-        // The task ends only with the region: dropping the failure guard ensures that.
+        // The task is essential, so its end stops the region.
         self.drive(TransferCoordinator::resume(STREAMS_MAX, pending), gaps).await.ok();
     }
 
@@ -222,7 +219,6 @@ impl TransferRecipient {
                     reason,
                     "how far the region has caught up cannot be written: it ends"
                 );
-                self.failure_guard.fail();
                 return Err(Stopped);
             }
             tracing::warn!(

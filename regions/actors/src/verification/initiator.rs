@@ -75,15 +75,12 @@ impl PeerComparison {
         authority_over: &[RegionId],
     ) -> Result<Conclusion, ConnectionError> {
         let verified = async {
-            let checked = timeout(self.initiator.dial_timeout, self.check_history()).await;
-            checked.map_err(|_| ConnectionError::Silent)??;
+            self.check_history().await?;
             let vector = VersionVector::clone(self.initiator.local_data.view().vector());
             let hello = hello(&self.initiator.cluster, self.initiator.own, vector, Purpose::Verify);
-            let (host, port) = &self.link.address;
-            let dialled = dial((host, *port), hello, self.link.peer);
-            let dialled = timeout(self.initiator.dial_timeout, dialled).await;
+            let (link, wait) = (&self.link, self.initiator.dial_timeout);
             let (mut reader, mut writer, welcome) =
-                dialled.map_err(|_| ConnectionError::Silent)??;
+                dial(&link.endpoint, hello, link.peer, wait).await?;
             let quarantined = self.exchange_quarantined(&mut reader, &mut writer).await?;
             let view = self.initiator.local_data.view();
             let tables = view.catalog().iter().map(|table| table.id);
@@ -113,8 +110,8 @@ impl PeerComparison {
             (&self.initiator, &self.link);
         let vector = VersionVector::clone(local_data.view().vector());
         let hello = hello(cluster, *own, vector, Purpose::History);
-        let (host, port) = &link.address;
-        let mut client = HistoryClient::connect(hello, link.peer, (host, *port)).await?;
+        let wait = self.initiator.dial_timeout;
+        let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
         // Load the view after the welcome, so that it has every local change that the peer knows.
         let streams = local_data.view().position().streams.clone();
         let known = client.welcome.dialer_position.seq;
@@ -122,7 +119,8 @@ impl PeerComparison {
             Some(Dot::new(*own, known))
         } else {
             let streams: Vec<_> = streams.iter().collect();
-            client.find_divergence(&streams, journal.log()).await?.1
+            let search = timeout(wait, client.find_divergence(&streams, journal.log()));
+            search.await.unwrap_or(Err(ConnectionError::Silent))?.1
         };
         let Some(Dot { replica, seq }) = forked else { return Ok(()) };
         let detail = format!("it knows another history of {replica} at {seq}");

@@ -164,13 +164,13 @@ async fn a_busy_leader_still_receives_background_results() {
     });
     let (large, small) = ("v".repeat(64 << 10), "v".repeat(1 << 10));
     let (large, small) = (format!("{large:?}"), format!("{small:?}"));
-    let mut written = actix_rt::spawn(running.put("large", &large));
-    let mut waits = actix_rt::spawn(running.put("0", &small));
+    let mut written = tokio::task::spawn_local(running.put("large", &large));
+    let mut waits = tokio::task::spawn_local(running.put("0", &small));
     let materialized = || running.region.metrics().materialize.get_sample_count();
     let mut nth = 0;
     while nth == 0 || running.region.view().overlay_layers() > 1 {
         nth += 1;
-        let next = actix_rt::spawn(running.put(&nth.to_string(), &small));
+        let next = tokio::task::spawn_local(running.put(&nth.to_string(), &small));
         yield_now().await;
         release.send(()).unwrap();
         written.await.unwrap().unwrap();

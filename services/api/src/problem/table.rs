@@ -260,7 +260,7 @@ fn backup(error: &RegionBackupError) -> ProblemEntry {
             ..conflict("backup_running", "A backup is being written already")
         },
         RegionBackupError::CatchingUp => CATCHING_UP,
-        RegionBackupError::Full => STORAGE_FULL,
+        RegionBackupError::Full { .. } => STORAGE_FULL,
         RegionBackupError::Stopping => STOPPING,
         // A failed backup leaves no files.
         _ => ProblemEntry {

@@ -45,7 +45,10 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     let settings = settings.transpose().map_err(CliError::Settings)?;
     let configured_dir = || settings.as_ref().map(|settings| settings.region.data_dir.clone());
     let to: PathBuf = to.clone().or_else(configured_dir).unwrap_or_default();
-    let (manifest, identity) = tombolo_actors::restore(from, &to, settings.as_ref(), *foreign)?;
+    let restored = tombolo_actors::restore(from, &to, settings.as_ref(), *foreign);
+    let failed =
+        |error| CliError::Restore { from: from.clone(), to: to.clone(), source: Box::new(error) };
+    let (manifest, identity) = restored.map_err(failed)?;
     let replica = identity.replica;
     let taken_at = tombolo_api::rfc3339(manifest.taken_at_ms);
     if cx.printer.format == Format::Json {

@@ -84,5 +84,6 @@ fn output(error: csv::Error) -> CliError {
 }
 
 fn temporary(source: io::Error) -> CliError {
-    CliError::Input { what: "the temporary file of the export".to_owned(), source }
+    let what = format!("the export's temporary file in {}", std::env::temp_dir().display());
+    CliError::Input { what, source }
 }

@@ -17,7 +17,10 @@ pub(super) fn recover(
     let settings = settings.map_err(CliError::Settings)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(CliError::Runtime)?;
-    let recovered = runtime.block_on(recover_fork(&settings, &arguments.without))?;
+    let recovered = runtime.block_on(recover_fork(&settings, &arguments.without));
+    let directory = settings.region.data_dir;
+    let recovered =
+        recovered.map_err(|error| CliError::Recover { directory, source: Box::new(error) })?;
     let old_directory = recovered.old_directory.display().to_string();
     if cx.printer.format == Format::Json {
         let left_over: Vec<_> = recovered.left_over.iter().map(as_json).collect();

@@ -1,6 +1,5 @@
 //! Supervises the processes of a demo's regions.
 
-use std::io::{self, Write as _};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use tokio::time::timeout;
 
 use super::plan::{DemoPlan, DemoRegion};
 use super::walkthrough;
-use crate::logging::print_line;
+use crate::logging::{print_note, print_status};
 use crate::serve::READY;
 
 /// The time for a graceful shutdown, after which a region is killed.
@@ -80,11 +79,11 @@ impl<'a> DemoProcesses<'a> {
                     starting -= usize::from(!core::mem::replace(&mut ready[nth], true));
                     self.pids[nth] = Some(pid);
                     if starting == 0 {
-                        self.announce()?;
+                        self.announce();
                     }
                 }
                 Event::Ready { nth, pid } => {
-                    print_line(&line(&self.plan.regions[nth], pid))?;
+                    print_status(&line(&self.plan.regions[nth], pid));
                 }
                 Event::Ended { nth, exit } => {
                     let name = self.plan.regions[nth].name;
@@ -95,7 +94,7 @@ impl<'a> DemoProcesses<'a> {
                              others with --base-port"
                         );
                     }
-                    print_line(&format!("{name} ended: its process {exit}"))?;
+                    print_status(&format!("{name} ended: its process {exit}"));
                     if self.plan.restart {
                         // A region that cannot start must not keep a processor busy.
                         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -108,17 +107,16 @@ impl<'a> DemoProcesses<'a> {
         }
     }
 
-    fn announce(&self) -> anyhow::Result<()> {
+    fn announce(&self) {
         for (region, pid) in self.plan.regions.iter().zip(&self.pids) {
-            print_line(&line(region, pid.unwrap_or_default()))?;
+            print_status(&line(region, pid.unwrap_or_default()));
         }
         // Hints go to standard error: programs read one line per region, and then `ready`.
-        writeln!(io::stderr(), "data in {}", self.plan.data_dir().display()).ok();
+        print_note(&format!("data in {}", self.plan.data_dir().display()));
         if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
-            writeln!(io::stderr(), "{text}").ok();
+            print_note(&text);
         }
-        print_line("ready")?;
-        Ok(())
+        print_status("ready");
     }
 
     /// Stops all processes gracefully, and kills those that exceed the timeout.

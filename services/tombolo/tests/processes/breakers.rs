@@ -57,7 +57,12 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
 
     b.process().signal(Signal::STOP);
     for breaker in wait_for(OPEN_WITHIN, &[a, c], [Some("silence"); 3]) {
-        assert_eq!(breaker["reason"], "it was silent for too long");
+        // A dial that has failed since then names its step too.
+        let reason = breaker["reason"].as_str().unwrap();
+        assert_eq!(
+            reason.trim_start_matches("the handshake failed: "),
+            "it was silent for too long"
+        );
         assert_eq!(breaker["history"][0]["cause"], "silence");
     }
     for region in [a, c] {

@@ -42,6 +42,7 @@ mod stop;
 mod storm;
 mod strategies;
 mod support;
+mod surroundings;
 mod table_idempotency;
 mod traces;
 mod values;

@@ -38,7 +38,7 @@ impl Wiring<'_> {
         let homes =
             Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));
         let watched = Arc::clone(&homes);
-        threads.links.run(move || watched.watch());
+        threads.links.run_essential("watcher of homes", move || watched.watch());
         if has_amnesia {
             let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
             threads.background.run(move || replicas.recover(disk));

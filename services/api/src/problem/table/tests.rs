@@ -47,7 +47,7 @@ fn a_backup_is_refused_by_kind_and_leaves_nothing() {
     let running = (409, "backup_running", Retry::Yes, ProblemOutcome::NotApplied);
     assert_eq!(row(RegionBackupError::Running), running);
     let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
-    assert_eq!(row(RegionBackupError::Full), full);
+    assert_eq!(row(RegionBackupError::Full { path: "/backups/a".into() }), full);
     let failed = RegionBackupError::Failed { detail: String::new() };
     let expected = (500, "backup_failed", Retry::Yes, ProblemOutcome::NotApplied);
     assert_eq!(row(failed), expected);

@@ -52,6 +52,12 @@ impl Process {
         Self { child, lines, log: log.to_owned() }
     }
 
+    /// Starts `command` with the outputs that the caller has set. It has neither lines nor a log.
+    pub(crate) fn start_unobserved(command: &mut Command) -> Self {
+        let child = command.stdin(Stdio::null()).spawn().unwrap();
+        Self { child, lines: channel().1, log: PathBuf::new() }
+    }
+
     /// Returns the next line of output, or panics with the log.
     pub(crate) fn line(&mut self) -> String {
         self.lines.recv_timeout(WAIT_TIMEOUT).unwrap_or_else(|_| {

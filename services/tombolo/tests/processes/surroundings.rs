@@ -1,0 +1,177 @@
+//! Readers of the output and SIGHUP stop no region, and commands end well around pipes and files.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::process::{Command, Stdio};
+
+use rustix::process::Signal;
+
+use crate::support::{
+    CliRun, Client, Cluster, Demo, Distance, Process, Region, TestPermit, base_port, eventually,
+    is_gone, tombolo,
+};
+
+const DROPPED: &str = "tombolo_log_lines_dropped_total";
+
+fn closed_pipe() -> OwnedFd {
+    io::pipe().unwrap().1.into()
+}
+
+fn full_disk() -> OwnedFd {
+    File::options().write(true).open("/dev/full").unwrap().into()
+}
+
+/// Returns a stream that takes no more, and its reader.
+fn stalled_stream() -> (OwnedFd, UnixStream) {
+    let (mut stream, reader) = UnixStream::pair().unwrap();
+    stream.set_nonblocking(true).unwrap();
+    while stream.write(&[b'\n'; 1 << 10]).is_ok() {}
+    stream.set_nonblocking(false).unwrap();
+    (stream.into(), reader)
+}
+
+/// Starts `command` with both its outputs on `stream`.
+fn start_on(command: &mut Command, stream: OwnedFd) -> Process {
+    Process::start_unobserved(command.stdout(stream.try_clone().unwrap()).stderr(stream))
+}
+
+fn serve_on(region: &Region, stream: OwnedFd) -> Process {
+    let mut command = tombolo();
+    command.args(["serve", "--end-with-parent", "--config"]).arg(&region.settings_file);
+    let process = start_on(&mut command, stream);
+    eventually("it is ready", || is_ready(Client::new(region.admin)));
+    process
+}
+
+fn is_ready(mut client: Client) -> bool {
+    client.call("GET", "/readyz", None).is_ok_and(|reply| reply.status == 200)
+}
+
+/// Makes the process log until it drops lines, and then stops it.
+fn assert_drops_lines_and_stops(region: &Region, mut process: Process) {
+    eventually("lines are dropped and counted", || {
+        process.signal(Signal::HUP);
+        region.metric(DROPPED) > 0.0
+    });
+    process.signal(Signal::TERM);
+    assert!(process.wait_exit().success());
+}
+
+#[test]
+fn a_region_replicates_whatever_the_reader_of_its_output_does() {
+    let mut cluster = Cluster::start();
+    cluster.at("a").define("notes", "register");
+    cluster.at("a").process().signal(Signal::HUP);
+    eventually("it says so", || cluster.at("a").log().contains("SIGHUP is ignored"));
+    assert!(cluster.at("a").metric(DROPPED) < 1.0);
+    cluster.at_mut("a").stop();
+
+    let (stalled, _reader) = stalled_stream();
+    for (nth, stream) in [closed_pipe(), full_disk(), stalled].into_iter().enumerate() {
+        let [a, b, _] = cluster.all();
+        let process = serve_on(a, stream);
+        a.put("notes", "of_a", nth);
+        b.put("notes", "of_b", nth);
+        eventually("changes flow both ways", || {
+            b.value("notes", "of_a") == nth && a.value("notes", "of_b") == nth
+        });
+        assert_drops_lines_and_stops(a, process);
+    }
+}
+
+#[test]
+fn a_witness_votes_without_a_reader_of_its_output() {
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.witnesses = settings.cluster.regions.split_off(2);
+    });
+    cluster.start_together(&["a", "b"]);
+    let witness = cluster.at("c");
+    assert_drops_lines_and_stops(witness, serve_on(witness, closed_pipe()));
+}
+
+#[test]
+fn a_demo_runs_without_a_reader_of_its_output() {
+    let _permit = TestPermit::acquire();
+    let (folder, port) = (tempfile::tempdir().unwrap(), base_port(1));
+    let mut command = tombolo();
+    command.args(["demo", "--regions", "us-east", "--base-port", &port.to_string()]);
+    let mut demo = start_on(command.arg("--data-dir").arg(folder.path()), closed_pipe());
+    eventually("the region is ready", || is_ready(Client::new(([127, 0, 0, 1], port + 1).into())));
+    demo.signal(Signal::TERM);
+    assert!(demo.wait_exit().success());
+}
+
+#[test]
+fn the_regions_of_a_demo_end_with_it() {
+    let _permit = TestPermit::acquire();
+    let folder = tempfile::tempdir().unwrap();
+    let mut demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
+    // Like SIGHUP, this signal ends the demo at once. Unlike it, it cannot be ignored by the test's runner.
+    demo.process.kill();
+    eventually("no region is left", || demo.pids.iter().all(|pid| is_gone(*pid)));
+}
+
+#[test]
+fn every_command_ends_quietly_at_a_closed_pipe() {
+    let cluster = Cluster::start();
+    let a = cluster.at("a");
+    a.define("notes", "register");
+    // The value exceeds every buffer on its way out.
+    a.put("notes", "k", "x".repeat(100_000));
+    for arguments in [
+        "--help",
+        "--version",
+        "help tables",
+        "completions bash",
+        "demo --list",
+        "simulate --swarm --seed 1 --run-ms 1000",
+        "watch",
+        "get notes k -o json",
+        "scan notes",
+        "export notes",
+        "export notes --format csv",
+        "tables",
+        "links",
+        "members",
+        "settings",
+        "verify",
+    ] {
+        let mut command = tombolo();
+        command.env("TOMBOLO_URL", format!("http://{}", a.api));
+        command.env("TOMBOLO_ADMIN_URL", format!("http://{}", a.admin));
+        command.args(arguments.split(' ')).stdin(Stdio::null()).stdout(closed_pipe());
+        let output = command.output().unwrap();
+        assert!(output.status.success() && output.stderr.is_empty(), "{arguments}: {output:?}");
+    }
+}
+
+#[test]
+fn an_error_about_a_file_names_its_path() {
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+    });
+    let missing = cluster.folder().join("missing").display().to_string();
+    let assert_names = |path: &str, arguments: &[&str]| {
+        let run = CliRun::standalone(arguments);
+        assert!(run.code != 0 && run.errors.contains(path), "{arguments:?}: {run:?}");
+    };
+    assert_names(&missing, &["serve", "--config", &missing]);
+    assert_names(&missing, &["put", "notes", "k", &format!("@{missing}")]);
+    assert_names(&missing, &["put", "notes", "--from", &missing, "--dry-run"]);
+    assert_names(&missing, &["restore", "--from", &missing, "--to", "unused"]);
+
+    let a = cluster.at_mut("a");
+    let (directory, settings) =
+        (a.data_dir.display().to_string(), a.settings_file.display().to_string());
+    assert_names(&directory, &["recover-fork", "--config", &settings]);
+    a.start();
+    a.stop();
+    let in_the_way = a.data_dir.join("identity.next");
+    fs::create_dir(&in_the_way).unwrap();
+    assert_names(in_the_way.to_str().unwrap(), &["serve", "--config", &settings]);
+    let other = fs::read_to_string(&settings).unwrap().replace("name = \"a\"", "name = \"z\"");
+    fs::write(&settings, other).unwrap();
+    assert_names(&directory, &["serve", "--config", &settings]);
+}
