@@ -85,6 +85,8 @@ pub(crate) struct Oracle {
     forged: BTreeSet<Dot>,
     /// The changes rewritten after a fork, by their new dots.
     renamed: BTreeMap<Dot, Renamed>,
+    /// The changes that each region replays after a fork, in order, with their dependencies.
+    replayed: BTreeMap<RegionIndex, Vec<(Dot, VersionVector)>>,
     /// The changes lost with their only disk, which lied or was restored.
     pub(crate) lost: BTreeSet<Dot>,
     /// The lost dots that were reused, because no other region had seen them.
@@ -108,6 +110,7 @@ impl Oracle {
             memberships: MembershipLog::new(founding),
             forged: BTreeSet::new(),
             renamed: BTreeMap::new(),
+            replayed: BTreeMap::new(),
             lost: BTreeSet::new(),
             reused: BTreeSet::new(),
             has_partial_streams: false,

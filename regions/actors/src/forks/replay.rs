@@ -1,10 +1,11 @@
 //! The replay applies the changes that fork recovery saved and no peer will send.
 //!
-//! It hands the intake one batch at a time, as a peer would. It repeats the batch every second until it is
-//! applied, since its dependencies come from the peers. At the end it deletes the file.
+//! It hands the intake one batch at a time, as a peer would, and repeats it every second until it is applied.
+//! At the end it deletes the file.
 //!
-//! Meanwhile the members may advance the collection horizon and refuse changes from before it. The remaining
-//! changes are then made to depend on everything applied here.
+//! A rewritten change waits here until its dependencies are applied, and is then made to depend on everything
+//! applied. Its author had not seen the tombstones that the members have collected meanwhile, so every region
+//! must collect them before it applies the change.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -22,9 +23,13 @@ use tombolo_storage::{ReauthoredReader, StorageError, View};
 
 use crate::intake::{IntakeActor, deliver_to_intake};
 use crate::links::Links;
+use crate::transfer_status::TransferStatus;
 use crate::watch;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The wait for dependencies. It is short, because the members may collect tombstones meanwhile.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub(crate) struct ForkReplay {
@@ -33,6 +38,7 @@ pub(crate) struct ForkReplay {
     pub(crate) intake: Addr<IntakeActor>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) published: watch::Receiver<u64>,
+    pub(crate) transfer: Arc<TransferStatus>,
     /// The peers that supply missing dependencies.
     pub(crate) links: Arc<Links>,
 }
@@ -72,9 +78,16 @@ impl ForkReplay {
             let batch = if batch.origin.region == self.own {
                 let view = self.views.load();
                 let at = view.position().streams.get(&batch.origin);
-                remainder(batch, at, (view.vector(), view.catalog().horizon()))?
+                let is_ready = !self.transfer.is_running();
+                is_ready.then(|| ready_part(batch, at, view.vector())).transpose()?.flatten()
             } else {
-                batch.clone()
+                Some(batch.clone())
+            };
+            let Some(batch) = batch else {
+                if matches!(timeout(POLL_INTERVAL, self.published.changed()).await, Ok(Err(_))) {
+                    return Ok(false);
+                }
+                continue;
             };
             // Any peer can act as the sender. Choose it each time, since members may be removed.
             let peer = self.links.all().first().map_or(self.own, |link| link.peer);
@@ -94,38 +107,28 @@ impl ForkReplay {
     }
 }
 
-/// Returns the changes of a rewritten batch after `at`, which no other region has seen yet.
-///
-/// If their `deps` do not cover the collection horizon, they are made to depend on everything applied. They
-/// stay unchanged while the intake may still hold them back.
-fn remainder(
+/// Returns the next changes of a rewritten batch whose dependencies are `applied`, if there are any. They
+/// follow `at`, so no other region has seen them, and they are made to depend on everything applied.
+fn ready_part(
     batch: &Batch,
     at: StreamPosition,
-    (applied, horizon): (&VersionVector, &VersionVector),
-) -> Result<Batch, EncodeError> {
-    let left = || batch.changes.iter().filter(|sealed| sealed.change.dot.seq > at.seq);
-    let mut others_horizon = horizon.clone();
-    let own_stream = BTreeMap::from([(batch.origin, 0)]);
-    others_horizon.truncate(&own_stream);
-    let has_seen = |sealed: &SealedChange| sealed.change.deps.descends(&others_horizon);
-    let may_wait = |sealed: &SealedChange| {
-        let mut others = (*sealed.change.deps).clone();
-        others.truncate(&own_stream);
-        !applied.descends(&others)
+    applied: &VersionVector,
+) -> Result<Option<Batch>, EncodeError> {
+    let of_others = |vector: &VersionVector| {
+        let mut others = vector.clone();
+        others.truncate(&BTreeMap::from([(batch.origin, 0)]));
+        others
     };
-    let changes = if left().all(has_seen) || left().any(may_wait) {
-        left().cloned().collect()
-    } else {
-        let mut others_applied = applied.clone();
-        others_applied.truncate(&own_stream);
-        let rebased = left().map(|sealed| {
-            let mut change = sealed.change.clone();
-            Arc::make_mut(&mut change.deps).join(&others_applied);
-            seal(change)
-        });
-        rebased.collect::<Result<_, _>>()?
-    };
-    Ok(Batch { origin: batch.origin, hash_before: at.hash, changes })
+    let left = batch.changes.iter().filter(|sealed| sealed.change.dot.seq > at.seq);
+    let ready = left.take_while(|sealed| applied.descends(&of_others(&sealed.change.deps)));
+    let rebased = ready.map(|sealed| {
+        let mut change = sealed.change.clone();
+        Arc::make_mut(&mut change.deps).join(&of_others(applied));
+        seal(change)
+    });
+    let changes: Vec<SealedChange> = rebased.collect::<Result<_, _>>()?;
+    let part = Batch { origin: batch.origin, hash_before: at.hash, changes };
+    Ok((!part.changes.is_empty()).then_some(part))
 }
 
 #[cfg(test)]
@@ -136,14 +139,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rewritten_changes_are_moved_past_the_collection_horizon() {
+    fn a_rewritten_change_waits_for_its_dependencies_and_then_follows_all_that_is_applied() {
         let replica = |name| ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1));
         let (successor, peer) = (replica("a"), replica("b"));
         let vector = |seq| -> VersionVector { [(peer, seq)].into_iter().collect() };
         let change = |seq| Change {
             dot: Dot::new(successor, seq),
             stamp: HybridTimestamp::new(seq, 0),
-            deps: Arc::new(vector(3)),
+            deps: Arc::new(vector(3 * seq)),
             horizon: Arc::default(),
             body: Body::Stub(Vec::new()),
             idempotency: None,
@@ -152,15 +155,15 @@ mod tests {
         let changes: Vec<_> = [1, 2, 3].map(|seq| seal(change(seq)).unwrap()).into();
         let batch = Batch { origin: successor, hash_before: RunningHash::default(), changes };
         let at = StreamPosition { seq: 1, hash: RunningHash([7; 16]) };
-        let mut applied = vector(9);
-        applied.raise(successor, 1);
+        let part = |seq| {
+            let mut applied = vector(seq);
+            applied.raise(successor, 1);
+            ready_part(&batch, at, &applied).unwrap().map(|part| (part.hash_before, part.changes))
+        };
+        let after = |seq, applied| seal(Change { deps: Arc::new(vector(applied)), ..change(seq) });
 
-        let unchanged = remainder(&batch, at, (&applied, &vector(3))).unwrap();
-        assert_eq!((unchanged.hash_before, &*unchanged.changes), (at.hash, &batch.changes[1..]));
-        let held_back = remainder(&batch, at, (&vector(2), &vector(4))).unwrap();
-        assert_eq!(held_back, unchanged);
-        let rebased = remainder(&batch, at, (&applied, &vector(4))).unwrap();
-        let renewed = [2, 3].map(|seq| Change { deps: Arc::new(vector(9)), ..change(seq) });
-        assert_eq!(rebased.changes, renewed.map(|change| seal(change).unwrap()));
+        assert_eq!(part(5), None);
+        assert_eq!(part(7), Some((at.hash, vec![after(2, 7).unwrap()])));
+        assert_eq!(part(10), Some((at.hash, vec![after(2, 10).unwrap(), after(3, 10).unwrap()])));
     }
 }

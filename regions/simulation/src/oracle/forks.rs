@@ -79,17 +79,39 @@ impl Oracle {
         forked.is_some()
     }
 
+    /// Records the next change that the replay of a recovered fork will apply.
+    pub(crate) fn expect_replay(&mut self, region: RegionIndex, change: &Change) {
+        self.replayed.entry(region).or_default().push((change.dot, seen_by(change)));
+    }
+
     /// Cancels the pending rewrites of a region that lost its directory.
     pub(crate) fn cancel_rewrites(&mut self, region: RegionIndex) {
         let owed = self.renamed.values_mut().filter(|renamed| renamed.owed_by == Some(region));
         owed.for_each(|renamed| renamed.owed_by = None);
+        self.replayed.remove(&region);
     }
 
-    /// Checks that all expected rewrites happened.
+    /// Checks that all expected rewrites happened, unless a change that they depend on is lost with its last
+    /// disk. A replay goes in order, so such a change also holds up the later ones of its region.
     pub(crate) fn check_renamed(&self) -> Result<(), Violation> {
+        let lengths = self.streams.iter().map(|(replica, stream)| (*replica, stream.len() as u64));
+        let surviving: VersionVector = lengths.filter(|(_, length)| *length > 0).collect();
+        let is_due = |dot: &Dot, region: RegionIndex| {
+            let mut possible = surviving.clone();
+            let replay = self.replayed.get(&region).into_iter().flatten();
+            for (next, deps) in replay.filter(|(next, _)| !surviving.contains(next)) {
+                if !possible.descends(deps) {
+                    break;
+                }
+                possible.learn(*next);
+            }
+            let mut listed = self.replayed.get(&region).into_iter().flatten();
+            possible.contains(dot) || listed.all(|(next, _)| next != dot)
+        };
         let is_member = |region| self.members().contains(self.names[region]);
-        let mut owed =
-            self.renamed.iter().filter(|(_, renamed)| renamed.owed_by.is_some_and(is_member));
+        let mut owed = self.renamed.iter().filter(|(dot, renamed)| {
+            renamed.owed_by.is_some_and(|region| is_member(region) && is_due(dot, region))
+        });
         match owed.find(|(dot, _)| !self.has(dot) && !self.lost.contains(dot)) {
             Some((dot, _)) => Err(Invariant::I1.violated(format!("{dot} was never written anew"))),
             None => Ok(()),

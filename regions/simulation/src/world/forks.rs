@@ -8,7 +8,7 @@
 //! If a region starts on such a copy while its peers are away, the world stops it before it writes.
 
 use tombolo_actors::{ForkRecoveryError, ForkedDisk, Rewritten};
-use tombolo_storage::{OpenMode, RetainedChange, StorageError, Store};
+use tombolo_storage::{OpenMode, ReauthoredReader, RetainedChange, StorageError, Store};
 
 use super::faults::FaultFollowUp;
 use super::{ScheduledEvent, World};
@@ -104,7 +104,7 @@ impl World {
         self.env.log(|| format!("the fork of {name} is recovered: {result:?}"));
         match result {
             Ok(rewritten) => {
-                let learned = self.learn_renamed(region, &rewritten);
+                let learned = self.learn_renamed(region, &rewritten, new);
                 if learned.as_ref().ok() != Some(&rewritten.reauthored) {
                     let count = rewritten.reauthored;
                     let detail =
@@ -138,6 +138,7 @@ impl World {
         &mut self,
         region: RegionIndex,
         rewritten: &Rewritten,
+        new: &SimulatedDisk,
     ) -> Result<u64, StorageError> {
         let (old, options) = (self.regions[region].disk(), store_options(&mut self.env));
         let store = Store::open(&old, OpenMode::Existing, &options)?;
@@ -149,6 +150,13 @@ impl World {
                 u64::from(oracle.expect_rewrite(region, &sealed.change, &rewritten.incarnations));
             Ok(())
         })?;
+        if let Some(mut file) = ReauthoredReader::open(new)? {
+            while let Some(batch) = file.read_batch()? {
+                for sealed in &batch.changes {
+                    oracle.expect_replay(region, &sealed.change);
+                }
+            }
+        }
         Ok(count)
     }
 }
