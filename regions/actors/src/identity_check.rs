@@ -58,19 +58,8 @@ pub(crate) async fn check(
     wait: Duration,
 ) -> IdentityOutcome {
     let answers = join_all(peers.iter().map(|peer| query_peer(query, peer, wait))).await;
-    let mut horizons = HorizonCheck::default();
-    let mut refusals = Vec::new();
-    for (link, answer) in peers.iter().zip(&answers) {
-        horizons.record(link.peer, &answer.horizon);
-        refusals.extend(answer.refusal.map(|code| (link.peer, code)));
-    }
-    let applied = || peers.iter().zip(&answers).map(|(link, answer)| (link.peer, &answer.vector));
-    let collector = horizons.donor(&query.vector);
-    // A peer with all of that donor's changes has its horizon too, and saves a second transfer.
-    let floor = applied().find(|(peer, _)| Some(*peer) == collector);
-    let able = applied().filter(|(_, vector)| floor.is_none_or(|(_, it)| vector.descends(it)));
-    let ahead = query.is_restored.then(|| furthest_ahead(able, &query.vector)).flatten();
-    let donor = peer_requiring_transfer(&refusals).or(ahead).or(collector);
+    let named: Vec<_> = peers.iter().map(|link| link.peer).zip(&answers).collect();
+    let donor = choose_donor(&named, &query.vector, query.is_restored);
     let verdict = verdict(answers.iter().map(|answer| answer.finding));
     // Find a peer whose answer alone gives the same verdict.
     let decides = |finding| self::verdict([finding]) == verdict;
@@ -78,6 +67,27 @@ pub(crate) async fn check(
     let because = answers.find(|(_, answer)| decides(answer.finding));
     let because = because.map(|(link, answer)| (link.peer, answer.text));
     IdentityOutcome { verdict, because, donor }
+}
+
+/// Returns the peer whose state a region that has applied `visible` needs before it serves, if any.
+fn choose_donor(
+    answers: &[(RegionId, &PeerAnswer)],
+    visible: &VersionVector,
+    is_restored: bool,
+) -> Option<RegionId> {
+    let mut horizons = HorizonCheck::default();
+    let mut refusals = Vec::new();
+    for (peer, answer) in answers {
+        horizons.record(*peer, &answer.horizon);
+        refusals.extend(answer.refusal.map(|code| (*peer, code)));
+    }
+    let applied = || answers.iter().map(|(peer, answer)| (*peer, &answer.vector));
+    let collector = horizons.donor(visible);
+    // A peer with all of that donor's changes has its horizon too, and saves a second transfer.
+    let floor = applied().find(|(peer, _)| Some(*peer) == collector);
+    let able = applied().filter(|(_, vector)| floor.is_none_or(|(_, it)| vector.descends(it)));
+    let ahead = is_restored.then(|| furthest_ahead(able, visible)).flatten();
+    peer_requiring_transfer(&refusals).or(ahead).or(collector)
 }
 
 struct PeerAnswer {
@@ -102,13 +112,13 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
     let answered = timeout(wait, async {
         loop {
             let answered = query_once(query, link, wait).await;
-            still_runs.set(matches!(
-                answered,
-                Err(ConnectionError::Refused { code: RefusalCode::Running, .. })
-            ));
             match answered {
-                // The previous process's last frames may still have been in transit.
-                Err(_) if still_runs.get() => sleep(REDIAL_INTERVAL).await,
+                // The previous process's last frames may still have been in transit. The report stands until
+                // the peer takes it back, also if the peer fails meanwhile.
+                Err(ConnectionError::Refused { code: RefusalCode::Running, .. }) => {
+                    still_runs.set(true);
+                    sleep(REDIAL_INTERVAL).await;
+                }
                 // A peer that is starting as well may not listen yet.
                 Err(error) if error.is_unreachable() => sleep(REDIAL_INTERVAL).await,
                 answered => break answered,
@@ -140,11 +150,11 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
             let refused = PeerAnswer::without_data(evidence_from_refusal(code), detail);
             PeerAnswer { refusal: Some(code), ..refused }
         }
-        Ok(Err(error)) => PeerAnswer::without_data(PeerEvidence::Silent, error.to_string()),
-        Err(_) if still_runs.get() => PeerAnswer::without_data(
+        _ if still_runs.get() => PeerAnswer::without_data(
             PeerEvidence::Running,
             "another process of this region runs".to_owned(),
         ),
+        Ok(Err(error)) => PeerAnswer::without_data(PeerEvidence::Silent, error.to_string()),
         Err(_) => {
             let text = format!("it did not answer within {} ms", wait.as_millis());
             PeerAnswer::without_data(PeerEvidence::Silent, text)
@@ -186,4 +196,45 @@ async fn compare_history(
     let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
     let (_, diverges) = client.find_divergence(incarnations, journal.log()).await?;
     Ok((client.welcome, diverges.is_some()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::Incarnation;
+
+    use super::*;
+
+    /// Returns the vector with these counts of two streams.
+    fn vector(counts: [u64; 2]) -> VersionVector {
+        let replica = |nth| ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(nth));
+        (1..).map(replica).zip(counts).filter(|(_, count)| *count > 0).collect()
+    }
+
+    /// Returns the donor for a region that has applied `[1, 0]`. Each peer has a horizon and a vector.
+    fn donor(peers: [([u64; 2], [u64; 2]); 2], is_restored: bool) -> Option<String> {
+        let answers = peers.map(|(horizon, applied)| PeerAnswer {
+            horizon: vector(horizon),
+            vector: vector(applied),
+            ..PeerAnswer::without_data(PeerEvidence::KnowsMore, String::new())
+        });
+        let regions = ["b", "c"].map(|name| RegionId::new(name).unwrap());
+        let named: Vec<_> = regions.into_iter().zip(&answers).collect();
+        choose_donor(&named, &vector([1, 0]), is_restored).map(|donor| donor.to_string())
+    }
+
+    #[test]
+    fn a_restored_region_takes_the_peer_furthest_ahead_among_those_with_the_horizon() {
+        let (behind, ahead) = (([3, 0], [4, 0]), ([3, 0], [9, 0]));
+        assert_eq!(donor([behind, ahead], true).as_deref(), Some("c"));
+        assert_eq!(donor([ahead, behind], true).as_deref(), Some("b"));
+        let without_horizon = ([0, 0], [3, 9]);
+        assert_eq!(donor([behind, without_horizon], true).as_deref(), Some("b"));
+    }
+
+    #[test]
+    fn a_region_that_was_only_away_needs_a_donor_only_behind_the_horizon() {
+        let within = ([1, 0], [9, 0]);
+        assert_eq!(donor([within, within], false), None);
+        assert_eq!(donor([within, ([3, 0], [4, 0])], false).as_deref(), Some("c"));
+    }
 }

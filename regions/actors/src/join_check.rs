@@ -54,7 +54,8 @@ pub(crate) async fn initial_transfer(
 }
 
 /// Returns the peer's last answer within `wait`. Retries if the peer is not listening, since it may be
-/// starting too, or if it reports a duplicate, since old frames may be in transit.
+/// starting too, or if it reports a duplicate, since old frames may be in transit. A failed
+/// connection does not replace an answer.
 async fn query_peer(
     link: &Link,
     hello: &Hello,
@@ -68,7 +69,9 @@ async fn query_peer(
                 error.is_unreachable()
                     || matches!(error, ConnectionError::Refused { code: RefusalCode::Running, .. })
             });
-            last_answer = Some(answer.map(|(_, _, welcome)| welcome));
+            if matches!(answer, Ok(_) | Err(ConnectionError::Refused { .. })) {
+                last_answer = Some(answer.map(|(_, _, welcome)| welcome));
+            }
             if !may_change {
                 return;
             }
