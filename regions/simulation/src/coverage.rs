@@ -184,10 +184,6 @@ impl Coverage {
         }
     }
 
-    pub(crate) fn faults_only(&self) -> Self {
-        Self { faults: self.faults.clone(), ..Self::default() }
-    }
-
     /// Returns the count of each fault.
     pub fn faults(&self) -> impl Iterator<Item = (FaultKind, u64)> + '_ {
         FaultKind::ALL.iter().copied().zip(self.faults.iter().copied())

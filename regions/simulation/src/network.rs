@@ -95,6 +95,8 @@ pub(crate) struct Network {
     captured: Vec<(RegionIndex, RegionIndex, Vec<u8>)>,
     /// The counts of replication and agreement frames, by sender and receiver.
     frames: Vec<Vec<[u64; 2]>>,
+    /// The time of the last frame fault, by sender and receiver.
+    damaged_us: BTreeMap<(RegionIndex, RegionIndex), u64>,
 }
 
 const CAPTURED_MAX: usize = 32;
@@ -122,6 +124,7 @@ impl Network {
             waiting: Vec::new(),
             captured: Vec::new(),
             frames,
+            damaged_us: BTreeMap::new(),
         }
     }
 
@@ -134,6 +137,12 @@ impl Network {
     /// Returns the counts of replication and agreement frames sent so far.
     pub(crate) fn frames(&self, from: RegionIndex, to: RegionIndex) -> [u64; 2] {
         self.frames[from][to]
+    }
+
+    /// Returns true if a frame between the two sites has met a fault since that time.
+    pub(crate) fn is_damaged_since(&self, one: RegionIndex, other: RegionIndex, us: u64) -> bool {
+        let is_damaged = |way| self.damaged_us.get(&way).is_some_and(|at_us| *at_us >= us);
+        is_damaged((one, other)) || is_damaged((other, one))
     }
 
     pub(crate) fn is_cut(&self, from: RegionIndex, to: RegionIndex) -> bool {
@@ -213,7 +222,11 @@ impl Network {
         self.frames[site_of(from)][site_of(to)]
             [usize::from(crate::versions::is_agreement_frame(&frame))] += 1;
         let conditions = self.conditions;
-        let strikes = |one_in: u64, random: &mut Random| one_in > 0 && random.one_in(one_in);
+        let mut strikes = |one_in: u64, random: &mut Random| {
+            let strikes = one_in > 0 && random.one_in(one_in);
+            self.damaged_us.extend(strikes.then_some(((site_of(from), site_of(to)), now_us)));
+            strikes
+        };
         let mut frames = Vec::new();
         if strikes(conditions.unknown_one_in, random) {
             coverage.fault(FaultKind::FrameUnknown);

@@ -121,9 +121,13 @@ pub(crate) struct World {
     member_commands: BTreeMap<u64, MemberCommand>,
     member_command_count: u64,
     healed: bool,
+    /// The time of the last event that may end a connection, apart from damaged frames.
+    disturbed_us: u64,
     /// The time by which all frames in flight at healing have arrived.
     arrived_us: u64,
     idle_baseline: Option<convergence::IdleBaseline>,
+    /// True if a link was too busy in an earlier idle check.
+    was_busy: bool,
     verification: Option<VerificationPhase>,
     /// The deadline of the final verification.
     verify_by_ms: u64,
@@ -249,8 +253,10 @@ impl World {
             member_commands: BTreeMap::new(),
             member_command_count: 0,
             healed: false,
+            disturbed_us: 0,
             arrived_us: 0,
             idle_baseline: None,
+            was_busy: false,
             verification: None,
             verify_by_ms: 0,
             saved_rows: Vec::new(),
@@ -334,6 +340,10 @@ impl World {
                 }
             }
         }
+    }
+
+    fn disturb(&mut self) {
+        self.disturbed_us = self.env.now_us;
     }
 
     fn is_current(&self, process: ProcessId) -> bool {

@@ -6,7 +6,7 @@ use tombolo_causality::VersionVector;
 
 use super::World;
 use crate::coverage::FaultKind;
-use crate::invariant::Invariant;
+use crate::invariant::{Invariant, Violation};
 use crate::network::{NetworkConditions, RegionIndex};
 use crate::region::SimulatedRegion;
 use crate::versions::{BOTH, OLDER};
@@ -117,7 +117,14 @@ impl World {
                     self.idle_baseline = None;
                     return false;
                 }
-                self.check_idle(&baseline);
+                // A frame that was damaged before healing may end its connection only now. Such a burst does
+                // not recur, unlike the traffic of a region that runs hot.
+                let busy = self.check_idle(&baseline);
+                if !busy.is_empty() && !core::mem::replace(&mut self.was_busy, true) {
+                    self.idle_baseline = None;
+                    return false;
+                }
+                self.env.violations.extend(busy);
                 let checked = self.env.oracle.check_renamed();
                 self.env.check(checked);
                 self.check_all();
@@ -197,7 +204,8 @@ impl World {
         })
     }
 
-    fn check_idle(&mut self, baseline: &IdleBaseline) {
+    fn check_idle(&self, baseline: &IdleBaseline) -> Vec<Violation> {
+        let mut violations = Vec::new();
         let passed_us = self.env.now_us - baseline.since_us;
         let beats = passed_us / (self.env.plan.tuning.heartbeat_ms * 1_000) + 1;
         // Each beat allows a heartbeat and a reply. One more frame may have been in flight.
@@ -211,10 +219,9 @@ impl World {
                 let detail = format!(
                     "{from} says {sent} frames to {to} in {beats} heartbeats while nobody writes"
                 );
-                self.env.violations.push(Invariant::I11.violated(detail));
+                violations.push(Invariant::I11.violated(detail));
             }
         }
-        let mut violations = Vec::new();
         let lag_ms_max = self.lag_ms_max();
         for region in self.members() {
             let worst = region.lag_ms();
@@ -227,6 +234,6 @@ impl World {
                 violations.push(Invariant::I11.violated(detail));
             }
         }
-        self.env.violations.extend(violations);
+        violations
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! Peers connected to the region refuse the duplicate. If none can, it may run as a new incarnation until an
 //! operator ends it. Its copy is always discarded.
+//!
+//! A refusal takes a peer that hears the region and answers in time. So the world demands one only if such a
+//! peer exists and nothing disturbs the cluster, from shortly before the start until its end.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -10,7 +13,7 @@ use tombolo_actors::host::enter;
 use tombolo_actors::{Region, StartError};
 
 use super::{ScheduledEvent, World};
-use crate::coverage::{Coverage, FaultKind, PathKind};
+use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
 use crate::events::{ObservedEvent, ProcessId};
 use crate::invariant::Invariant;
@@ -18,14 +21,22 @@ use crate::machine::{Hardware, Machine};
 use crate::network::{RegionIndex, secondary_of};
 use crate::region::{SimulatedRegion, settings};
 use crate::versions::OLDER;
+use crate::wire::WireState;
+
+/// The time after a disturbance in which a connection may still end, in µs.
+const AFTERMATH_US: u64 = 2_000_000;
+
+/// The allowance for the stalls of threads and the jitter of frames, in µs.
+const SLACK_US: u64 = 200_000;
 
 pub(super) struct Duplicate {
     original: ProcessId,
     machine: Rc<Machine>,
     disk: SimulatedDisk,
     region: Option<Region>,
-    /// The fault counts at its start, if a peer was connected to the region then.
-    faults_at_start: Option<(Coverage, Coverage)>,
+    started_us: u64,
+    /// The peers that could refuse it at its start.
+    hearers: Vec<RegionIndex>,
 }
 
 /// The running duplicate processes, by number.
@@ -43,12 +54,7 @@ impl World {
         if first.open().is_none() || !is_known || self.has_duplicate(region) {
             return false;
         }
-        let mut faults_at_start = self.has_connected_peer(region).then(|| self.fault_counts());
-        if let Some((faults, _)) = &mut faults_at_start {
-            // The caller counts this start as a fault too.
-            faults.fault(FaultKind::StartedTwice);
-        }
-        let first = &self.regions[region];
+        let (started_us, hearers) = (self.env.now_us, self.hearers(region));
         let (disk, hardware) = (first.disk.image(), Rc::new(Hardware::new(&self.env.plan)));
         let (original, name) = (first.process(), first.name);
         self.duplicates.started += 1;
@@ -62,9 +68,10 @@ impl World {
             let result = Region::start_on(on_disk, settings).await;
             events.push(ObservedEvent::DuplicateStarted { number, result });
         });
-        self.duplicates
-            .running
-            .insert(number, Duplicate { original, machine, disk, region: None, faults_at_start });
+        self.duplicates.running.insert(
+            number,
+            Duplicate { original, machine, disk, region: None, started_us, hearers },
+        );
         let lifetime_us = 3_000_000 + self.env.random.below(15_000_000);
         self.env
             .queue
@@ -76,44 +83,61 @@ impl World {
         self.duplicates.running.values().any(|duplicate| duplicate.original.region == region)
     }
 
-    /// Returns the fault counts of the world and of its network.
-    fn fault_counts(&self) -> (Coverage, Coverage) {
-        let on_the_wire = self.handles.wire.with(|state| state.coverage.clone());
-        (self.env.coverage.faults_only(), on_the_wire)
+    /// Returns the peers that hear `region` undisturbed, and are near enough to refuse a duplicate in time.
+    fn hearers(&self, region: RegionIndex) -> Vec<RegionIndex> {
+        let (first, tuning) = (&self.regions[region], &self.env.plan.tuning);
+        let calm_us = self.env.now_us.saturating_sub(AFTERMATH_US);
+        let is_healthy = |region: &SimulatedRegion| {
+            let hardware = &region.hardware;
+            region.is_serving()
+                && hardware.stopped_until.get() < Some(self.handles.wire.at(calm_us))
+                && !hardware.disk_is_full.get()
+                && hardware.disk_slowness.get() == 1
+        };
+        let answers_in_time = |peer: RegionIndex| {
+            self.handles.wire.with(|WireState { network, .. }| {
+                // The duplicate dials, says hello, and the peer waits for the region's next heartbeat.
+                let round_trip_us = network.delay_us(region, peer) + network.delay_us(peer, region);
+                let answer_us = 2 * round_trip_us + tuning.heartbeat_ms * 1_000 + SLACK_US;
+                // Frames of a link that was slow may still be on their way.
+                let is_queued = network.last_arrival_us() > self.env.now_us + 2 * SLACK_US;
+                answer_us <= tuning.identity_check_ms * 1_000
+                    && !(is_queued || network.is_cut(region, peer) || network.is_cut(peer, region))
+            })
+        };
+        let hears = |peer: &&SimulatedRegion| {
+            is_healthy(peer)
+                && first.is_linked_to(peer.name)
+                && peer.is_linked_to(first.name)
+                && answers_in_time(peer.index)
+        };
+        let is_calm = self.disturbed_us < calm_us && is_healthy(first);
+        self.members().filter(|peer| is_calm && hears(peer)).map(|peer| peer.index).collect()
     }
 
-    /// Returns true if `region` and some peer are connected both ways, serving and not paused.
-    fn has_connected_peer(&self, region: RegionIndex) -> bool {
-        let first = &self.regions[region];
-        let is_cut = |one, other| self.handles.wire.with(|state| state.network.is_cut(one, other));
-        // A frame of a newer kind can drop the links of an older process at any moment.
-        let has_newer_kind = self.handles.wire.with(|state| !state.of_newer_kind.is_empty());
-        let is_healthy = |region: &SimulatedRegion| {
-            region.is_serving()
-                && region.hardware.stopped_until().is_none()
-                && !(has_newer_kind && region.protocols == OLDER)
-        };
-        let mut others = self.members().filter(|other| other.index != region);
-        is_healthy(first)
-            && others.any(|peer| {
-                let is_cut = is_cut(region, peer.index) || is_cut(peer.index, region);
-                !is_cut
-                    && is_healthy(peer)
-                    && first.is_linked_to(peer.name)
-                    && peer.is_linked_to(first.name)
+    /// Returns true if a peer has heard the original for the whole of the duplicate's start.
+    fn was_heard(&self, duplicate: &Duplicate) -> bool {
+        // A damaged frame can stall its connection until that is found silent.
+        let stall_us = self.env.plan.tuning.silence_ms_max * 1_000 + AFTERMATH_US;
+        let (region, since_us) =
+            (duplicate.original.region, duplicate.started_us.saturating_sub(stall_us));
+        let is_intact = |peer: &RegionIndex| {
+            self.handles.wire.with(|state| {
+                // A frame of a newer kind drops the link of an older process.
+                let is_older = [region, *peer].iter().any(|end| state.protocols[*end] == OLDER);
+                let is_read = !is_older || state.of_newer_kind.is_empty();
+                is_read && !state.network.is_damaged_since(region, *peer, since_us)
             })
+        };
+        self.disturbed_us < duplicate.started_us && duplicate.hearers.iter().any(is_intact)
     }
 
     /// Checks the result of a duplicate's start.
     pub(super) fn on_duplicate_started(&mut self, number: u64, result: Result<Region, StartError>) {
-        let fault_counts = self.fault_counts();
+        let was_heard = self.duplicates.running.get(&number).is_some_and(|it| self.was_heard(it));
         let Some(duplicate) = self.duplicates.running.get_mut(&number) else { return };
         let first = &self.regions[duplicate.original.region];
-        let (name, original) = (first.name, duplicate.original);
-        let is_fault_free = duplicate
-            .faults_at_start
-            .take()
-            .is_some_and(|faults_at_start| faults_at_start == fault_counts);
+        let name = first.name;
         match result {
             Ok(region) => {
                 let replica = region.replica();
@@ -121,7 +145,7 @@ impl World {
                 self.env.record_path(PathKind::SecondLetIn);
                 let is_same = first.open().is_some_and(|first| first.replica() == replica);
                 duplicate.region = Some(region);
-                if is_fault_free && first.process() == original {
+                if was_heard {
                     let detail = format!(
                         "a second process of {name} was let in while a peer heard the first"
                     );
@@ -150,6 +174,7 @@ impl World {
         let Some(duplicate) = self.duplicates.running.remove(&number) else { return };
         let name = self.regions[duplicate.original.region].name;
         self.env.log(|| format!("a second process of {name} is ended"));
+        self.disturb();
         let Duplicate { machine, disk, region, .. } = duplicate;
         disk.process_end();
         machine.end();

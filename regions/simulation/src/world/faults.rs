@@ -75,7 +75,11 @@ impl World {
         }
         let fault: FaultKind = self.env.random.pick(faults);
         let region = self.any_region();
-        if self.inject(fault, region) {
+        let is_counted = self.inject(fault, region);
+        if fault != FaultKind::StartedTwice {
+            self.disturb();
+        }
+        if is_counted {
             let name = self.regions[region].name;
             self.env.log(|| format!("{name}: {fault}"));
             self.env.coverage.fault(fault);
@@ -310,6 +314,7 @@ impl World {
         {
             return;
         }
+        self.disturb();
         self.env.log(|| format!("mended: {follow_up:?}"));
         match follow_up {
             FaultFollowUp::Link { from, to } => self.handles.wire.repair(from, to),

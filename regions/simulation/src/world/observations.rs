@@ -145,6 +145,14 @@ impl World {
                 self.idle_baseline =
                     self.idle_baseline.take().filter(|_| !self.env.oracle.members().contains(name));
             }
+            // A region ends connections over these.
+            PathKind::BeforeTheCut
+            | PathKind::CatchUpBegun
+            | PathKind::ForkFound
+            | PathKind::MemberRemoved
+            | PathKind::NewerKindRefused
+            | PathKind::RemovalLearned
+            | PathKind::RemovedRefused => self.disturb(),
             PathKind::RemovalTold => self.regions[region].knows_removal = true,
             PathKind::CaughtUp => {
                 let checked = self.env.oracle.check_dependencies(region);

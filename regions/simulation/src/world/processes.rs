@@ -61,6 +61,7 @@ impl World {
         // A power cut loses the data that the disk lied about. Skip it if `may_lose_membership` holds.
         let is_power_cut = is_power_cut
             && !(self.regions[region].disk_has_lied && self.may_lose_membership(region));
+        self.disturb();
         let Self { regions, env, handles, .. } = self;
         let ending = &mut regions[region];
         let running = replace(&mut ending.state, ProcessState::Down);
@@ -211,6 +212,7 @@ impl World {
     }
 
     pub(super) fn restart_gracefully(&mut self, region: RegionIndex) {
+        self.disturb();
         let stopping = &mut self.regions[region];
         if stopping.stop(&self.handles.events) {
             let process = stopping.process();
