@@ -138,6 +138,8 @@ impl<T> Receiver<T> {
             let changed = self.shared.changed.notified();
             // Read this before the version, so that the last sender's last value is not missed.
             let is_closed = self.shared.senders.load(Ordering::Acquire) == 0;
+            #[cfg(test)]
+            tests::interleave();
             let version = self.shared.version.load(Ordering::Acquire);
             if version != self.seen {
                 self.seen = version;
@@ -170,6 +172,25 @@ mod tests {
     use tokio::task::{LocalSet, yield_now};
 
     use super::*;
+
+    thread_local! {
+        static OTHER_THREAD: RefCell<Option<Box<dyn FnOnce()>>> = RefCell::default();
+    }
+
+    /// Acts as another thread would between a receiver's two reads.
+    pub(super) fn interleave() {
+        if let Some(act) = OTHER_THREAD.take() {
+            act();
+        }
+    }
+
+    #[tokio::test]
+    async fn the_last_value_is_seen_if_its_sender_ends_while_the_receiver_looks() {
+        let (sender, mut receiver) = channel(0);
+        OTHER_THREAD.set(Some(Box::new(move || sender.send_replace(1))));
+        assert_eq!(receiver.changed().await, Ok(()));
+        assert_eq!((receiver.changed().await, *receiver.borrow()), (Err(Closed), 1));
+    }
 
     #[tokio::test]
     async fn a_change_is_seen_once_by_each_receiver() {

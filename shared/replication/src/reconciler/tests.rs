@@ -324,6 +324,20 @@ fn the_unlisted_rest_of_a_span_is_compared_again() {
 }
 
 #[test]
+fn reading_goes_on_after_a_full_window_of_spans_without_differing_items() {
+    let visible = vector(&[("a", 9)]);
+    let limits = Limits { spans_max: 1, ..LIMITS };
+    let mut reconciler = Reconciler::new(limits, [table(1)], vec![region("a")]);
+    reconciler.begin();
+    let ours = listing(span(None, None), &[("a", 1), ("c", 1)], &visible);
+    reconciler.handle(read(ours, None)).unwrap();
+    // The peer's list ends before the difference, so the round sends nothing.
+    let theirs = differs(&[("a", 1)], Some("a"));
+    let outputs = reconciler.handle(compared(1, &visible, theirs)).unwrap();
+    assert_eq!(outputs, [Output::Read(span(Some("a"), None))]);
+}
+
+#[test]
 fn a_table_that_the_peer_lacks_is_waited_for_before_it_is_missing() {
     let (before, after) = (vector(&[]), vector(&[("a", 1)]));
     let start = || {
