@@ -19,6 +19,7 @@ mod machine;
 mod noise;
 mod peers;
 mod ratios;
+mod reactions;
 mod report;
 mod run;
 mod strategies;
@@ -80,6 +81,8 @@ enum Measure {
     Workloads(BenchCommand<workloads::Options>),
     /// Latency, staleness and failures of every strategy; writes docs/strategies-measured.md.
     Strategies(BenchCommand<strategies::Options>),
+    /// The time that the demo takes to start, and that regions take to report a fault.
+    Reactions(BenchCommand<reactions::Options>),
     /// Runs the benchmarks that have goals, and fails unless every goal is met.
     Ratios(BenchCommand<ratios::Options>),
 }
@@ -141,6 +144,7 @@ impl Measure {
             Self::Peers(command) => command.run().await,
             Self::Workloads(command) => command.run().await,
             Self::Strategies(command) => command.run().await,
+            Self::Reactions(command) => command.run().await,
             Self::Ratios(command) => command.run().await,
         }
     }

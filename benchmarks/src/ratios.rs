@@ -22,12 +22,13 @@ const LATENCY: &str = "latency --no-cuts";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 14] = [
+const RUNS: [&str; 15] = [
     WRITE,
     LATENCY,
     REDIS,
     "heal",
     "strategies --only-goals",
+    "reactions",
     "wire --rounds 6",
     "peers --stores postgres,pouchdb --rounds 2 --only-goals",
     WRITE,
@@ -163,7 +164,9 @@ mod tests {
         assert_eq!(lines("heal").unwrap(), ["heal"]);
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
-            refusal.ends_with("there are growth, heal, latency, peers, strategies, wire, write"),
+            refusal.ends_with(
+                "there are growth, heal, latency, peers, reactions, strategies, wire, write"
+            ),
             "{refusal}"
         );
     }

@@ -148,6 +148,11 @@ impl ServerProcess {
         self.child.wait().map(drop)
     }
 
+    /// Sends a signal to the process, which must not have been killed.
+    pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
+    }
+
     fn log_tail(&self) -> String {
         let read = || -> io::Result<String> {
             let mut file = File::open(&self.log)?;

@@ -43,6 +43,9 @@ pub(crate) struct ReportedLink {
     pub(crate) state: String,
     /// This region's lag behind the peer. `None` before first contact.
     pub(crate) inbound_lag_ms: Option<f64>,
+    /// The circuit breakers of all paths. Older releases report none.
+    #[serde(default)]
+    pub(crate) breakers: Vec<serde_json::Value>,
 }
 
 #[derive(Deserialize)]

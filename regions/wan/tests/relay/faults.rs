@@ -147,13 +147,12 @@ fn a_slowed_link_takes_its_new_delay() {
 fn reshaping_reschedules_bytes_in_flight() {
     let world = World::apart(ms(0));
     let (mut client, mut server) = world.pair();
-    let minute = LinkShape::with_delay(Duration::from_mins(1)).bandwidth(NonZeroU64::MIN);
-    world.wan.slow_one_way("a", "b", minute).unwrap();
-    let sent = Instant::now();
+    // The read would time out before the old delay ends.
+    let slow = LinkShape::with_delay(Duration::from_mins(1)).bandwidth(NonZeroU64::MIN);
+    world.wan.slow_one_way("a", "b", slow).unwrap();
     client.write_all(b"at last").unwrap();
     world.pass_time();
     assert!(is_silent(&mut server));
     world.wan.slow_one_way("a", "b", LinkShape::default()).unwrap();
     assert_eq!(receive(&mut server, 7), b"at last");
-    assert!(sent.elapsed() < Duration::from_mins(1));
 }

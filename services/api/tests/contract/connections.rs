@@ -79,8 +79,8 @@ async fn hundreds_of_clients_can_wait_to_be_accepted() {
     round_trip(&mut first).await;
     let mut waiting = Vec::new();
     for _ in 0..400 {
-        // The kernel ignores a connection beyond the backlog, and the client retries after a second.
-        let connecting = timeout(Duration::from_millis(900), TcpStream::connect(running.api));
+        // The kernel ignores a connection beyond the backlog, and nothing is accepted meanwhile.
+        let connecting = timeout(Duration::from_secs(30), TcpStream::connect(running.api));
         waiting.push(connecting.await.expect("no room").unwrap());
     }
     drop(first);

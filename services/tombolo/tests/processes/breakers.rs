@@ -1,4 +1,4 @@
-//! Circuit breakers open quickly, report their cause, and close when the peer recovers.
+//! Circuit breakers open, report their cause, and close when the peer recovers.
 
 use std::time::Duration;
 
@@ -8,15 +8,12 @@ use tombolo_wan::LinkShape;
 
 use crate::support::{CliRun, Cluster, Distance, Region, WAIT_TIMEOUT, eventually, item, until};
 
-/// The deadline for opening the breakers towards a stopped region.
-const OPEN_WITHIN: Duration = Duration::from_secs(2);
-
 const CLOSED: [Option<&str>; 3] = [None; 3];
 
 /// Waits until the replication, forwarding and quorum breakers of all `regions` towards `b` have these causes.
 /// Returns the breakers.
-fn wait_for(within: Duration, regions: &[&Region], causes: [Option<&str>; 3]) -> Vec<Value> {
-    until(within, &format!("the causes are {causes:?}"), || {
+fn wait_for(regions: &[&Region], causes: [Option<&str>; 3]) -> Vec<Value> {
+    until(WAIT_TIMEOUT, &format!("the causes are {causes:?}"), || {
         let of = |region: &&Region| region.link("b")["breakers"].as_array().unwrap().clone();
         let breakers: Vec<_> = regions.iter().flat_map(of).collect();
         let mut pairs = breakers.iter().zip(causes.iter().cycle());
@@ -48,15 +45,15 @@ fn assert_b_is_avoided(a: &Region) {
 }
 
 #[test]
-fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
+fn the_breakers_of_a_stopped_region_open_and_say_why() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     define_tables(a);
-    wait_for(WAIT_TIMEOUT, &[a, c], CLOSED);
+    wait_for(&[a, c], CLOSED);
 
     b.process().signal(Signal::STOP);
-    for breaker in wait_for(OPEN_WITHIN, &[a, c], [Some("silence"); 3]) {
+    for breaker in wait_for(&[a, c], [Some("silence"); 3]) {
         // A dial that has failed since then names its step too.
         let reason = breaker["reason"].as_str().unwrap();
         assert_eq!(
@@ -87,7 +84,7 @@ fn the_breakers_of_a_stopped_region_open_within_two_seconds_and_say_why() {
     );
 
     b.process().signal(Signal::CONT);
-    for breaker in wait_for(WAIT_TIMEOUT, &[a, c], CLOSED) {
+    for breaker in wait_for(&[a, c], CLOSED) {
         assert_eq!(breaker["history"][0]["at"], breaker["since"]);
         assert_eq!(breaker["history"][1]["state"], "open");
     }
@@ -102,12 +99,12 @@ fn a_pause_and_a_crash_are_distinguished_from_silence() {
     let (b, others) = cluster.split_mut("b");
     others[0].control_link("b", "pause");
     b.control_link("c", "pause");
-    wait_for(WAIT_TIMEOUT, &others, [Some("paused"); 3]);
+    wait_for(&others, [Some("paused"); 3]);
     others[0].control_link("b", "resume");
     b.control_link("c", "resume");
-    wait_for(WAIT_TIMEOUT, &others, CLOSED);
+    wait_for(&others, CLOSED);
     b.kill();
-    wait_for(WAIT_TIMEOUT, &others, [Some("errors"); 3]);
+    wait_for(&others, [Some("errors"); 3]);
 }
 
 #[test]
@@ -126,9 +123,9 @@ fn a_slow_region_is_avoided_while_its_replication_goes_on() {
     }
     // The quorum does not wait for the probe to `b`, but the breaker still measures it.
     assert_eq!(a.value("carts", "k"), 0);
-    wait_for(WAIT_TIMEOUT, &[a], [None, Some("slowness"), Some("slowness")]);
+    wait_for(&[a], [None, Some("slowness"), Some("slowness")]);
     assert_b_is_avoided(a);
     cluster.wan().slow("a", "b", delayed(1)).unwrap();
-    wait_for(WAIT_TIMEOUT, &[a], CLOSED);
+    wait_for(&[a], CLOSED);
     a.put("orders", "k", 2);
 }

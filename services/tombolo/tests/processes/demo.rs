@@ -1,7 +1,6 @@
-//! `tombolo demo` starts quickly, keeps its data, leaves no processes behind and reports helpful errors.
+//! `tombolo demo` keeps its data, leaves no processes behind and reports helpful errors.
 
 use std::net::{Ipv4Addr, TcpListener};
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -9,9 +8,6 @@ use serde_json::{Value, json};
 use crate::support::{Client, Demo, TestPermit, base_port, eventually, is_gone, tombolo};
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
-
-/// The deadline for a demo's startup.
-const READY_TIME_MAX: Duration = Duration::from_secs(5);
 
 fn kill(pid: u32) {
     let pid = Pid::from_raw(i32::try_from(pid).unwrap()).unwrap();
@@ -30,13 +26,11 @@ fn write(client: &mut Client) {
 }
 
 #[test]
-fn it_is_ready_in_five_seconds_and_has_the_same_data_when_started_again() {
+fn it_has_the_same_data_when_started_again() {
     let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
-    let started = Instant::now();
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
-    assert!(started.elapsed() < READY_TIME_MAX, "{:?}", started.elapsed());
     write(&mut demo.client(0));
     eventually("the others have it", || {
         [1, 2].iter().all(|nth| value(&mut demo.client(*nth)) == "kept")
@@ -46,9 +40,7 @@ fn it_is_ready_in_five_seconds_and_has_the_same_data_when_started_again() {
     assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
     assert!(demo.pids.iter().all(|pid| is_gone(*pid)));
 
-    let started = Instant::now();
     let demo = Demo::start(folder.path(), port, &REGIONS, &[]);
-    assert!(started.elapsed() < READY_TIME_MAX, "{:?}", started.elapsed());
     for nth in 0..3 {
         assert_eq!(value(&mut demo.client(nth)), "kept", "{}", REGIONS[usize::from(nth)]);
     }

@@ -9,12 +9,9 @@ use tombolo_wan::LinkShape;
 
 use crate::support::{Cluster, Distance, Region, WAIT_TIMEOUT, eventually, until};
 
-/// The deadline for both ends to report a pause.
-const PAUSED_WITHIN: Duration = Duration::from_secs(1);
-
 /// Waits until both ends of the link between `a` and `c` show it paused.
 fn wait_paused(cluster: &Cluster) {
-    until(PAUSED_WITHIN, "both ends show the pause", || {
+    until(WAIT_TIMEOUT, "both ends show the pause", || {
         let states = [("a", "c"), ("c", "a")].map(|(one, other)| {
             let link = cluster.at(one).link(other);
             link["state"].as_str().unwrap().to_owned()
@@ -80,8 +77,10 @@ fn a_link_reports_its_state_accurately() {
     eventually("a round trip is measured", || a.link("c")["rtt_ms"].is_number());
     let up = a.link("c");
     assert_eq!((&up["reason"], &up["breaker"]), (&Value::Null, &json!("closed")));
-    assert!(up["rtt_ms"].as_f64().is_some_and(|rtt_ms| rtt_ms < 1_000.0), "{up}");
-    assert!(up["last_heard_ms"].as_u64().is_some_and(|ms| ms < 1_000), "{up}");
+    eventually("the round trip and the silence are those of a near peer", || {
+        let link = a.link("c");
+        ["rtt_ms", "last_heard_ms"].iter().all(|it| link[it].as_f64().is_some_and(|ms| ms < 1e3))
+    });
     eventually("nothing is pending", || {
         let link = a.link("c");
         link["outbound_pending_changes"] == 0 && link["outbound_pending_bytes"] == 0

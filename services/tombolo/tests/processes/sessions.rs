@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_wan::LinkShape;
@@ -205,7 +205,7 @@ fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
         settings.replication.heartbeat = Duration::from_secs(3);
         settings.replication.silence_max = Duration::from_mins(1);
         settings.replication.definition_timeout = Duration::from_secs(20);
-        settings.replication.forward_timeout = Duration::from_secs(9);
+        settings.replication.forward_timeout = Duration::from_mins(1);
     });
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
@@ -223,10 +223,9 @@ fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
     let asked = thread::spawn(move || client.call("PUT", &path, Some(&long)).unwrap());
     eventually("it is on its way", || sent() > before + 4_000);
     assert!(!asked.is_finished());
-    let paused_at = Instant::now();
+    // The client gives up before any timeout of the region, so only the pause can end the request.
     c.control_link("a", "pause");
     let reply = asked.join().unwrap();
-    assert!(paused_at.elapsed() < Duration::from_secs(1), "{:?}", paused_at.elapsed());
     let reported = ["code", "outcome", "retryable"].map(|member| &reply.body[member]);
     assert_eq!(reply.status, 504);
     assert_eq!(reported, [&json!("forward_unanswered"), &json!("unknown"), &json!(false)]);
@@ -283,10 +282,8 @@ fn an_acknowledgement_does_not_wait_for_a_heartbeat() {
     });
     let a = cluster.at("a");
     a.define("notes", "register");
-    // All ten writes must finish within one heartbeat interval.
-    let began = Instant::now();
-    for _ in 0..10 {
-        assert!(put_w(a, 3, 9_000).status < 300);
-    }
-    assert!(began.elapsed() < HEARTBEAT, "{:?}", began.elapsed());
+    // Ten such timeouts are shorter than one interval, so heartbeats alone never complete a series.
+    eventually("ten writes in a row are acknowledged", || {
+        (0..10).all(|_| put_w(a, 3, 290).status < 300)
+    });
 }

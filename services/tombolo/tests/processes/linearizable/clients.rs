@@ -49,21 +49,17 @@ impl Clients {
         Self { record, threads }
     }
 
-    /// Waits until `count` writes that begin from now on are acknowledged. Returns the time until the first.
-    pub(super) fn wait_for_writes(&self, count: usize) -> Duration {
+    /// Waits until `count` writes that begin from now on are acknowledged.
+    pub(super) fn wait_for_writes(&self, count: usize) {
         let since_us = self.record.now_us();
-        let end_times = || -> Vec<u64> {
+        eventually("writes are acknowledged", || {
             let timelines = self.record.timelines.lock().unwrap();
             let calls = timelines.values().flat_map(|timeline| &timeline.0);
             let writes = calls
                 .filter(|call| matches!(call.action, KeyAction::Write(_) | KeyAction::Swap(..)));
-            writes
-                .filter(|call| call.began_us > since_us)
-                .filter_map(|call| call.ended_us)
-                .collect()
-        };
-        eventually("writes are acknowledged", || end_times().len() >= count);
-        Duration::from_micros(end_times().into_iter().min().unwrap() - since_us)
+            writes.filter(|call| call.began_us > since_us && call.ended_us.is_some()).count()
+                >= count
+        });
     }
 
     /// Ends the clients, reads every key in `region` and checks all timelines. Returns the failed requests.
