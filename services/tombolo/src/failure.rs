@@ -49,6 +49,9 @@ pub(crate) enum CliError {
         what: String,
         source: io::Error,
     },
+    /// An export cannot keep its items until it knows their columns.
+    #[error("the temporary file in {} failed: {source}; TMPDIR names another folder", folder.display())]
+    Temporary { folder: PathBuf, source: io::Error },
     /// A file of items is invalid; none of it was written.
     #[error("{name}: {error}")]
     File {

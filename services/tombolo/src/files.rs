@@ -7,6 +7,8 @@ mod cell;
 mod columns;
 mod document;
 mod fault;
+mod formula;
+mod header;
 mod incoming;
 mod item;
 mod json_reader;

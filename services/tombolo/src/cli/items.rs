@@ -34,7 +34,7 @@ pub(crate) struct Put {
     #[arg(long, requires = "value")]
     pub(crate) string: bool,
     /// Load the items of this file (- for standard input): JSON, saved answers of a region, or a
-    /// table (CSV) whose first row names its columns.
+    /// table (CSV) with a header that names its columns.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["idempotency_key", "if_match"])]
     pub(crate) from: Option<PathBuf>,
     #[command(flatten)]
@@ -132,6 +132,9 @@ pub(crate) struct Export {
     /// The file format.
     #[arg(long, value_enum, default_value_t = FileFormat::Json, value_name = "FORMAT")]
     pub(crate) format: FileFormat,
+    /// Begin CSV or TSV with a byte order mark, so that Excel reads it as UTF-8.
+    #[arg(long)]
+    pub(crate) bom: bool,
 }
 
 /// Formats that `put --from` loads.

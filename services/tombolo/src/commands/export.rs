@@ -17,6 +17,10 @@ use crate::output::progress;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
     let separator = match arguments.format {
+        FileFormat::Json if arguments.bom => {
+            let detail = "--bom needs --format csv or --format tsv".to_owned();
+            return Err(CliError::Usage { detail });
+        }
         FileFormat::Json => {
             return for_each_item(cx, arguments, |cx, item| {
                 cx.printer.line(item.to_json().as_str()).map_err(CliError::Output)
@@ -32,6 +36,9 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(),
         writeln!(spool, "{}", item.to_json().as_str()).map_err(temporary)
     })?;
     let spool = spool.into_inner().map_err(|error| temporary(error.into_error()))?;
+    if arguments.bom {
+        write!(cx.printer.out(), "\u{feff}").map_err(CliError::Output)?;
+    }
     write_table(cx, &columns, spool, separator)
 }
 
@@ -84,6 +91,5 @@ fn output(error: csv::Error) -> CliError {
 }
 
 fn temporary(source: io::Error) -> CliError {
-    let what = format!("the export's temporary file in {}", std::env::temp_dir().display());
-    CliError::Input { what, source }
+    CliError::Temporary { folder: std::env::temp_dir(), source }
 }

@@ -6,6 +6,7 @@
 
 use tombolo_datatypes::JsonText;
 
+use super::formula::has_formula;
 use super::members::quoted;
 
 /// Ends the name of a column that holds JSON.
@@ -34,13 +35,13 @@ pub(super) fn written(value: &JsonText) -> Option<String> {
         return (value.is_scalar() && text != "null").then(|| text.to_owned());
     }
     let cell: String = serde_json::from_str(text).ok()?;
-    let is_text = !is_formula(&cell) && !cell.contains('\0') && read(&cell) == quoted(&cell);
+    let is_text = !has_formula(&cell) && !cell.contains('\0') && read(&cell) == quoted(&cell);
     is_text.then_some(cell)
 }
 
-/// Returns true if a spreadsheet would evaluate this cell.
-pub(super) fn is_formula(cell: &str) -> bool {
-    cell.trim_start().starts_with(['=', '+', '-', '@'])
+/// Returns true if the cell is a number, even with a decimal comma, or a boolean.
+pub(super) fn is_typed(cell: &str) -> bool {
+    !read(&cell.replacen(',', ".", 1)).as_str().starts_with('"')
 }
 
 #[cfg(test)]

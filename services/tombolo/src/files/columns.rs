@@ -9,7 +9,8 @@ use std::collections::HashMap;
 
 use tombolo_datatypes::JsonText;
 
-use super::cell::{JSON_SUFFIX, is_formula, written};
+use super::cell::{JSON_SUFFIX, written};
+use super::formula::{escaped, has_formula};
 use super::item::{FileItem, ItemContent};
 use super::members::{JsonMembers, members, quoted};
 
@@ -88,14 +89,11 @@ impl Columns {
 
     /// Returns the row of an item that was observed.
     pub(crate) fn row(&self, item: &FileItem) -> Vec<String> {
-        let mut row = vec![if self.has_plain_keys {
-            item.key.clone()
-        } else {
-            quoted(&item.key).as_str().to_owned()
-        }];
+        let mut row =
+            vec![if self.has_plain_keys { item.key.clone() } else { escaped(&quoted(&item.key)) }];
         let cell = |value: &JsonText, is_plain| match written(value).filter(|_| is_plain) {
             Some(plain) => plain,
-            None => value.as_str().to_owned(),
+            None => escaped(value),
         };
         match (&item.content, self.rows()) {
             (ItemContent::Value(value), Some(named)) => {
@@ -112,7 +110,7 @@ impl Columns {
                 row.extend(self.has_siblings.then(String::new));
             }
             (ItemContent::Siblings(_), _) => {
-                row.extend([String::new(), item.content.member().1.as_str().to_owned()]);
+                row.extend([String::new(), escaped(&item.content.member().1)]);
             }
         }
         row
@@ -150,7 +148,7 @@ fn named(name: &str, is_plain: bool) -> String {
 }
 
 fn is_plain_key(key: &str) -> bool {
-    !key.trim().is_empty() && !is_formula(key) && !key.contains('\0')
+    !key.trim().is_empty() && !has_formula(key) && !key.contains('\0')
 }
 
 /// Returns true if a row with these columns beside the key loads as an object with these members.

@@ -128,16 +128,22 @@ pub(crate) enum FileFault {
     )]
     UnknownPageMember { name: String },
 
-    #[error("the first row has no column {name:?}; choose one with --key: {columns}")]
+    #[error("the header has no column {name:?}; choose one with --key: {columns}")]
     NoKeyColumn { name: String, columns: String },
+    /// A row with the key's column, below a row that has as many cells.
+    #[error(
+        "this row has the column {name:?}, but line {other} could be the header too; remove the \
+         lines above this row, or choose a column of line {other} with --key"
+    )]
+    TwoHeaders { name: String, other: u64 },
     #[error("two columns are named {name:?}")]
     ColumnTwice { name: String },
     #[error("there is no column beside the key")]
     OnlyKeys,
     #[error("a value in column {nth}, which has no name")]
     NamelessColumn { nth: usize },
-    /// A row that is longer or shorter than the first.
-    #[error("cells in this row: {cells}; in the first row: {columns}")]
+    /// A row that is longer or shorter than the header.
+    #[error("cells in this row: {cells}; in the header: {columns}")]
     Ragged { cells: usize, columns: usize },
     /// Invalid JSON in a JSON column.
     #[error("the column {column:?} holds JSON, and this is not JSON: {fault}")]

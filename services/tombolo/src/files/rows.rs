@@ -22,6 +22,8 @@ const END: &str = "\n\0\n";
 pub(super) struct CsvRows<R> {
     reader: csv::Reader<LineTracker<Chain<BufReader<R>, &'static [u8]>>>,
     row: StringRecord,
+    /// The indexes of the row's quoted cells, ascending.
+    quoted: Vec<usize>,
     row_bytes_max: usize,
 }
 
@@ -30,7 +32,7 @@ impl<R: Read> CsvRows<R> {
     pub(super) fn new(text: BufReader<R>, separator: u8, line: u64) -> Self {
         let text = LineTracker::new(text.chain(END.as_bytes()), separator, line);
         let reader = reader(separator).from_reader(text);
-        Self { reader, row: StringRecord::new(), row_bytes_max: ROW_BYTES_MAX }
+        Self { reader, row: StringRecord::new(), quoted: Vec::new(), row_bytes_max: ROW_BYTES_MAX }
     }
 
     /// Reads the next row that is not empty and returns its place, or `None` at the end.
@@ -51,6 +53,11 @@ impl<R: Read> CsvRows<R> {
                 other => FileFault::Unreadable(io::Error::other(format!("{other:?}"))).at(at),
             });
         }
+        let opened = &mut self.reader.get_mut().quotes.opened;
+        self.quoted.clear();
+        while let Some((_, index)) = opened.pop_front_if(|(byte, _)| *byte < end) {
+            self.quoted.push(index);
+        }
         match self.row.iter().position(|cell| cell.contains('\0')) {
             None => Ok(Some(at)),
             Some(0) if self.row.len() == 1 && &self.row[0] == "\0" => Ok(None),
@@ -62,14 +69,32 @@ impl<R: Read> CsvRows<R> {
     pub(super) fn cells(&self) -> &StringRecord {
         &self.row
     }
+
+    /// Returns true if the cell with this index stands in quotes.
+    pub(super) fn is_quoted(&self, index: usize) -> bool {
+        self.quoted.binary_search(&index).is_ok()
+    }
 }
 
-/// The first row of a table that begins with `text`.
-pub(super) fn first(text: &[u8], separator: u8) -> Vec<String> {
-    let mut row = StringRecord::new();
-    // Ignore errors here: the full read reports them.
-    reader(separator).from_reader(text).read_record(&mut row).ok();
-    row.iter().map(|name| name.trim().to_owned()).collect()
+/// A row near the beginning of a table.
+#[derive(Debug)]
+pub(super) struct Row {
+    /// The offset of its first byte.
+    pub(super) offset: usize,
+    pub(super) cells: Vec<String>,
+}
+
+/// The rows of a table that begins with `text`. Nothing is checked: the full read reports faults.
+pub(super) fn leading(text: &[u8], separator: u8) -> impl Iterator<Item = Row> {
+    let rows = reader(separator).from_reader(text).into_byte_records();
+    rows.map_while(move |row| {
+        let row = row.ok()?;
+        // The parser counts the line breaks before a row as its beginning.
+        let begin = usize::try_from(row.position()?.byte()).ok()?;
+        let breaks = text[begin..].iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
+        let cells = row.iter().map(|cell| String::from_utf8_lossy(cell).into_owned()).collect();
+        Some(Row { offset: begin + breaks, cells })
+    })
 }
 
 fn reader(separator: u8) -> ReaderBuilder {
@@ -94,11 +119,15 @@ struct LineTracker<R> {
     quotes: Quotes,
 }
 
-/// Finds the first quote that violates RFC 4180.
+/// Finds the quoted cells, and the first quote that violates RFC 4180.
 #[derive(Debug)]
 struct Quotes {
     separator: u8,
     cell: Cell,
+    /// The cell's index in its row.
+    index: usize,
+    /// Offset and index of each quoted cell.
+    opened: VecDeque<(u64, usize)>,
     /// The quote's offset and fault.
     fault: Option<(u64, FileFault)>,
 }
@@ -127,6 +156,12 @@ impl Quotes {
         if let (None, Some(fault)) = (&self.fault, misplaced) {
             self.fault = Some((at, fault));
         }
+        match (self.cell, byte) {
+            (Cell::Quoted, _) => {}
+            (Cell::Begins, b'"') => self.opened.push_back((at, self.index)),
+            (_, b'\r' | b'\n') => self.index = 0,
+            _ => self.index += usize::from(ends_cell),
+        }
         self.cell = match (self.cell, byte) {
             (Cell::Quoted, b'"') => Cell::Closed,
             (Cell::Quoted, _) | (Cell::Begins | Cell::Closed, b'"') => Cell::Quoted,
@@ -139,7 +174,8 @@ impl Quotes {
 
 impl<R: Read> LineTracker<R> {
     fn new(inner: R, separator: u8, line: u64) -> Self {
-        let quotes = Quotes { separator, cell: Cell::Begins, fault: None };
+        let opened = VecDeque::new();
+        let quotes = Quotes { separator, cell: Cell::Begins, index: 0, opened, fault: None };
         Self { inner, left: 0, bytes: 0, line, last: b'\n', lines: VecDeque::new(), quotes }
     }
 

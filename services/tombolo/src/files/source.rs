@@ -2,8 +2,9 @@
 //!
 //! Standard input and pipes can be read only once, so they are copied to a temporary file first; see
 //! [`incoming`](super::incoming) for input that does not end. A file is JSON if its name says so or
-//! its text begins with `{` or `[`; any other file is a table.
+//! its text begins like JSON; any other file is a table.
 
+use std::cell::OnceCell;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read, Seek as _};
 use std::path::Path;
@@ -22,12 +23,14 @@ use super::text::{Detection, Text};
 use crate::failure::CliError;
 use crate::output::progress;
 
-/// The size of the read buffer. A table's separator is detected in the first buffer.
+/// The size of the read buffer. A table's header must lie in the first buffer.
 const BUFFER_BYTES: usize = 64 << 10;
 /// Input that pauses this long is treated as a stream.
 const PAUSE: Duration = Duration::from_secs(5);
 /// Files with these endings are JSON whatever they begin with, so that errors speak of JSON.
 const JSON_EXTENSIONS: [&str; 3] = ["json", "jsonl", "ndjson"];
+/// Files with these endings may begin with a title in brackets.
+const TABLE_EXTENSIONS: [&str; 2] = ["csv", "tsv"];
 /// The default name of the key column.
 const KEY: &str = "key";
 
@@ -46,7 +49,10 @@ pub(crate) struct ItemFile {
     file: File,
     options: ReadOptions,
     bar: ProgressBar,
-    is_json: bool,
+    /// The ending of the name, in lower case.
+    extension: String,
+    /// The typing of a table, once it has been searched for bare numbers.
+    cells: OnceCell<Cells>,
     /// The lines that follow the file if the input is a stream.
     stream: Option<Lines<BufReader<PipedInput>>>,
 }
@@ -83,10 +89,9 @@ impl ItemFile {
         let bytes = opened.and_then(|(file, stream)| Ok((file.metadata()?.len(), file, stream)));
         let (bytes, file, stream) =
             bytes.map_err(|source| CliError::Input { what: name.clone(), source })?;
-        let extension =
-            path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
-        let is_json = JSON_EXTENSIONS.iter().any(|json| extension.eq_ignore_ascii_case(json));
-        Ok(Self { name, file, options, bar: progress(Some(bytes)), is_json, stream })
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let (bar, cells) = (progress(Some(bytes)), OnceCell::new());
+        Ok(Self { name, file, options, bar, extension, cells, stream })
     }
 
     pub(crate) fn bar(&self) -> &ProgressBar {
@@ -115,18 +120,37 @@ impl ItemFile {
     }
 
     fn form(&self) -> Result<Form<'_>, FileError> {
-        let ReadOptions { key, encoding, cells } = &self.options;
+        let ReadOptions { key, cells, .. } = &self.options;
+        let text = self.text()?;
+        if self.is_json(text.buffer()) {
+            return Ok(Form::Json(Box::new(Document::new(text, key.clone()))));
+        }
+        let key = key.as_deref().unwrap_or(KEY);
+        let table = CsvTable::new(text, key, *cells)?;
+        let cells = *self.cells.get_or_init(|| table.typing());
+        Ok(Form::Table(Box::new(CsvTable::new(self.text()?, key, cells)?)))
+    }
+
+    /// The text from its start, with the buffer filled.
+    fn text(&self) -> Result<BufReader<Reader<'_>>, FileError> {
         let failed = |error| FileError::from_io(error, TextPosition::START);
         self.bar.reset();
         (&self.file).rewind().map_err(failed)?;
-        let text = Text::new(self.bar.wrap_read(&self.file), *encoding, Detection::MarkOrContent);
+        let file = self.bar.wrap_read(&self.file);
+        let text = Text::new(file, self.options.encoding, Detection::MarkOrContent);
         let mut text = BufReader::with_capacity(BUFFER_BYTES, text.map_err(failed)?);
-        let beginning = text.fill_buf().map_err(failed)?.trim_ascii_start();
-        if self.is_json || matches!(beginning.first(), None | Some(b'{' | b'[')) {
-            Ok(Form::Json(Box::new(Document::new(text, key.clone()))))
-        } else {
-            let key = key.as_deref().unwrap_or(KEY);
-            Ok(Form::Table(Box::new(CsvTable::new(text, key, *cells)?)))
+        text.fill_buf().map_err(failed)?;
+        Ok(text)
+    }
+
+    fn is_json(&self, beginning: &[u8]) -> bool {
+        match beginning.trim_ascii_start() {
+            [] | [b'{', ..] => true,
+            [b'[', rest @ ..] => {
+                !TABLE_EXTENSIONS.contains(&&*self.extension)
+                    || matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..])
+            }
+            _ => JSON_EXTENSIONS.contains(&&*self.extension),
         }
     }
 }

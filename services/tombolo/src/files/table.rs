@@ -1,9 +1,7 @@
 //! Reads the items of a table (CSV), one from each row.
 //!
-//! The first row names the columns. The separator is the comma, semicolon, tab or bar that sets off
-//! the column of the key, or the one that a line `sep=;` names. The other columns are the members of
-//! the value; a single one named `value` is the value itself. Empty rows and empty columns without a
-//! name are skipped.
+//! The [header](super::header) names the columns. Those beside the key are the members of the value; a
+//! single one named `value` is the value itself. Empty rows and empty columns without a name are skipped.
 
 use std::io::{BufRead as _, BufReader, Read};
 
@@ -11,18 +9,20 @@ use tombolo_datatypes::JsonText;
 
 use super::cell::{self, JSON_SUFFIX};
 use super::fault::{FileError, FileFault};
+use super::formula::unescaped;
+use super::header::{Header, key_index};
 use super::item::{FileItem, ItemContent, RowForm, key_text};
 use super::members::{JsonMembers, quoted};
 use super::position::TextPosition;
-use super::rows::{self, CsvRows};
+use super::rows::CsvRows;
 use super::seen_keys::SeenKeys;
 
-const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The most columns that an error or a note names.
 const COLUMNS_REPORTED_MAX: usize = 20;
 
 #[derive(Debug)]
 pub(super) struct CsvTable<R> {
+    header: Header,
     rows: CsvRows<R>,
     columns: Vec<Column>,
     keys: SeenKeys,
@@ -35,6 +35,8 @@ pub(super) struct CsvTable<R> {
 pub(crate) enum Cells {
     /// Numbers and booleans as such, the rest as text; see [`cell`].
     Inferred,
+    /// Quoted cells as text, the others inferred.
+    QuotedTexts,
     /// All as text.
     Texts,
 }
@@ -52,22 +54,32 @@ struct Column {
 struct Seen {
     numbers: bool,
     texts: bool,
+    quoted_numbers: bool,
 }
 
 impl<R: Read> CsvTable<R> {
-    /// The table in `text`, whose first row is in the buffer. `key` names the column of keys.
+    /// The table in `text`, whose header is in the buffer. `key` names the column of keys.
     pub(super) fn new(mut text: BufReader<R>, key: &str, cells: Cells) -> Result<Self, FileError> {
-        let declared = declared_separator(text.buffer());
-        if declared.is_some() {
-            let skipped = text.skip_until(b'\n');
-            skipped.map_err(|error| FileError::from_io(error, TextPosition::START))?;
-        }
-        let separator = declared.unwrap_or_else(|| separator(text.buffer(), key));
-        let mut rows = CsvRows::new(text, separator, if declared.is_some() { 2 } else { 1 });
+        let header = Header::find(text.buffer(), key)?;
+        text.consume(header.offset);
+        let mut rows = CsvRows::new(text, header.separator, header.line);
         let at = rows.advance()?.unwrap_or(TextPosition::START);
         let names: Vec<_> = rows.cells().iter().map(|name| name.trim().to_owned()).collect();
         let columns = columns(&names, key, cells).map_err(|fault| fault.at(at))?;
-        Ok(Self { rows, columns, keys: SeenKeys::default(), form: RowForm::default(), cells })
+        let (keys, form) = (SeenKeys::default(), RowForm::default());
+        Ok(Self { header, rows, columns, keys, form, cells })
+    }
+
+    /// The typing that the whole table calls for. If it leaves any number bare, its quotes mark texts.
+    pub(super) fn typing(mut self) -> Cells {
+        // A fault ends the search. Reading the items reports it.
+        while self.cells == Cells::Inferred && matches!(self.rows.advance(), Ok(Some(_))) {
+            let mut cells = self.rows.cells().iter().enumerate();
+            if cells.any(|(index, cell)| !self.rows.is_quoted(index) && cell::is_typed(cell)) {
+                return Cells::QuotedTexts;
+            }
+        }
+        self.cells
     }
 
     pub(super) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
@@ -84,14 +96,21 @@ impl<R: Read> CsvTable<R> {
 
     /// Notes for the user about the rows read so far.
     pub(super) fn notes(&self) -> Vec<String> {
-        let mixed = self.columns.iter().filter(|column| column.seen.numbers && column.seen.texts);
-        let names: Vec<_> =
-            mixed.take(COLUMNS_REPORTED_MAX).map(|column| column.name.as_str()).collect();
-        let note = format!(
-            "columns that hold numbers and texts: {}; --all-strings makes all cells text",
-            names.join(", ")
-        );
-        (!names.is_empty()).then_some(note).into_iter().chain(self.keys.note()).collect()
+        let typed = |what: &str, is_meant: fn(&Seen) -> bool| {
+            let meant = self.columns.iter().filter(|column| is_meant(&column.seen));
+            let names: Vec<_> =
+                meant.take(COLUMNS_REPORTED_MAX).map(|column| column.name.as_str()).collect();
+            let names = (!names.is_empty()).then(|| names.join(", "))?;
+            Some(format!("columns {what}: {names}; --all-strings makes all cells text"))
+        };
+        let Header { line, has_title, .. } = self.header;
+        let notes = [
+            has_title.then(|| format!("the header is in line {line}; the rows above are skipped")),
+            typed("that hold numbers and texts", |seen| seen.numbers && seen.texts),
+            typed("whose quoted cells became numbers", |seen| seen.quoted_numbers),
+            self.keys.note(),
+        ];
+        notes.into_iter().flatten().collect()
     }
 
     /// The content of the row: its key, and the other cells by the names of their columns.
@@ -116,10 +135,12 @@ impl<R: Read> CsvTable<R> {
                     members.push((column.name.clone(), column.json(cell)?));
                 }
             } else {
-                let value = match self.cells {
-                    Cells::Inferred => cell::read(cell),
-                    Cells::Texts => quoted(cell),
+                let is_quoted = self.rows.is_quoted(nth - 1);
+                let value = match (self.cells, is_quoted) {
+                    (Cells::Texts, _) | (Cells::QuotedTexts, true) => quoted(cell),
+                    (Cells::Inferred, _) | (Cells::QuotedTexts, false) => cell::read(cell),
                 };
+                column.seen.quoted_numbers |= is_quoted && value.is_number();
                 column.seen.numbers |= value.is_number();
                 column.seen.texts |= !is_empty && value.as_str().starts_with('"');
                 members.push((column.name.clone(), value));
@@ -133,47 +154,17 @@ impl Column {
     fn json(&self, cell: &str) -> Result<JsonText, FileFault> {
         let column = || self.name.clone();
         JsonText::parse(cell.as_bytes())
+            .map(unescaped)
             .map_err(|error| FileFault::Cell { column: column(), fault: error.fault })
     }
 }
 
-/// The separator in a first line such as `sep=;`, which some programs write for spreadsheets.
-fn declared_separator(text: &[u8]) -> Option<u8> {
-    match text.strip_prefix(b"sep=")? {
-        [separator, b'\n', ..] | [separator, b'\r', b'\n', ..] => Some(*separator),
-        _ => None,
-    }
-}
-
-/// The separator that shows the column of the key in the first row of `text`.
-fn separator(text: &[u8], key: &str) -> u8 {
-    let all = SEPARATORS.map(|separator| (separator, rows::first(text, separator)));
-    let with_key = all.iter().find(|(_, names)| key_index(names, key).is_some());
-    // Without the key, the separator with the most columns makes the clearest error.
-    let longest = all.iter().rev().max_by_key(|(_, names)| names.len());
-    with_key.or(longest).map_or(SEPARATORS[0], |(separator, _)| *separator)
-}
-
-/// The column named `key`, or else the only one of that name in another case.
-fn key_index(names: &[String], key: &str) -> Option<usize> {
-    let name = |name: &String| name.strip_suffix(JSON_SUFFIX).unwrap_or(name).to_owned();
-    let same = names.iter().position(|column| name(column) == key);
-    let mut like = (0..names.len()).filter(|nth| name(&names[*nth]).eq_ignore_ascii_case(key));
-    same.or_else(|| like.next().filter(|_| like.next().is_none()))
-}
-
 fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, FileFault> {
-    if let [name] = names
-        && name.starts_with("KEY ")
-        && name.contains("  VALUE")
-    {
-        return Err(FileFault::DisplayTable);
-    }
     let key_place = key_index(names, key);
     let mut columns: Vec<Column> = Vec::new();
     for (nth, name) in names.iter().enumerate() {
         // Keys are texts either way, so an exported table keeps them under `--all-strings` too.
-        let may_be_json = cells == Cells::Inferred || Some(nth) == key_place;
+        let may_be_json = cells != Cells::Texts || Some(nth) == key_place;
         let json = name.strip_suffix(JSON_SUFFIX).filter(|_| may_be_json);
         let (name, is_json) = (json.unwrap_or(name).to_owned(), json.is_some());
         if !name.is_empty() && columns.iter().any(|column| column.name == name) {

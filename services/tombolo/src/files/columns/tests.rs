@@ -13,12 +13,12 @@ fn item(json: &str) -> FileItem {
     FileItem::read(TextPosition::START, &JsonText::parse(json.as_bytes()).unwrap()).unwrap()
 }
 
-fn exported(items: &[FileItem]) -> String {
+fn exported(items: &[FileItem], separator: u8) -> String {
     let mut columns = Columns::default();
     for item in items {
         columns.observe(item);
     }
-    let mut table = csv::Writer::from_writer(Vec::new());
+    let mut table = csv::WriterBuilder::new().delimiter(separator).from_writer(Vec::new());
     table.write_record(columns.names()).unwrap();
     for item in items {
         table.write_record(columns.row(item)).unwrap();
@@ -26,10 +26,10 @@ fn exported(items: &[FileItem]) -> String {
     String::from_utf8(table.into_inner().unwrap()).unwrap()
 }
 
-fn loaded(table: &str) -> Vec<FileItem> {
+fn loaded(table: &str, cells: Cells) -> Vec<FileItem> {
     let mut text = BufReader::new(table.as_bytes());
     std::io::BufRead::fill_buf(&mut text).unwrap();
-    let mut table = CsvTable::new(text, "key", Cells::Inferred).unwrap();
+    let mut table = CsvTable::new(text, "key", cells).unwrap();
     core::iter::from_fn(|| table.next_item().unwrap()).collect()
 }
 
@@ -66,10 +66,11 @@ fn values_get_the_simplest_lossless_columns() {
             &[r#"{"key":"a","value":7}"#, r#"{"key":"b","siblings":[{"value":1},{"value":2}]}"#],
             "key,value:json,siblings:json\na,7,\nb,,\"[{\"\"value\"\":1},{\"\"value\"\":2}]\"\n",
         ),
+        (&[r#"{"key":"a","value":"x;=1"}"#], "key,value:json\na,\"\"\"x;\\u003d1\"\"\"\n"),
         (&[], "key,value\n"),
     ] {
         let items: Vec<_> = items.iter().map(|json| item(json)).collect();
-        assert_eq!(exported(&items), table);
+        assert_eq!(exported(&items, b','), table);
     }
 }
 
@@ -93,8 +94,8 @@ fn value() -> impl Strategy<Value = String> {
     let scalar = prop_oneof![
         Just("null".to_owned()),
         Just("true".to_owned()),
-        "-?[1-9][0-9]{0,3}(\\.[0-9]{1,2})?",
-        r#"[ a-c0-9=,;"\\\n]{0,4}"#.prop_map(|text| quoted(&text).as_str().to_owned()),
+        "-?7[0-9]{0,3}(\\.[0-9]{1,2})?",
+        r#"[ a1=+@,;|"\\\t\r\n-]{0,5}"#.prop_map(|text| quoted(&text).as_str().to_owned()),
     ];
     let name = prop_oneof![
         Just("value"),
@@ -103,6 +104,9 @@ fn value() -> impl Strategy<Value = String> {
         Just("b"),
         Just("a:json"),
         Just("=c"),
+        Just("c;=d"),
+        Just("c,key"),
+        Just(",c"),
         Just("")
     ];
     let object = prop::collection::btree_map(name, scalar.clone(), 0..4).prop_map(|members| {
@@ -113,18 +117,36 @@ fn value() -> impl Strategy<Value = String> {
     prop_oneof![scalar, object]
 }
 
+/// The cells that begin with a sign if a spreadsheet splits `table` at `separator`. A negative number
+/// and a sign alone are no formulas.
+fn formulas(table: &str, separator: u8) -> Vec<String> {
+    let mut reader = csv::ReaderBuilder::new();
+    reader.delimiter(separator).has_headers(false).flexible(true);
+    let rows: Vec<_> = reader.from_reader(table.as_bytes()).records().map(Result::unwrap).collect();
+    let is_formula = |cell: &&str| {
+        cell.len() > 1 && cell.starts_with(['=', '+', '-', '@']) && !cell.starts_with("-7")
+    };
+    rows.iter().flatten().map(str::trim_start).filter(is_formula).map(str::to_owned).collect()
+}
+
 proptest! {
     #[test]
-    fn exported_items_load_unchanged(
-        values in prop::collection::btree_map("[ a-c=\"\\n1]{1,3}", value(), 0..5),
+    fn exported_items_load_unchanged_and_hold_no_formula(
+        values in prop::collection::btree_map("[ a=,;\"\\t\\n1]{1,3}", value(), 0..5),
+        separator in prop::sample::select(&b",\t"[..]),
     ) {
         let items: Vec<_> = values.iter().map(|(key, value)| {
             item(&format!("{{\"key\":{},\"value\":{value}}}", quoted(key).as_str()))
         }).collect();
-        let table = exported(&items);
+        let table = exported(&items, separator);
         let meaning = |items: &[FileItem]| items.iter().map(|item| {
             serde_json::from_str::<serde_json::Value>(item.to_json().as_str()).unwrap()
         }).collect::<Vec<_>>();
-        prop_assert_eq!(meaning(&loaded(&table)), meaning(&items), "{}", table);
+        for cells in [Cells::Inferred, Cells::QuotedTexts] {
+            prop_assert_eq!(meaning(&loaded(&table, cells)), meaning(&items), "{}", table);
+        }
+        for separator in *b",;\t|: " {
+            prop_assert_eq!(formulas(&table, separator), [""; 0], "{}", table);
+        }
     }
 }

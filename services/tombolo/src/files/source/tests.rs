@@ -44,6 +44,24 @@ fn json_and_tables_are_told_apart_by_how_they_begin() {
 }
 
 #[test]
+fn a_title_in_brackets_does_not_make_a_table_json() {
+    let a = vec![r#"{"key":"a","value":1}"#.to_owned()];
+    for text in ["[Draft] Stock\nkey,value\na,1\n", r#"[ {"key":"a","value":1}]"#] {
+        assert_eq!(read("stock.CSV", text.as_bytes(), OPTIONS), (a.clone(), None), "{text}");
+    }
+}
+
+#[test]
+fn a_bare_number_in_the_last_row_types_the_first() {
+    let rows: Vec<_> = (0..10_000).map(|nth| format!("\"k{nth}\",\"{nth}\"\n")).collect();
+    let text = format!("key,value\n{}\"last\",1\n", rows.concat());
+    let (items, refused) = read("items", text.as_bytes(), OPTIONS);
+    assert_eq!((items.len(), refused), (10_001, None));
+    assert!(items[..10_000].iter().all(|item| item.ends_with("\"}")));
+    assert_eq!(items[10_000], r#"{"key":"last","value":1}"#);
+}
+
+#[test]
 fn a_named_code_page_is_decoded() {
     let bytes = b"id;name\n1;Andr\xe9\n";
     let options = ReadOptions {

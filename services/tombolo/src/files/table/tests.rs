@@ -4,10 +4,23 @@ use std::io;
 
 use super::*;
 
+fn open<'a>(text: &'a str, key: &str, cells: Cells) -> Result<CsvTable<&'a [u8]>, FileError> {
+    let table = |cells| {
+        let mut text = BufReader::new(text.as_bytes());
+        io::BufRead::fill_buf(&mut text).unwrap();
+        CsvTable::new(text, key, cells)
+    };
+    table(table(cells)?.typing())
+}
+
+fn notes(text: &str, cells: Cells) -> Vec<String> {
+    let mut table = open(text, "key", cells).unwrap();
+    while table.next_item().unwrap().is_some() {}
+    table.notes()
+}
+
 fn read_as(text: &str, key: &str, cells: Cells) -> Result<Vec<String>, String> {
-    let mut text = BufReader::new(text.as_bytes());
-    io::BufRead::fill_buf(&mut text).unwrap();
-    let mut table = CsvTable::new(text, key, cells).map_err(|error| error.to_string())?;
+    let mut table = open(text, key, cells).map_err(|error| error.to_string())?;
     let mut items = Vec::new();
     while let Some(item) = table.next_item().map_err(|error| error.to_string())? {
         items.push(item.to_json().as_str().to_owned());
@@ -50,7 +63,7 @@ fn the_key_is_in_the_column_that_was_named() {
     assert_eq!(read, [r#"{"key":"01","value":{"name":"Ann","value":"1,5"}}"#]);
     assert_eq!(
         refused(text),
-        "line 1: the first row has no column \"key\"; choose one with --key: id, name, value"
+        "line 1: the header has no column \"key\"; choose one with --key: id, name, value"
     );
 }
 
@@ -68,14 +81,66 @@ fn all_strings_reads_every_cell_as_text() {
 #[test]
 fn columns_of_numbers_and_texts_are_named() {
     let text = "key,zip,age,city,on\n01,01234,41,Bern,true\n2,90210,,Ulm,x\n3,,7,Rom,\n";
-    let notes = |cells| {
-        let mut table = CsvTable::new(BufReader::new(text.as_bytes()), "key", cells).unwrap();
-        while table.next_item().unwrap().is_some() {}
-        table.notes()
-    };
     let note = "columns that hold numbers and texts: zip; --all-strings makes all cells text";
-    assert_eq!(notes(Cells::Inferred), [note]);
-    assert_eq!(notes(Cells::Texts), [""; 0]);
+    assert_eq!(notes(text, Cells::Inferred), [note]);
+    assert_eq!(notes(text, Cells::Texts), [""; 0]);
+}
+
+#[test]
+fn quoted_cells_are_text_if_the_file_leaves_any_number_bare() {
+    let a = r#"{"key":"a","value":{"zip":"90210","code":"12E345","on":"true","n":""}}"#;
+    for last in ["5", "TRUE", "2,5"] {
+        let text = format!(
+            "key;zip;code;on;n\r\n\r\n\"a\";\"90210\";\"12E345\";\"true\";\r\n\
+             \"b\";\"x;\"\"\n\";\"7\";\"\";{last}\r\n"
+        );
+        assert_eq!(items(&text)[0], a, "{last}");
+        assert!(items(&text)[1].contains(r#""code":"7""#), "{last}");
+    }
+    assert_eq!(items("key,a,b\nk,\"1\",2\n"), [r#"{"key":"k","value":{"a":"1","b":2}}"#]);
+    assert_eq!(items("key,value\n1,\"2\"\n"), [r#"{"key":"1","value":"2"}"#]);
+    assert_eq!(items("key,a:json,b\nk,\"1\",2\n"), [r#"{"key":"k","value":{"a":1,"b":2}}"#]);
+}
+
+#[test]
+fn a_file_that_quotes_everything_has_numbers_and_a_note_names_them() {
+    let text = "key,age,city,more\n\"1\",\"41\",\"Bern\",\n";
+    assert_eq!(items(text), [r#"{"key":"1","value":{"age":41,"city":"Bern","more":""}}"#]);
+    let note = "columns whose quoted cells became numbers: age; --all-strings makes all cells text";
+    assert_eq!(notes(text, Cells::Inferred), [note]);
+}
+
+#[test]
+fn narrower_rows_above_the_header_are_skipped_with_a_note() {
+    for (above, separator, line) in [
+        ("Customers,,\r\n,,\r\n", ",", 3),
+        ("Key\r\rPrinted,2024\r", ",", 4),
+        ("\"Q1\" report\n\"two\nlines\"\n", "\t", 4),
+        ("North, South, East, West\n", ";", 2),
+        ("sep=;\n;;Customers\n", ";", 3),
+    ] {
+        let text = above.to_owned() + &"key,name,city\na,Ann,Cork\n".replace(',', separator);
+        assert_eq!(items(&text), [r#"{"key":"a","value":{"name":"Ann","city":"Cork"}}"#]);
+        let note = format!("the header is in line {line}; the rows above are skipped");
+        assert_eq!(notes(&text, Cells::Inferred), [note]);
+        assert!(refused(&(text + "b\n")).starts_with(&format!("line {}: cells", line + 2)));
+    }
+    assert_eq!(notes("\n,\nkey,a\nx,1\n", Cells::Inferred), [""; 0]);
+}
+
+#[test]
+fn a_refusal_names_the_line_of_the_header() {
+    assert_eq!(
+        refused("Customers;;\nPrinted;2024;\n\nid;name;city\n1;Ann;Cork\n"),
+        "line 4: the header has no column \"key\"; choose one with --key: id, name, city"
+    );
+    for text in ["Printed,2024\nkey,value\na,1\n", "id;word\n1;lock,key\n2;door,bolt\n"] {
+        assert_eq!(
+            refused(text),
+            "line 2: this row has the column \"key\", but line 1 could be the header too; remove \
+             the lines above this row, or choose a column of line 1 with --key"
+        );
+    }
 }
 
 #[test]
@@ -99,7 +164,7 @@ fn a_column_of_json_holds_what_plain_cells_cannot() {
 #[test]
 fn invalid_rows_are_reported_with_their_line() {
     for (text, expected) in [
-        ("key,a\nx,1\ny\n", "line 3: cells in this row: 1; in the first row: 2"),
+        ("key,a\nx,1\ny\n", "line 3: cells in this row: 1; in the header: 2"),
         ("key,a\r\nx,1\r\n\r\ny,1,2\r\n", "line 4: cells in this row: 3"),
         ("key,a\n,1\n", "line 2: the key is empty"),
         ("key,a\nx,1\nx,2\n", "line 3: the key \"x\" appears twice, first in line 2"),
@@ -114,7 +179,7 @@ fn invalid_rows_are_reported_with_their_line() {
             "KEY  WRITTEN AT  WRITTEN IN  VALUE\nx    2026        a           1\n",
             "line 1: this is a table for people",
         ),
-        ("hello\n", "line 1: the first row has no column \"key\"; choose one with --key: hello"),
+        ("hello\n", "line 1: the header has no column \"key\"; choose one with --key: hello"),
     ] {
         assert!(refused(text).starts_with(expected), "{text}: {}", refused(text));
     }
@@ -127,7 +192,7 @@ fn names_ignore_case_and_the_separator_may_be_declared() {
     assert_eq!(items("sep=|\r\nkey|value\r\nann|1\r\n"), ann);
     assert_eq!(
         refused("sep=;\nkey;value\nann\n"),
-        "line 3: cells in this row: 1; in the first row: 2"
+        "line 3: cells in this row: 1; in the header: 2"
     );
     assert_eq!(items("Key,key,a\nx,ann,1\n"), [r#"{"key":"ann","value":{"Key":"x","a":1}}"#]);
     assert!(refused("Key,KEY,a\n").contains("has no column \"key\""));

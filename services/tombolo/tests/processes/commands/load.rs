@@ -167,6 +167,22 @@ fn exports_load_unchanged_and_idempotently() {
 }
 
 #[test]
+fn an_export_for_excel_begins_with_a_mark_and_loads_unchanged() {
+    let cluster = Cluster::start();
+    let a = cluster.at("a");
+    a.define("t", "register");
+    a.define("copy", "register");
+    let lines = "{\"key\":\"é;=1\",\"value\":[\"x,@y\"]}\n";
+    CliRun::with_input(a, &["put", "t", "--from", "-"], lines).expect(0);
+    let file = CliRun::at(a, &["export", "t", "--format", "tsv", "--bom"]).expect(0).out;
+    let row = [r#""""é;\u003d1""""#, r#""[""x,\u0040y""]""#].join("\t");
+    assert_eq!(file, format!("\u{feff}key:json\tvalue:json\n{row}\n"));
+    CliRun::with_input(a, &["put", "copy", "--from", "-"], &file).expect(0);
+    assert_eq!(CliRun::at(a, &["export", "copy"]).expect(0).out, lines);
+    CliRun::at(a, &["export", "t", "--bom"]).expect(2);
+}
+
+#[test]
 fn a_losing_value_is_skipped_without_a_conflict() {
     let cluster = Cluster::start();
     let a = cluster.at("a");
