@@ -82,7 +82,7 @@ impl Api {
         let (cx, method, uri, headers) = (self.cx(), http.method(), http.uri(), http.headers());
         let route = Route::parse(uri.path(), listener);
         let (class, verb) = (route.map(Route::class), Verb::from_method(method));
-        let span = cx.tracer.begin(class, verb, headers, began);
+        let span = cx.tracer.begin(class, verb, uri, headers, Hop::First, began);
         let mut request = ApiRequest {
             listener,
             method,
@@ -91,7 +91,8 @@ impl Api {
             headers,
             payload,
             client: ClientContext::new(Hop::First, Session::new()),
-            span: span.as_ref().map(RequestSpan::context),
+            span: span.as_ref().and_then(RequestSpan::context),
+            trace: span.as_ref(),
             times: None,
         };
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
@@ -110,7 +111,7 @@ impl Api {
         if let Some(times) = request.times {
             self.0.requests.record_write(began, times, now);
         }
-        if let Some(span) = span {
+        if let Some(span) = &span {
             span.end(reply.status(), request.times, now);
         }
         let duration = now.saturating_duration_since(began);

@@ -6,21 +6,15 @@ use actix_web::web::Bytes;
 use actix_web::{HttpResponse, body::MessageBody};
 use core::time::Duration;
 use tombolo_actors::{Coordinator, ForwardReply, ForwardRequest, Guarantees};
-use tombolo_replication::SpanContext;
 
 use crate::context::ApiContext;
+use crate::entity_tags;
 use crate::request::ApiRequest;
-use crate::{entity_tags, traces};
+use crate::traces::{RequestSpan, TRACEPARENT, TRACESTATE};
 
-/// The forwarded headers, apart from conditions.
-const FORWARDED_HEADERS: [&str; 6] = [
-    "accept",
-    "content-type",
-    "content-encoding",
-    "idempotency-key",
-    "tombolo-session",
-    "traceparent",
-];
+/// The forwarded headers, apart from those that may have several lines.
+const FORWARDED_HEADERS: [&str; 5] =
+    ["accept", "content-type", "content-encoding", "idempotency-key", "tombolo-session"];
 
 /// Creates the request's coordinator, which serves it here or forwards it.
 pub(crate) fn coordinator<'a>(
@@ -30,7 +24,7 @@ pub(crate) fn coordinator<'a>(
     body: &'a [u8],
 ) -> Coordinator<'a, impl Fn(Duration) -> ForwardRequest + use<'a>> {
     let (method, target): (&'a str, &'a str) = (request.method.as_str(), request.target());
-    let (headers, span): (&'a HeaderMap, _) = (request.headers, request.span);
+    let (headers, span): (&'a HeaderMap, _) = (request.headers, request.trace);
     let to_forward = move |timeout| ForwardRequest {
         method: method.to_owned(),
         target: target.to_owned(),
@@ -41,14 +35,14 @@ pub(crate) fn coordinator<'a>(
     Coordinator::new(&cx.region, &mut request.client, guarantees, to_forward)
 }
 
-fn forwarded_headers(headers: &HeaderMap, span: Option<SpanContext>) -> Vec<(String, String)> {
+fn forwarded_headers(headers: &HeaderMap, span: Option<&RequestSpan<'_>>) -> Vec<(String, String)> {
     let one =
         |name: &&str| Some(((*name).to_owned(), headers.get(*name)?.to_str().ok()?.to_owned()));
     let list = |name: HeaderName| Some((name.to_string(), entity_tags::joined(headers, &name)?));
-    let lists = [IF_MATCH, IF_NONE_MATCH].into_iter().filter_map(list);
+    let lists = [IF_MATCH, IF_NONE_MATCH, TRACEPARENT, TRACESTATE].into_iter().filter_map(list);
     let mut passed = FORWARDED_HEADERS.iter().filter_map(one).chain(lists).collect();
     if let Some(span) = span {
-        traces::inject(span, &mut passed);
+        span.inject(&mut passed);
     }
     passed
 }

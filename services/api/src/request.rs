@@ -18,6 +18,7 @@ use crate::percent::{Plus, decode};
 use crate::problem::Problem;
 use crate::query::Query;
 use crate::route::{KeyLocation, ListenerKind, Route};
+use crate::traces::RequestSpan;
 use crate::{guarantees, idempotency};
 
 /// A request from a client, a peer or the console.
@@ -32,6 +33,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) client: ClientContext,
     /// The request's span, if it is traced.
     pub(crate) span: Option<SpanContext>,
+    /// The sampling decision, which a forwarded request carries.
+    pub(crate) trace: Option<&'a RequestSpan<'a>>,
     /// The times of a write's steps. The handler sets them.
     pub(crate) times: Option<WriteTimes>,
 }

@@ -66,7 +66,9 @@ impl Api {
         let span = self.cx().tracer.begin(
             route.map(Route::class),
             Verb::from_method(&method),
+            &uri,
             &headers,
+            hop,
             began,
         );
         let mut request = ApiRequest {
@@ -78,14 +80,15 @@ impl Api {
             client: ClientContext::new(hop, Session::new()),
             times: None,
             route,
-            span: span.as_ref().map(RequestSpan::context),
+            span: span.as_ref().and_then(RequestSpan::context),
+            trace: span.as_ref(),
         };
         let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
         if let Some(times) = request.times {
             // The receiving region counts the request. The writing region counts its steps.
             self.0.requests.record_write(began, times, Instant::now());
         }
-        if let Some(span) = span {
+        if let Some(span) = &span {
             span.end(reply.status(), request.times, Instant::now());
         }
         to_forward_reply(reply).await

@@ -3,11 +3,12 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
+use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
 use tombolo_topology::settings::{MemberSettings, OtlpEndpoint};
@@ -15,6 +16,7 @@ use tombolo_topology::settings::{MemberSettings, OtlpEndpoint};
 use crate::support::{Running, absent, call};
 
 const JSON: &str = "Content-Type: application/json\r\n";
+const PROTOBUF: &str = "application/x-protobuf";
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 
 /// A collector that takes one connection at a time.
@@ -56,7 +58,11 @@ fn take(stream: &TcpStream) -> Vec<Span> {
 }
 
 /// Reads the spans that are posted on `stream`, and answers with `status` and `message`.
-fn answer(mut stream: &TcpStream, status: u16, message: &[u8]) -> Vec<Span> {
+fn answer(stream: &TcpStream, status: u16, message: &[u8]) -> Vec<Span> {
+    answer_with(stream, status, "", message)
+}
+
+fn answer_with(mut stream: &TcpStream, status: u16, headers: &str, message: &[u8]) -> Vec<Span> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         let mut byte = [0];
@@ -70,7 +76,7 @@ fn answer(mut stream: &TcpStream, status: u16, message: &[u8]) -> Vec<Span> {
     let mut body = vec![0; length.parse().unwrap()];
     stream.read_exact(&mut body).unwrap();
     let head = format!(
-        "HTTP/1.1 {status} \r\nContent-Type: application/x-protobuf\r\nContent-Length: {}\r\n\r\n",
+        "HTTP/1.1 {status} \r\n{headers}Content-Type: {PROTOBUF}\r\nContent-Length: {}\r\n\r\n",
         message.len()
     );
     stream.write_all(&[head.as_bytes(), message].concat()).unwrap();
@@ -223,14 +229,66 @@ async fn a_full_queue_drops_and_counts_traces() {
     let page = call(running.admin, "GET", "/metrics", "", "").await;
     let dropped = "tombolo_traces_dropped_total{reason=\"queue_full\"} 2\n";
     assert!(page.text().contains(dropped), "{}", page.text());
-    drop(stream);
-    // A batch without an answer counts as not taken, and is not sent again.
+    take(&stream);
     let stream = collector.accept().await;
-    let page = call(running.admin, "GET", "/metrics", "", "").await;
-    let dropped = "tombolo_traces_dropped_total{reason=\"not_taken\"} 1\n";
-    assert!(page.text().contains(dropped), "{}", page.text());
     assert_eq!(actix_rt::task::spawn_blocking(move || take(&stream).len()).await.unwrap(), 6);
     running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_message_is_repeated_after_a_passing_fault_and_not_before_retry_after() {
+    let collector = Collector::listen();
+    let running = collector.region(100).await;
+    running.define("reg", r#"{"type":"register"}"#).await;
+    drop(collector.accept().await);
+    let stream = collector.accept().await;
+    let asked = Instant::now();
+    let refused = answer_with(&stream, 429, "Retry-After: 2\r\n", &[]);
+    let stream = collector.accept().await;
+    assert!(asked.elapsed() >= Duration::from_secs(2));
+    assert_eq!(running.put("/v1/tables/reg/items/k", "1").await.status, 201);
+    assert_eq!(take(&stream), refused);
+    // The next message shows that the answer has been counted.
+    let stream = collector.accept().await;
+    let page = call(running.admin, "GET", "/metrics", "", "").await;
+    for line in ["traces_sent_total 1\n", "traces_dropped_total{reason=\"not_taken\"} 0\n"] {
+        assert!(page.text().contains(line), "{line}{}", page.text());
+    }
+    assert_eq!(take(&stream).len(), 6);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_request_span_has_the_attributes_of_an_http_server_and_no_key() {
+    let collector = Collector::listen();
+    let recorder = SpanRecorder::from(&collector);
+    let running = Running::start_partitioned(|settings| {
+        settings.telemetry.otlp_endpoint = collector.endpoint();
+    })
+    .await;
+    let unmet = running.put("/v1/tables/before/item?key=ann&w=2&timeout_ms=1", "1").await;
+    assert_eq!(unmet.status, 504);
+    let spans = recorder.until_stopped(running).await;
+
+    let write = spans.iter().find(|span| span.name.ends_with("/item")).unwrap();
+    let attributes =
+        write.attributes.iter().map(|it| match it.value.clone().and_then(|value| value.value) {
+            Some(Value::StringValue(text)) => format!("{} {text:?}", it.key),
+            Some(Value::IntValue(number)) => format!("{} {number}", it.key),
+            other => panic!("{other:?}"),
+        });
+    assert_eq!(
+        attributes.collect::<Vec<_>>(),
+        [
+            r#"http.request.method "PUT""#,
+            r#"http.route "/v1/tables/{table}/item""#,
+            r#"url.scheme "http""#,
+            r#"url.path "/v1/tables/REDACTED/item""#,
+            r#"url.query "key=REDACTED&w=2&timeout_ms=1""#,
+            "http.response.status_code 504",
+            r#"error.type "504""#,
+        ]
+    );
 }
 
 #[actix_rt::test]
@@ -248,7 +306,7 @@ async fn a_partial_success_a_refusal_and_a_garbled_answer_are_counted() {
         (200, rejecting(0), (1, 0), (1, 0)),
         (200, rejecting(2), (2, 2), (17, 2)),
         (200, rejecting(i64::MAX), (2, 5), (17, 20)),
-        (503, Vec::new(), (2, 8), (17, 38)),
+        (500, Vec::new(), (2, 8), (17, 38)),
         (200, vec![0xff], (2, 11), (17, 56)),
     ] {
         for _ in 0..3 {

@@ -113,7 +113,8 @@ fn is_below(span: &Span, parent: &[u8]) -> bool {
 
 fn put_traced(region: &Region) {
     let parent = format!("00-{TRACE:032x}-{CLIENT_SPAN:016x}-01");
-    let reply = region.client().send("PUT", &item("t", "k"), &[("traceparent", &parent)], b"1");
+    let headers = [("traceparent", &*parent), ("tracestate", "a=1"), ("tracestate", "b=2")];
+    let reply = region.client().send("PUT", &item("t", "k"), &headers, b"1");
     reply.unwrap().expect(201);
 }
 
@@ -121,6 +122,15 @@ fn cluster(collector: &Collector) -> Cluster {
     Cluster::start_with(Distance::None, &|settings| {
         settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
     })
+}
+
+fn wait_for_leader(cluster: &mut Cluster) {
+    for name in NAMES {
+        cluster.at_mut(name).wait_ready();
+    }
+    cluster.wait_connected();
+    let a = cluster.at("a");
+    eventually("there is a leader", || a.metric("tombolo_agreement_has_leader") > 0.0);
 }
 
 #[test]
@@ -139,16 +149,33 @@ fn a_write_is_traced_to_both_other_regions_once_its_links_resume() {
 }
 
 #[test]
-fn a_forwarded_write_continues_its_trace_at_the_home() {
+fn a_forwarded_write_continues_its_trace_at_the_home_if_the_asked_region_samples_it() {
     let mut collector = Collector::start();
-    let cluster = cluster(&collector);
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        settings.telemetry.otlp_endpoint = collector.url.parse().unwrap();
+    });
+    // Region a samples only what its client has sampled. The homes b and c would decide the opposite.
+    for (name, sampler) in
+        [("a", "parentbased_always_off"), ("b", "always_off"), ("c", "always_on")]
+    {
+        cluster.at_mut(name).spawn_with(&[("OTEL_TRACES_SAMPLER", sampler)]);
+    }
+    wait_for_leader(&mut cluster);
     let a = cluster.at("a");
-    let strategy = json!({"mode": "leader_follower", "home": "b", "acks": "async"});
-    let definition = json!({"type": "register", "strategy": strategy});
-    a.call("PUT", "/v1/tables/t", Some(&definition)).expect(201);
+    for (table, home) in [("t", "b"), ("u", "c")] {
+        let strategy = json!({"mode": "leader_follower", "home": home, "acks": "async"});
+        let definition = json!({"type": "register", "strategy": strategy});
+        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+    }
+    a.put("u", "unsampled", 1);
     put_traced(a);
     let request = collector.find("a", PUT, |span| is_below(span, &CLIENT_SPAN.to_be_bytes()));
     collector.follow("b", &request.span_id);
+
+    // Region c has sent its `apply`, so it would have sent an earlier request too.
+    let requests = collector.received.iter().filter(|received| received.span.name == PUT);
+    let states: Vec<_> = requests.map(|received| &received.span.trace_state).collect();
+    assert_eq!(states, ["a=1,b=2"; 2]);
 }
 
 #[test]
@@ -160,16 +187,14 @@ fn standard_variables_set_collector_headers_resource_and_sampler() {
             ("OTEL_EXPORTER_OTLP_ENDPOINT", &collector.url),
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=night%20shift"),
             ("OTEL_SERVICE_NAME", "store"),
+            ("OTEL_SERVICENAME", "mistyped"),
             ("OTEL_RESOURCE_ATTRIBUTES", "stage=test"),
             ("OTEL_TRACES_SAMPLER", "parentbased_always_off"),
         ]);
     }
-    for name in NAMES {
-        cluster.at_mut(name).wait_ready();
-    }
-    cluster.wait_connected();
+    wait_for_leader(&mut cluster);
     let a = cluster.at("a");
-    eventually("there is a leader", || a.metric("tombolo_agreement_has_leader") > 0.0);
+    assert!(a.log().contains("OTEL_SERVICENAME") && !a.log().contains("OTEL_SERVICE_NAME"));
     a.define("t", "register");
     a.put("t", "unsampled", 1);
     put_traced(a);
