@@ -103,6 +103,20 @@ impl StorageError {
         }
     }
 
+    /// Returns the file or folder of the data directory that the error concerns, if its kind tells that.
+    pub fn file_name(&self) -> Option<&'static str> {
+        match self {
+            Self::State(_) | Self::StateDamaged => Some(crate::state::FILE),
+            Self::JournalOpen(_) | Self::JournalRead(_) | Self::JournalAppend(_) => {
+                Some(journal::segment::FOLDER)
+            }
+            Self::IdentityMalformed { .. } | Self::IdentityNewer { .. } | Self::Foreign { .. } => {
+                Some(crate::identity::FILE)
+            }
+            _ => None,
+        }
+    }
+
     /// Returns true if the disk is full.
     pub fn is_full_disk(&self) -> bool {
         self.exhausted() == Some(Exhausted::Space)

@@ -12,7 +12,7 @@ use crate::StorageError;
 use crate::disk::Disk;
 use crate::small_file;
 
-const FILE: &str = "identity";
+pub(crate) const FILE: &str = "identity";
 const FORMAT: u32 = 1;
 
 /// The owner of a data directory.

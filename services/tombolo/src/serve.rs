@@ -60,9 +60,11 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
         _ => return error.into(),
     };
     let advice = advice.map(|advice| format!(": {advice}")).unwrap_or_default();
+    let file = if let StartError::Storage(error) = &error { error.file_name() } else { None };
+    let file = file.map(|name| format!(": {}", directory.join(name).display())).unwrap_or_default();
     let directory = directory.display();
     anyhow::Error::new(error)
-        .context(format!("cannot go on from the data directory {directory}{advice}"))
+        .context(format!("cannot go on from the data directory {directory}{advice}{file}"))
 }
 
 async fn serve(settings: Settings) -> anyhow::Result<()> {

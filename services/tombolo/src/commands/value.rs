@@ -27,10 +27,11 @@ pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, CliError> {
     if is_text {
         return serde_json::to_vec(&text).map_err(|error| usage(error.to_string()));
     }
+    let place = argument.strip_prefix('@').map(|file| format!(" in {file}")).unwrap_or_default();
     match serde_json::from_str::<&RawValue>(&text) {
         Ok(_) => Ok(text.into_bytes()),
         Err(error) => Err(usage(format!(
-            "the value is not JSON ({error}); a text is stored with --string, or in quotes: \
+            "the value{place} is not JSON ({error}); a text is stored with --string, or in quotes: \
              '\"text\"'"
         ))),
     }

@@ -171,7 +171,12 @@ fn an_error_about_a_file_names_its_path() {
     let in_the_way = a.data_dir.join("identity.next");
     fs::create_dir(&in_the_way).unwrap();
     assert_names(in_the_way.to_str().unwrap(), &["serve", "--config", &settings]);
+    fs::remove_dir(&in_the_way).unwrap();
+    let (state, identity) = (a.data_dir.join("state.redb"), a.data_dir.join("identity"));
+    fs::write(&state, "garbage").unwrap();
+    assert_names(state.to_str().unwrap(), &["serve", "--config", &settings]);
+    assert_names(&settings, &["put", "notes", "k", &format!("@{settings}")]);
     let other = fs::read_to_string(&settings).unwrap().replace("name = \"a\"", "name = \"z\"");
     fs::write(&settings, other).unwrap();
-    assert_names(&directory, &["serve", "--config", &settings]);
+    assert_names(identity.to_str().unwrap(), &["serve", "--config", &settings]);
 }
