@@ -9,6 +9,7 @@ mod configuration;
 mod document;
 mod failures;
 mod healthy;
+mod many_tables;
 mod picture;
 mod tables;
 
@@ -41,6 +42,9 @@ pub(crate) struct Options {
     /// Judges the goals and writes no page.
     #[arg(long, conflicts_with = "docs")]
     only_goals: bool,
+    /// Measures only the failover of many tables, and writes no page.
+    #[arg(long, conflicts_with = "docs")]
+    only_many_tables: bool,
 }
 
 impl Benchmark for Options {
@@ -55,6 +59,11 @@ impl Benchmark for Options {
         let page = docs.join(document::FILE);
         check_file(&page).with_context(|| format!("cannot write {}", page.display()))?;
 
+        let many_tables = many_tables::measure(run).await?;
+        if self.only_many_tables {
+            many_tables.add_to(&mut run.report);
+            return Ok(());
+        }
         progress("latency and staleness");
         let healthy = {
             let (cluster, _wan) = start(run, "healthy").await?;
@@ -79,6 +88,8 @@ impl Benchmark for Options {
             sections.push(section);
             outcomes.push((failure, found));
         }
+        many_tables.add_to(&mut run.report);
+        sections.push(many_tables);
         ensure!(broken.is_empty(), "guarantees were broken:\n{}", broken.join("\n"));
         if self.only_goals {
             return Ok(());
@@ -101,17 +112,22 @@ fn failover_goal(outcomes: &[FailureImpact]) -> PerformanceGoal {
 
 /// Starts a cluster in the subfolder `name`, with a table for each configuration.
 async fn start(run: &mut BenchRun, name: &str) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
-    run.report.surroundings.sample().await?;
-    let folder = run.folder().join(name);
-    fs::create_dir(&folder)?;
-    let (cluster, wan) =
-        BenchCluster::start_apart(&run.binary, &folder, &REGIONS, NetworkOptions::default())
-            .await?;
+    let (cluster, wan) = start_empty(run, name).await?;
     for configuration in &CONFIGURATIONS {
         let definition = configuration.definition().to_string();
         http::call(cluster.regions[0].api, "PUT", &configuration.path(), Some(&definition)).await?;
     }
     Ok((cluster, wan))
+}
+
+async fn start_empty(
+    run: &mut BenchRun,
+    name: &str,
+) -> anyhow::Result<(BenchCluster, EmulatedWan)> {
+    run.report.surroundings.sample().await?;
+    let folder = run.folder().join(name);
+    fs::create_dir(&folder)?;
+    BenchCluster::start_apart(&run.binary, &folder, &REGIONS, NetworkOptions::default()).await
 }
 
 /// Runs all `tasks` at once and returns their results in order. The first error ends the rest.

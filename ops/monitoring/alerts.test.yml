@@ -286,6 +286,19 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: "a cannot reach the home of a table", runbook: docs/alerts/home-unavailable.md }
 
+  - name: TomboloTablesDegraded
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_degraded_tables{instance="a"}', values: 2x90 }
+      - { series: 'tombolo_degraded_tables{instance="quiet"}', values: 1 0x89 }
+    alert_rule_test:
+      - { alertname: TomboloTablesDegraded, eval_time: 1m, exp_alerts: [] }
+      - alertname: TomboloTablesDegraded
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a knows tables whose writes have fewer copies than usual", runbook: docs/alerts/tables-degraded.md }
+
   - name: TomboloQuorumUnmet
     interval: 1m
     input_series:

@@ -172,6 +172,14 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the home of a table"
           runbook: docs/alerts/home-unavailable.md
 
+      - alert: TomboloTablesDegraded
+        expr: tombolo_degraded_tables > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows tables whose writes have fewer copies than usual"
+          runbook: docs/alerts/tables-degraded.md
+
       - alert: TomboloQuorumUnmet
         expr: rate(tombolo_read_quorums_unmet_total[2m]) + rate(tombolo_write_concerns_unmet_total[2m]) > 0
         for: 5m

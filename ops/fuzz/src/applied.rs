@@ -57,7 +57,12 @@ fn check_under(change: &Change, resolver: usize) {
 /// Defines the tables that `change` writes or redefines. A written table gets its first delta's type.
 fn tables(change: &Change, resolver: usize) -> Catalog {
     let mut catalog = Catalog::default();
-    if let Body::Redefine(table) = &change.body {
+    let redefined = match &change.body {
+        Body::Redefine(table) => core::slice::from_ref(&**table),
+        Body::RedefineMany(tables) => tables,
+        _ => &[],
+    };
+    for table in redefined {
         let shape = TableShape { strategy: Strategy::MultiLeader, ..table.shape };
         catalog.define(TableDefinition::new(table.id, table.name.clone(), shape));
     }

@@ -37,6 +37,8 @@ pub(crate) enum Input {
     /// A connection has begun or ended.
     Connections,
     Propose(Box<Proposal>),
+    /// The leader is heard, but cannot serve.
+    TakeLead,
     DeclareLost(RegionId),
     WithdrawLoss(RegionId),
 }

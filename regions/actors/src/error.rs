@@ -10,7 +10,7 @@ use tombolo_replication::leader::{ItemCommand, WriteRefusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
 
-pub use self::request::{RequestError, Shortfall};
+pub use self::request::{Obstacle, RequestError, Shortfall};
 
 /// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]
@@ -156,6 +156,9 @@ pub enum TableError {
     /// The call succeeded, but another call has since dropped the table.
     #[error("the table was dropped by another call at the same time")]
     Gone,
+    /// The new home or strategy could not serve. Nothing was done.
+    #[error(transparent)]
+    Obstructed(#[from] Obstacle),
     /// The call needs a protocol that these regions' release lacks. Nothing was done.
     #[error("{regions:?} must be upgraded first")]
     UpgradeNeeded {

@@ -41,6 +41,8 @@ pub trait ForwardHandler: Debug + Send + Sync {
 pub(crate) struct ForwardHandlers {
     requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    /// Each client's request holds a weak reference until it is answered.
+    running: Arc<()>,
 }
 
 impl ForwardHandlers {
@@ -52,6 +54,11 @@ impl ForwardHandlers {
     /// Sets the handler of probes. Only the first call has an effect.
     pub(crate) fn set_probe_handler(&self, handler: Weak<dyn ForwardHandler>) {
         self.probes.get_or_init(|| handler);
+    }
+
+    /// Returns true if no forwarded request of a client is running.
+    pub(crate) fn is_idle(&self) -> bool {
+        Arc::weak_count(&self.running) == 0
     }
 
     fn get(&self, method: &str) -> Option<Arc<dyn ForwardHandler>> {

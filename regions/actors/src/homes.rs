@@ -5,13 +5,19 @@
 //!                     └─▶ this region's duty: take over │ serve │ follow
 //! ```
 //!
-//! Every step is a conditional change of the catalog, so a step that comes too late changes nothing.
+//! One task performs each duty for all its tables, so their steps share probes and agreed changes. Every
+//! step is conditional, so a step that comes too late changes nothing.
 
 mod calls;
 mod events;
 mod failover;
+mod handover;
+mod moves;
+mod obstacles;
+mod outage;
 mod redundancy;
 mod retries;
+mod steps;
 mod stranded;
 mod takeover;
 
@@ -22,21 +28,22 @@ use std::time::Duration;
 
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
-use tombolo_replication::leader::{Condition, TableCommand, TableOperation};
+use tombolo_causality::{Dot, RegionId};
+use tombolo_replication::leader::ReignStep;
 use tombolo_replication::{LeaderFollower, Reconfiguration, TableDefinition, TableId, Takeover};
 use tombolo_storage::journal::JournalReader;
 
 pub use self::calls::HomeReport;
 pub use self::events::{LeadershipEvent, LeadershipObserver};
+pub use self::moves::MovePreview;
 pub use self::stranded::StrandedWrite;
-use crate::catalog_order::ConfirmationScope;
 use crate::clock::monotonic_ms;
-use crate::error::TableError;
 use crate::replicas::Replicas;
 use crate::supervisor::spawn;
 use crate::tables::TableCalls;
+use crate::watch;
 
-/// The pause between two rounds of a table's task.
+/// The pause between two rounds of a duty.
 const TICK: Duration = Duration::from_millis(100);
 /// The timeout for one round of answers from other regions.
 const ROUND: Duration = Duration::from_secs(2);
@@ -54,7 +61,34 @@ pub struct Homes {
     trusted_until_ms: AtomicU64,
 }
 
-/// The task that works on one version of a table. Dropping it ends the task.
+/// This region's part in the reign of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Duty {
+    /// It watches that home.
+    Follow(RegionId),
+    /// It gathers the writes from before that fence.
+    TakeOver(Dot),
+    /// It has restarted, and may lack writes that its former incarnation acknowledged.
+    Reclaim,
+    Serve,
+}
+
+/// One version of a leader-follower table.
+#[derive(Clone, Debug)]
+struct Watched {
+    table: Arc<TableDefinition>,
+    settings: LeaderFollower,
+    /// The time at which this region learned of the version, in monotonic ms.
+    since_ms: u64,
+}
+
+impl Watched {
+    fn step(&self, change: Reconfiguration) -> ReignStep {
+        ReignStep::after(&self.table, change)
+    }
+}
+
+/// Dropping the guard ends its task.
 struct TaskGuard(JoinHandle<()>);
 
 impl Drop for TaskGuard {
@@ -78,7 +112,9 @@ impl Homes {
 
     /// Returns true if this region accepts writes to `table` now.
     pub(crate) fn serves(&self, table: &TableDefinition) -> bool {
-        table.reign.is_held_by(self.replicas.own) && self.trusts_catalog()
+        table.reign.is_held_by(self.replicas.own)
+            && self.trusts_catalog()
+            && !self.replicas.health.is_stalled()
     }
 
     fn trusts_catalog(&self) -> bool {
@@ -88,30 +124,36 @@ impl Homes {
     /// Follows the catalog for as long as the region runs.
     pub(crate) async fn watch(self: Arc<Self>) {
         let mut catalogs = self.replicas.membership.watch_catalog();
-        let mut tasks = BTreeMap::<TableId, (Arc<TableDefinition>, TaskGuard)>::new();
+        let mut known = BTreeMap::<TableId, Watched>::new();
+        let mut tasks = BTreeMap::<Duty, (watch::Sender<Arc<[Watched]>>, TaskGuard)>::new();
         let mut awake = None;
         loop {
             let catalog = Arc::clone(&catalogs.borrow_and_update());
-            let mut before = core::mem::take(&mut tasks);
+            let mut before = core::mem::take(&mut known);
+            let mut duties = BTreeMap::<Duty, Vec<Watched>>::new();
             for table in catalog.iter() {
                 let Some(settings) = table.shape.strategy.leader_follower() else { continue };
-                let task = match before.remove(&table.id) {
-                    Some((known, task)) if known == *table => task,
-                    known => {
-                        self.announce(
-                            known.as_ref().map(|(known, _)| &**known),
-                            table,
-                            settings.home,
-                        );
-                        TaskGuard(spawn(Arc::clone(&self).drive_reign(Arc::clone(table), settings)))
+                let watched = match before.remove(&table.id) {
+                    Some(same) if same.table == *table => same,
+                    other => {
+                        self.announce(other.as_ref().map(|it| &*it.table), table, settings);
+                        Watched { table: Arc::clone(table), settings, since_ms: monotonic_ms() }
                     }
                 };
-                tasks.insert(table.id, (Arc::clone(table), task));
+                duties.entry(self.duty(&watched)).or_default().push(watched.clone());
+                known.insert(table.id, watched);
                 awake.get_or_insert_with(|| {
                     TaskGuard(spawn(Arc::clone(&self).keep_catalog_trusted()))
                 });
             }
-            drop(before);
+            tasks.retain(|duty, _| duties.contains_key(duty));
+            for (duty, tables) in duties {
+                let (sender, _) = tasks.entry(duty).or_insert_with(|| {
+                    let (sender, tables) = watch::channel(Arc::default());
+                    (sender, TaskGuard(spawn(Arc::clone(&self).perform(duty, tables))))
+                });
+                sender.send_replace(tables.into());
+            }
             if catalogs.changed().await.is_err() {
                 return;
             }
@@ -133,39 +175,31 @@ impl Homes {
         }
     }
 
-    /// Proposes the next step for `table` until the table changes.
-    async fn drive_reign(self: Arc<Self>, table: Arc<TableDefinition>, settings: LeaderFollower) {
-        let (own, since_ms) = (self.replicas.own, monotonic_ms());
-        loop {
-            let step = match table.reign.takeover {
-                _ if self.replicas.transfer.is_running() => None,
-                _ if settings.home != own.region => self.follow(&table, settings, since_ms).await,
-                Some(takeover) => self.take_over(&table, settings, takeover).await,
-                None if table.reign.is_held_by(own) => self.serve(&table, settings).await,
-                // This incarnation may lack writes that the one before acknowledged.
-                None => Some(Reconfiguration::Home(own.region, Takeover::Unplanned)),
-            };
-            if let Some(step) = step
-                && let Err(error) = self.propose(&table, step).await
-            {
-                tracing::debug!(table = %table.name, %error, "a step of a reign is tried again");
-            }
-            sleep(TICK).await;
+    fn duty(&self, Watched { table, settings, .. }: &Watched) -> Duty {
+        match table.reign.takeover {
+            _ if settings.home != self.replicas.own.region => Duty::Follow(settings.home),
+            Some(_) => Duty::TakeOver(table.last_changed_by()),
+            None if table.reign.is_held_by(self.replicas.own) => Duty::Serve,
+            None => Duty::Reclaim,
         }
     }
 
-    /// Proposes `step` on the condition that `table` is still the current version.
-    async fn propose(
-        &self,
-        table: &TableDefinition,
-        step: Reconfiguration,
-    ) -> Result<(), TableError> {
-        let command = TableCommand {
-            name: table.name.clone(),
-            operation: TableOperation::Reconfigure(Box::new(step)),
-            condition: Some(Condition::Versions(vec![table.version()])),
-            request: None,
-        };
-        self.tables.call(command, ConfirmationScope::Here).await.map(drop)
+    /// Proposes the next steps for the tables of `duty`, for as long as it has any.
+    async fn perform(self: Arc<Self>, duty: Duty, tables: watch::Receiver<Arc<[Watched]>>) {
+        let reclaim = Reconfiguration::Home(self.replicas.own.region, Takeover::Unplanned);
+        loop {
+            let tables = Arc::clone(&tables.borrow());
+            let steps = match duty {
+                _ if self.replicas.transfer.is_running() => Vec::new(),
+                Duty::Follow(home) => self.follow(home, &tables).await,
+                Duty::TakeOver(fence) => self.take_over(fence, &tables).await,
+                Duty::Reclaim => tables.iter().map(|it| it.step(reclaim.clone())).collect(),
+                Duty::Serve => self.serve(&tables).await,
+            };
+            if let Err(error) = self.propose(steps).await {
+                tracing::debug!(?duty, %error, "a step of a reign is tried again");
+            }
+            sleep(TICK).await;
+        }
     }
 }

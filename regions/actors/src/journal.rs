@@ -14,6 +14,7 @@ use tombolo_storage::journal::{Journal, JournalPosition, Preparer};
 use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, Shortage, StorageError};
 
 use crate::clock::instant;
+use crate::health::Health;
 use crate::metrics::RegionMetrics;
 
 #[derive(Debug)]
@@ -21,6 +22,7 @@ pub(crate) struct LeaderJournal {
     log: Journal,
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
+    pub(crate) health: Arc<Health>,
     is_preparing: bool,
     /// Set while a resource is exhausted.
     shortage: Option<Shortage>,
@@ -30,9 +32,10 @@ impl LeaderJournal {
     pub(crate) fn new(
         log: Journal,
         disk_space: Arc<DiskSpace>,
+        health: Arc<Health>,
         metrics: Arc<RegionMetrics>,
     ) -> Self {
-        Self { log, metrics, disk_space, is_preparing: false, shortage: None }
+        Self { log, metrics, disk_space, health, is_preparing: false, shortage: None }
     }
 
     /// Makes a group durable, blocking on the disk. Returns the journal's new end, or the exhausted resource.
@@ -40,7 +43,10 @@ impl LeaderJournal {
         &mut self,
         group: &CommitGroup,
     ) -> Result<Result<JournalPosition, Exhausted>, StorageError> {
-        match self.write(group) {
+        self.health.begin_commit();
+        let written = self.write(group);
+        self.health.end_commit();
+        match written {
             Ok(end) => Ok(Ok(end)),
             Err(error) => match error.exhausted() {
                 Some(exhausted) if self.disk_space.waits() => Ok(Err(exhausted)),

@@ -5,6 +5,7 @@
 
 mod breakers;
 mod forwarder;
+mod impairment;
 mod mode;
 mod pauses;
 mod replacement;
@@ -29,6 +30,7 @@ pub use self::breakers::BreakerStatus;
 pub(crate) use self::breakers::{Breakers, RequestPath};
 pub use self::forwarder::{ForwardError, ForwardReply, ForwardRequest};
 pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, ReplySlot};
+use self::impairment::PeerImpairment;
 use self::mode::LinkMode;
 pub(crate) use self::replication_handle::{
     CatalogCall, PauseChanged, PeerConnected, Reconnect, ReplicationHandle, SendCall,
@@ -116,6 +118,8 @@ pub(crate) struct PeerFacts {
     pub(crate) batches_sent: u64,
     /// The time at which the peer's identity check was answered, until it connects.
     pub(crate) identified_at_ms: Option<u64>,
+    /// The obstacles that the peer reports or that the connections show.
+    impairment: PeerImpairment,
     /// The number and the send queue of the inbound connection.
     outbox: Option<(u64, mpsc::Sender<Frame>)>,
     connections: u64,
@@ -247,6 +251,7 @@ impl PeerFacts {
             bytes_received: 0,
             batches_sent: 0,
             identified_at_ms: None,
+            impairment: PeerImpairment::new(),
             outbox: None,
             connections: 0,
             state_change: StateChange::new(wall_ms()),
@@ -415,6 +420,7 @@ impl Link {
         facts.identified_at_ms = None;
         let connection = facts.connections;
         facts.outbox = Some((connection, sender));
+        facts.record_inbound_connection();
         (connection, receiver)
     }
 
@@ -428,6 +434,7 @@ impl Link {
         let mut facts = self.facts();
         if facts.outbox.as_ref().is_some_and(|(open, _)| *open == connection) {
             facts.outbox = None;
+            facts.record_directions();
         }
     }
 

@@ -22,6 +22,7 @@ use tombolo_topology::Settings;
 use crate::backups::{CompletedBackup, LastBackups, RegionBackupError};
 use crate::catalog_order::ConfirmationScope;
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
+use crate::health::Impairment;
 use crate::homes::Homes;
 use crate::leader::{Recall, Stop, Submit, WriteAnswer};
 use crate::links::{Link, LinkStatus};
@@ -104,6 +105,12 @@ impl Region {
             && !self.0.supervisor.has_failed()
             && !self.is_catching_up()
             && self.is_member()
+            && self.impairment().is_none()
+    }
+
+    /// Returns the reason why the region's disk or its stop keeps it from being a home, if any.
+    pub fn impairment(&self) -> Option<Impairment> {
+        self.0.replicas.health.impairment()
     }
 
     /// Returns true during a state transfer. Views must not be served to clients then.
@@ -308,6 +315,12 @@ impl Region {
     /// Unwritten data is either in the journal or unacknowledged.
     pub fn stop_waiting_for_space(&self) {
         self.0.disk_space.disable_waiting();
+    }
+
+    /// Hands the tables that fail over by themselves, and the agreement's lead, to other regions. Call it
+    /// before a planned stop. It takes `replication.definition_timeout_ms` at most.
+    pub async fn hand_over(&self) {
+        self.0.homes.hand_over(&self.0.handlers).await;
     }
 
     /// Commits and materializes everything, then stops the region's threads.

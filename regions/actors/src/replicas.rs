@@ -4,6 +4,7 @@
 //! quorum reads too.
 
 mod amnesia;
+mod fitness;
 mod probes;
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use tombolo_storage::View;
 pub(crate) use self::probes::{ProbeResult, RETRY};
 use crate::clock::monotonic_ms;
 use crate::error::Shortfall;
+use crate::health::Health;
 use crate::links::{Link, Links, RequestPath};
 use crate::membership_view::MembershipView;
 use crate::transfer_status::TransferStatus;
@@ -29,6 +31,7 @@ pub(crate) struct Replicas {
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) health: Arc<Health>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
     /// The start of the region, in monotonic ms.
@@ -135,6 +138,9 @@ impl Replicas {
 
     /// The likely reason why `peer` does not answer.
     pub(crate) fn cause(&self, peer: RegionId) -> String {
+        if let Some(impairment) = self.impairment(peer) {
+            return impairment.to_string();
+        }
         let Some(link) = self.links.get(&peer) else { return "it is no member".to_owned() };
         if self.membership.members().is_joining(peer) {
             return "it is joining and has not caught up".to_owned();

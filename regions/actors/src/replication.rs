@@ -137,7 +137,9 @@ impl ReplicationActor {
     }
 
     fn publish_breaker(&self) {
-        self.outbound.link.facts().breaker = self.breaker.state();
+        let mut facts = self.outbound.link.facts();
+        facts.breaker = self.breaker.state();
+        facts.record_directions();
     }
 }
 

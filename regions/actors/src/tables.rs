@@ -101,7 +101,7 @@ impl TableCalls {
     }
 
     /// Returns the recorded answer to `request`, if this region has one.
-    async fn recall(
+    pub(crate) async fn recall(
         &self,
         request: Option<RequestIdentity>,
     ) -> Result<Option<Arc<LedgerRecord>>, TableError> {

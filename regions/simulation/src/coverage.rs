@@ -74,6 +74,9 @@ counted! {
         StartedTwice => "second process on a copied directory",
         ChangeForged => "change shipped that no region can apply",
         HistoryForked => "copy put back whose names mean other changes elsewhere",
+        DiskHung => "disk hangs",
+        DialsOutBarred => "region cannot dial",
+        DialsInBarred => "region cannot be dialled",
     }
 }
 
@@ -144,6 +147,13 @@ counted! {
         QuorumRead => "quorum read answered",
         WriteUnconfirmed => "write left unconfirmed",
         ClaimGranted => "global claim granted",
+    }
+}
+
+impl FaultKind {
+    /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] have this fault.
+    pub fn is_strategies_only(self) -> bool {
+        matches!(self, Self::DiskHung | Self::DialsOutBarred | Self::DialsInBarred)
     }
 }
 

@@ -41,6 +41,8 @@ pub(crate) enum ObservedEvent {
     SessionTruncated { client: usize, ends: BTreeMap<ReplicaId, u64> },
     /// The strategies workload sends a request to a region.
     WorkloadRequest(RegionIndex, Box<Request>, oneshot::Sender<SimulatedReply>),
+    /// The strategies workload is ready for the outage of its plan.
+    OutageDue,
     /// The strategies workload ended with this verdict.
     WorkloadEnded(Result<(), Violation>),
     /// A client receives a reply.

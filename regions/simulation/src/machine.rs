@@ -37,6 +37,8 @@ pub(crate) struct Hardware {
     /// The end of the process's current pause, as by SIGSTOP.
     pub(crate) stopped_until: Cell<Option<Instant>>,
     pub(crate) disk_is_full: Cell<bool>,
+    /// The time until which commits hang.
+    pub(crate) disk_hangs_until: Cell<Option<Instant>>,
     /// The multiplier of disk latency.
     pub(crate) disk_slowness: Cell<u64>,
 }
@@ -48,6 +50,7 @@ impl Hardware {
             tick_ms: plan.clock_tick_ms,
             stopped_until: Cell::default(),
             disk_is_full: Cell::default(),
+            disk_hangs_until: Cell::default(),
             disk_slowness: Cell::new(1),
         }
     }
@@ -179,6 +182,8 @@ impl Host for Machine {
 
     fn commit_time(&self) -> Duration {
         let us = self.commit_us * self.hardware.disk_slowness.get();
-        Duration::from_micros(us + self.random.borrow_mut().below(us + 1))
+        let hang = self.hardware.disk_hangs_until.get().map(|until| until - Instant::now());
+        hang.unwrap_or_default()
+            + Duration::from_micros(us + self.random.borrow_mut().below(us + 1))
     }
 }

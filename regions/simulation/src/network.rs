@@ -88,6 +88,8 @@ pub(crate) struct Network {
     next: ConnectionId,
     /// The cut directions, as sender and receiver.
     cut: BTreeSet<(RegionIndex, RegionIndex)>,
+    /// The directions in which dials are refused, as dialler and listener.
+    barred: BTreeSet<(RegionIndex, RegionIndex)>,
     /// The delay multipliers by sender and receiver.
     slow: BTreeMap<(RegionIndex, RegionIndex), u64>,
     waiting: Vec<(RegionIndex, Delivery)>,
@@ -120,6 +122,7 @@ impl Network {
             connections: BTreeMap::new(),
             next: 1,
             cut: BTreeSet::new(),
+            barred: BTreeSet::new(),
             slow: BTreeMap::new(),
             waiting: Vec::new(),
             captured: Vec::new(),
@@ -153,11 +156,21 @@ impl Network {
         self.cut.insert((from, to));
     }
 
+    pub(crate) fn is_barred(&self, from: RegionIndex, to: RegionIndex) -> bool {
+        self.barred.contains(&(site_of(from), site_of(to)))
+    }
+
+    /// Refuses the dials of `from` to `to`. Returns the connections that it has dialled so far.
+    pub(crate) fn bar(&mut self, from: RegionIndex, to: RegionIndex) -> Vec<ConnectionId> {
+        self.barred.insert((from, to));
+        self.connections.iter().filter(|(_, it)| it.ends == [from, to]).map(|(id, _)| *id).collect()
+    }
+
     pub(crate) fn slow_down(&mut self, from: RegionIndex, to: RegionIndex, times: u64) {
         self.slow.insert((from, to), times);
     }
 
-    /// Ends a cut or slowdown and returns the waiting deliveries.
+    /// Ends a cut, a bar or a slowdown and returns the waiting deliveries.
     pub(crate) fn repair(
         &mut self,
         now_us: u64,
@@ -165,6 +178,7 @@ impl Network {
         to: RegionIndex,
     ) -> Vec<(u64, Delivery)> {
         self.cut.remove(&(from, to));
+        self.barred.remove(&(from, to));
         self.slow.remove(&(from, to));
         let (due, rest) = core::mem::take(&mut self.waiting)
             .into_iter()

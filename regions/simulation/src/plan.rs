@@ -32,6 +32,13 @@ pub struct Tuning {
     pub(crate) call_ms_max: u64,
 }
 
+/// A fault of the region that is the home of all tables.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Outage {
+    pub(crate) fault: FaultKind,
+    pub(crate) region: usize,
+}
+
 /// The parameters of one world.
 #[derive(Clone, Debug)]
 pub struct WorldPlan {
@@ -55,6 +62,8 @@ pub struct WorldPlan {
     pub weakening: Option<Weakening>,
     /// True if the strategies workload replaces the multi-leader clients.
     pub(crate) has_strategies: bool,
+    /// The one lasting fault of a world that has no others.
+    pub(crate) outage: Option<Outage>,
     pub(crate) network: NetworkConditions,
     /// The resolution of the wall clocks, in ms.
     pub(crate) clock_tick_ms: u64,
@@ -136,6 +145,7 @@ impl WorldPlan {
             mutant: None,
             weakening: None,
             has_strategies: false,
+            outage: None,
             clock_tick_ms: 1,
             network: NetworkConditions {
                 duplicate_one_in: 2_000,

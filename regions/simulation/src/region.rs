@@ -22,6 +22,7 @@ use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
+use crate::plan::WorldPlan;
 use crate::wire::Wire;
 
 pub(crate) use self::settings::{CLUSTER, settings, store_options};
@@ -185,7 +186,7 @@ impl SimulatedRegion {
     }
 
     /// Begins a clean shutdown. Returns false if the region is not open.
-    pub(crate) fn stop(&mut self, events: &Events) -> bool {
+    pub(crate) fn stop(&mut self, events: &Events, plan: &WorldPlan) -> bool {
         let running = core::mem::replace(&mut self.state, ProcessState::Down);
         let ProcessState::Open(machine, opened) = running else {
             self.state = running;
@@ -193,7 +194,12 @@ impl SimulatedRegion {
         };
         let (process, events, region) = (self.process(), events.clone(), opened.region.clone());
         machine.begin_shutdown();
+        // Only these worlds have homes to hand over.
+        let hands_over = plan.has_strategies;
         machine.run(async move {
+            if hands_over {
+                region.hand_over().await;
+            }
             region.stop().await;
             events.push(ObservedEvent::Stopped(process));
         });

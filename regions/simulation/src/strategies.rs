@@ -8,6 +8,7 @@
 
 mod client;
 mod operator;
+mod outage;
 mod table;
 
 use core::cell::{Cell, RefCell};
@@ -96,7 +97,10 @@ impl StrategiesWorkload {
         let client = |nth| TimelineClient::new(self, nth % self.plan.regions, random.next_u64());
         let mut clients: Vec<_> = (0..count).map(client).collect();
         let work = join_all(clients.iter_mut().map(|client| client.work(&tables)));
-        join(work, operator.work(&tables)).await;
+        match self.plan.outage {
+            Some(outage) => join(work, self.check_outage(outage, &tables)).await.1?,
+            None => drop(join(work, operator.work(&tables)).await),
+        }
         let last = clients.iter_mut().zip(0..self.plan.regions);
         let served = join_all(last.map(|(client, region)| client.finish(region, &tables))).await;
         for ((table, key), timeline) in self.timelines.borrow().iter() {

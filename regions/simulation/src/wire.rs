@@ -235,6 +235,7 @@ impl Wire {
                 core::future::pending::<()>().await;
             }
             let listening = wire.with(|state| state.listening.get(&to).cloned());
+            let listening = listening.filter(|_| !wire.with(|it| it.network.is_barred(from, to)));
             let listening = listening.ok_or(io::ErrorKind::ConnectionRefused)?;
             let connection = wire.with(|state| state.network.dial(from, to));
             let near = wire.open(connection, from);
@@ -283,6 +284,15 @@ impl Wire {
         let now_us = self.now_us();
         let due = self.with(|state| state.network.repair(now_us, from, to));
         self.schedule(due);
+    }
+
+    /// Resets the connections that `from` has dialled to `to`, and refuses new ones, as a firewall does.
+    pub(crate) fn bar(&self, from: RegionIndex, to: RegionIndex) {
+        for connection in self.with(|state| state.network.bar(from, to)) {
+            for to in [from, to] {
+                self.deliver(Delivery { connection, to, arrival: NetworkEvent::Closed });
+            }
+        }
     }
 
     /// Resets a random connection. Returns false if there is none.

@@ -11,6 +11,7 @@ mod impostor;
 mod joins;
 mod observations;
 mod operators;
+mod outages;
 mod processes;
 mod recorder;
 mod requests;

@@ -1,6 +1,6 @@
 //! Worlds with homes, quorums and claims keep their promises, and their checks notice a weaker store.
 
-use tombolo_simulation::{FaultKind, Invariant, Weakening, WorldPlan, run};
+use tombolo_simulation::{FaultKind, Invariant, PathKind, Weakening, WorldPlan, run};
 
 /// Asserts that the first world which breaks under `weakening` breaks `invariant`.
 fn assert_noticed(weakening: Weakening, faults: &[FaultKind], invariant: Invariant) {
@@ -23,6 +23,19 @@ fn one_seed_gives_one_world_of_strategies() {
     assert_eq!(first.violation, None);
     assert_eq!(first.trace, second.trace);
     assert!(first.answered > 50, "{} requests", first.answered);
+}
+
+#[test]
+fn the_tables_of_a_home_that_is_heard_but_cannot_write_serve_elsewhere() {
+    for fault in WorldPlan::OUTAGES {
+        for seed in [2, 3] {
+            let outcome = run(&WorldPlan::outage(seed, fault));
+            assert_eq!(outcome.violation, None, "{fault}, seed {seed}");
+            let mut paths = outcome.coverage.paths();
+            let has_moved = paths.any(|(path, count)| path == PathKind::FailoverSeen && count > 0);
+            assert!(has_moved, "{fault}, seed {seed}");
+        }
+    }
 }
 
 #[test]

@@ -220,6 +220,7 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member { .. } => Box::pin(members::remove(cx, request)).await,
+            Route::Failover => Box::pin(homes::fail_over_all(cx, request)).await,
             Route::Promotion => Box::pin(agreement::promote(cx)).await,
         }
     }

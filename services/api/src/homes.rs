@@ -1,10 +1,12 @@
-//! These handlers report and move a table's home.
+//! These handlers report and move the homes of tables.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use tombolo_actors::{HomeReport, StrandedWrite};
+use tombolo_actors::{HomeReport, MovePreview, StrandedWrite};
+use tombolo_causality::RegionId;
 use tombolo_replication::Takeover;
 use utoipa::ToSchema;
 
@@ -24,12 +26,40 @@ pub(crate) struct HomeRequestBody {
     #[serde(default)]
     #[schema(inline)]
     kind: Kind,
-    /// Lists the writes that the move would strand, and changes nothing.
+    /// Shows the result of the move and the writes that it would strand, and changes nothing.
     #[serde(default)]
     dry_run: bool,
     /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
     #[serde(default)]
     force: bool,
+}
+
+/// A move of all tables of one home.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = FailoverRequest)]
+pub(crate) struct FailoverRequestBody {
+    /// The present home.
+    from: String,
+    /// The new home.
+    to: String,
+    #[serde(default)]
+    #[schema(inline)]
+    kind: Kind,
+    /// Shows the result of the move, and changes nothing.
+    #[serde(default)]
+    dry_run: bool,
+    /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
+    #[serde(default)]
+    force: bool,
+}
+
+/// The tables of a move.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Failover)]
+pub(crate) struct FailoverBody {
+    dry_run: bool,
+    tables: Vec<HomeBody>,
 }
 
 /// A planned move needs the former home and strands nothing.
@@ -41,6 +71,17 @@ enum Kind {
     Unplanned,
 }
 
+impl Kind {
+    fn takeover(&self, force: bool) -> Result<Takeover, String> {
+        match (self, force) {
+            (Self::Planned, false) => Ok(Takeover::Planned),
+            (Self::Planned, true) => Err("only an unplanned move can be forced".to_owned()),
+            (Self::Unplanned, false) => Ok(Takeover::Unplanned),
+            (Self::Unplanned, true) => Ok(Takeover::Forced),
+        }
+    }
+}
+
 /// The home of a table.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Home)]
@@ -48,16 +89,32 @@ pub(crate) struct HomeBody {
     table: String,
     home: String,
     epoch: u32,
-    /// `serving` or `taking_over`.
+    /// `serving`, `taking_over`, or `unavailable` if writes through this region cannot be confirmed.
     state: &'static str,
-    /// Former homes that are away. Writes do not wait for them.
+    /// The cause of an outage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    /// Former homes and followers that are away. Writes do not wait for them.
     deposed: Vec<String>,
+    /// The result of the move, in a dry run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<MoveResult>,
     dry_run: bool,
     stranded: Vec<Stranded>,
     /// True if `stranded` lists all stranded writes.
     stranded_complete: bool,
     /// The reason why the list may be incomplete.
     note: Option<String>,
+}
+
+/// The home of a table after a move.
+#[derive(Serialize, ToSchema)]
+struct MoveResult {
+    home: String,
+    epoch: u32,
+    deposed: Vec<String>,
+    /// The reason why this region would refuse the move.
+    refusal: Option<String>,
 }
 
 /// A write that its home made and the next home did not have.
@@ -81,7 +138,8 @@ pub(crate) async fn get(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let table = tables::find(&cx.region.view(), request.name()?)?.clone();
-    Ok(respond(cx, cx.region.homes().report(table).await?, false))
+    let report = cx.region.homes().report(table).await?;
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
 }
 
 /// Answers `POST /v1/tables/{table}/home`.
@@ -91,42 +149,91 @@ pub(crate) async fn fail_over(
 ) -> Result<HttpResponse, Problem> {
     let table = tables::find(&cx.region.view(), request.name()?)?.clone();
     let text = request.json(cx).await?;
-    let bad = |detail: &str| Problem::BadHome { detail: excerpt(detail) };
-    if !text.as_str().trim_start().starts_with('{') {
-        return Err(bad("it is not an object"));
-    }
-    let requested: HomeRequestBody =
-        serde_json::from_str(text.as_str()).map_err(|error| bad(&error.to_string()))?;
+    let bad = |detail: String| Problem::BadHome { detail: excerpt(&detail) };
+    let requested: HomeRequestBody = object(text.as_str()).map_err(bad)?;
     let to = strategy::member(&requested.region, &cx.regions())?;
-    let takeover = match (requested.kind, requested.force) {
-        (Kind::Planned, false) => Takeover::Planned,
-        (Kind::Planned, true) => return Err(bad("only an unplanned move can be forced")),
-        (Kind::Unplanned, false) => Takeover::Unplanned,
-        (Kind::Unplanned, true) => Takeover::Forced,
-    };
+    let takeover = requested.kind.takeover(requested.force).map_err(bad)?;
     let homes = cx.region.homes();
     let report = if requested.dry_run {
-        homes.preview(table, to, takeover).await?
+        homes.preview(&[table], to, takeover).await?.swap_remove(0)
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(respond(cx, report, requested.dry_run))
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
 }
 
-fn respond(cx: &ApiContext, report: HomeReport, dry_run: bool) -> HttpResponse {
-    let HomeReport { table, home, stranded, incomplete } = report;
-    let body = HomeBody {
-        table: table.name.to_string(),
-        home: home.to_string(),
-        epoch: table.reign.epoch,
-        state: if table.reign.takeover.is_some() { "taking_over" } else { "serving" },
-        deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
-        dry_run,
-        stranded: stranded.into_iter().map(Stranded::from).collect(),
-        stranded_complete: incomplete.is_none(),
-        note: incomplete,
+/// Answers `POST /v1/failover`.
+pub(crate) async fn fail_over_all(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let text = request.json(cx).await?;
+    let bad = |detail: String| Problem::BadFailover { detail: excerpt(&detail) };
+    let FailoverRequestBody { from, to, kind, dry_run, force } =
+        object(text.as_str()).map_err(bad)?;
+    let view = cx.region.view();
+    let tables = view.catalog().iter();
+    let tables =
+        tables.filter(|it| it.shape.strategy.home().is_some_and(|home| home.as_str() == from));
+    let tables: Vec<_> = tables.cloned().collect();
+    // A removed member may still be a home.
+    let from = match tables.first().and_then(|table| table.shape.strategy.home()) {
+        Some(home) => home,
+        None => strategy::member(&from, &cx.regions())?,
     };
-    cx.responses.serialize(StatusCode::OK, &body)
+    let (to, takeover) =
+        (strategy::member(&to, &cx.regions())?, kind.takeover(force).map_err(bad)?);
+    let homes = cx.region.homes();
+    let reports = if dry_run {
+        homes.preview(&tables, to, takeover).await?
+    } else {
+        homes.move_all(from, to, takeover).await?
+    };
+    let tables = reports.into_iter().map(|report| HomeBody::new(cx, report)).collect();
+    Ok(cx.responses.serialize(StatusCode::OK, &FailoverBody { dry_run, tables }))
+}
+
+/// Parses a JSON object. Serde alone would also accept an array of the fields.
+fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+    if !text.trim_start().starts_with('{') {
+        return Err("it is not an object".to_owned());
+    }
+    serde_json::from_str(text).map_err(|error| error.to_string())
+}
+
+fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
+    regions.into_iter().map(|region| region.to_string()).collect()
+}
+
+impl HomeBody {
+    fn new(cx: &ApiContext, report: HomeReport) -> Self {
+        let HomeReport { table, home, stranded, incomplete, preview } = report;
+        let reason = cx.region.homes().outage(&table);
+        Self {
+            table: table.name.to_string(),
+            home: home.to_string(),
+            epoch: table.reign.epoch,
+            state: match (table.reign.takeover, &reason) {
+                (Some(_), _) => "taking_over",
+                (None, Some(_)) => "unavailable",
+                (None, None) => "serving",
+            },
+            reason,
+            deposed: names(table.reign.deposed.iter().copied()),
+            dry_run: preview.is_some(),
+            result: preview.map(MoveResult::from),
+            stranded: stranded.into_iter().map(Stranded::from).collect(),
+            stranded_complete: incomplete.is_none(),
+            note: incomplete,
+        }
+    }
+}
+
+impl From<MovePreview> for MoveResult {
+    fn from(MovePreview { home, epoch, deposed, obstacle }: MovePreview) -> Self {
+        let refusal = obstacle.map(|obstacle| obstacle.to_string());
+        Self { home: home.to_string(), epoch, deposed: names(deposed), refusal }
+    }
 }
 
 impl From<StrandedWrite> for Stranded {

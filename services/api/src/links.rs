@@ -5,7 +5,7 @@ mod breakers;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_actors::LinkStatus;
+use tombolo_actors::{Impairment, LinkStatus};
 use tombolo_causality::RegionId;
 use tombolo_replication::clock_skew::WrongClock;
 use utoipa::ToSchema;
@@ -37,6 +37,9 @@ struct Link {
     /// The reason why the link is not up.
     #[schema(required)]
     reason: Option<String>,
+    /// The peer's own `impairment`, as it reports it.
+    #[schema(required)]
+    impairment: Option<&'static str>,
     /// The replication breaker: `closed`, `open` or `half_open`.
     breaker: String,
     /// The circuit breakers of replication, forwarding and quorums, in this order.
@@ -77,6 +80,7 @@ impl Link {
             state: status.state.to_string(),
             since: rfc3339::text(status.since_ms),
             reason: status.reason,
+            impairment: status.impairment.map(Impairment::name),
             breaker: status.breaker.to_string(),
             breakers: status.breakers.iter().map(Breaker::from).collect(),
             inbound_lag_ms: status.inbound_lag_ms,

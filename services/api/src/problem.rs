@@ -9,8 +9,8 @@ use core::time::Duration;
 
 use actix_web::http::Method;
 use tombolo_actors::{
-    MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError, TableError,
-    VerifyError,
+    Impairment, MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError,
+    TableError, VerifyError,
 };
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonError};
@@ -154,11 +154,13 @@ pub(crate) enum Problem {
     StrategyMismatch { detail: String },
     #[error("send {{\"region\":\"…\",\"kind\":\"planned\"}} or \"unplanned\": {detail}")]
     BadHome { detail: String },
+    #[error("send {{\"from\":\"…\",\"to\":\"…\"}}: {detail}")]
+    BadFailover { detail: String },
     /// A request did not get its guarantees.
     #[error(transparent)]
     Request(RequestError),
-    #[error("the region {region} takes no commands")]
-    NotReady { region: RegionId },
+    #[error("the region {region} takes no commands{}", cause.map(|it| format!(": {it}")).unwrap_or_default())]
+    NotReady { region: RegionId, cause: Option<Impairment> },
     #[error("the region is stopping")]
     Stopping,
     #[error("what is stored cannot be read: {0}")]
@@ -181,14 +183,23 @@ pub(crate) enum Problem {
     Member(#[from] MemberError),
     /// A change of a table failed, or its outcome is unknown.
     #[error(transparent)]
-    Table(#[from] TableError),
+    Table(TableError),
+}
+
+impl From<TableError> for Problem {
+    fn from(error: TableError) -> Self {
+        match error {
+            TableError::Obstructed(obstacle) => Self::Request(obstacle.into()),
+            error => Self::Table(error),
+        }
+    }
 }
 
 impl From<RequestError> for Problem {
     fn from(error: RequestError) -> Self {
         match error {
             RequestError::Submit(error) => Self::Submit(error),
-            RequestError::Table(error) => Self::Table(error),
+            RequestError::Table(error) => error.into(),
             error => Self::Request(error),
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
+use tombolo_actors::Impairment;
 use tombolo_causality::VersionVector;
 use tombolo_storage::View;
 use utoipa::ToSchema;
@@ -51,6 +52,9 @@ pub(crate) struct RegionBody<'a> {
     storage_full: bool,
     /// True while it copies a peer's state. It serves no items meanwhile.
     catching_up: bool,
+    /// The reason why it cannot be a home: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
+    #[schema(required)]
+    impairment: Option<&'static str>,
 }
 
 /// A passed health check.
@@ -105,6 +109,7 @@ pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
         longitude,
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
+        impairment: region.impairment().map(Impairment::name),
     };
     cx.responses.serialize(StatusCode::OK, &body)
 }
@@ -119,6 +124,6 @@ pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
     if cx.region.is_ready() {
         Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready" }))
     } else {
-        Err(Problem::NotReady { region: cx.region.name() })
+        Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.impairment() })
     }
 }

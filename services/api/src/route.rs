@@ -63,6 +63,7 @@ pub(crate) enum Route<'a> {
         region: &'a str,
     },
     Promotion,
+    Failover,
     Settings,
     Counts,
     Series,
@@ -199,6 +200,7 @@ impl<'a> Route<'a> {
                 Self::Link { peer, action: LinkAction::parse(action)? }
             }
             ("promotion", None, None, None) => Self::Promotion,
+            ("failover", None, None, None) => Self::Failover,
             ("settings", None, None, None) => Self::Settings,
             ("counts", None, None, None) => Self::Counts,
             ("series", None, None, None) => Self::Series,
@@ -256,6 +258,7 @@ impl<'a> Route<'a> {
             | Self::Link { .. }
             | Self::Members
             | Self::Promotion
+            | Self::Failover
             | Self::Member { .. } => false,
         }
     }
@@ -267,6 +270,7 @@ impl<'a> Route<'a> {
             | Self::Conflict { .. }
             | Self::Verify
             | Self::Backups
+            | Self::Failover
             | Self::Promotion => verb == Verb::Post,
             Self::Members | Self::Home { .. } | Self::ConsolePage => {
                 matches!(verb, Verb::Get | Verb::Post)
@@ -284,6 +288,7 @@ impl<'a> Route<'a> {
             | Self::Conflict { .. }
             | Self::Verify
             | Self::Backups
+            | Self::Failover
             | Self::Promotion => "POST",
             Self::Members | Self::Home { .. } | Self::ConsolePage => "GET, HEAD, POST",
             Self::Member { .. } => "DELETE",

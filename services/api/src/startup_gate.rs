@@ -96,7 +96,9 @@ impl StartupGate {
             cors.and_then(|cors| cors.preflight(route, request.method(), headers, responses));
         let mut reply = preflight.unwrap_or_else(|| match route {
             Some(Route::Live) => region::live(responses),
-            Some(Route::Ready) => Problem::NotReady { region: *region }.reply(responses),
+            Some(Route::Ready) => {
+                Problem::NotReady { region: *region, cause: None }.reply(responses)
+            }
             _ => Problem::Submit(SubmitError::Starting).reply(responses),
         });
         sessions.echo(headers, Query(request.query_string()), &mut reply);

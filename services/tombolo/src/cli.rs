@@ -209,6 +209,12 @@ mod tests {
     #[test]
     fn the_options_of_a_failover_need_a_new_home() {
         assert_eq!(refused(&["failover", "t"]), None);
+        assert_eq!(refused(&["failover", "--from", "a", "--to", "b"]), None);
+        for lacking in [&["failover", "--from", "a"], &["failover", "--to", "b"]] {
+            assert_eq!(refused(lacking), Some(ErrorKind::MissingRequiredArgument));
+        }
+        let both = ["failover", "t", "--from", "a", "--to", "b"];
+        assert_eq!(refused(&both), Some(ErrorKind::ArgumentConflict));
         for option in ["--dry-run", "--unplanned", "--force"] {
             assert_eq!(
                 refused(&["failover", "t", option]),

@@ -111,6 +111,14 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         part = region.failed() => Some(part),
         part = server.failed() => Some(part),
     };
+    if failed.is_none() {
+        // A second signal skips the handover.
+        tokio::select! {
+            () = region.hand_over() => {}
+            () = signals.next() => {}
+            _ = region.failed() => {}
+        }
+    }
     let stop = async {
         region.stop_waiting_for_space();
         let stopped = server.stop().await;

@@ -178,7 +178,8 @@ fn cores() -> usize {
 
 /// The faults and paths that `count` worlds should have met, and did not.
 fn missing(arguments: &Simulate, summary: &CampaignSummary, count: u64) -> Vec<&'static str> {
-    let faults = summary.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f.name());
+    let faults = summary.coverage.faults().filter(|(_, count)| *count == 0).map(|(fault, _)| fault);
+    let faults = faults.filter(|fault| !fault.is_strategies_only()).map(FaultKind::name);
     let paths = summary.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
     let paths =
         paths.filter(|path| path.is_strategies_only() == arguments.strategies).map(PathKind::name);

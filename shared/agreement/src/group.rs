@@ -143,6 +143,13 @@ impl RaftGroup {
         self.node.transfer_leader(to.0.get());
     }
 
+    /// Campaigns as if the leader had handed over, so that the voters need not wait for its lease.
+    pub(crate) fn take_lead(&mut self) -> Result<(), AgreementError> {
+        let Some(leader) = self.leader().filter(|it| *it != self.id) else { return Ok(()) };
+        let (msg_type, from, term) = (MessageType::MsgTimeoutNow, leader.0.get(), self.term());
+        self.step_raft(pb::Message { msg_type, from, term, ..pb::Message::default() })
+    }
+
     pub(crate) fn read(&mut self, context: Vec<u8>) {
         self.node.read_index(context);
     }

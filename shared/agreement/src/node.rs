@@ -56,6 +56,8 @@ pub struct RegionFacts {
     pub digest: u64,
     /// True if the region is a member, accepts writes, and has no sequencer decision in progress.
     pub is_ready: bool,
+    /// True if the region is about to stop. It still votes, but hands the lead to another.
+    pub is_leaving: bool,
     /// The directly connected regions.
     pub connected: BTreeSet<RegionId>,
 }
@@ -195,6 +197,12 @@ impl Node {
         Ok(())
     }
 
+    /// Begins an election although the leader is heard. The caller knows that the leader cannot serve.
+    pub fn take_lead(&mut self) -> Result<(), AgreementError> {
+        let may_lead = self.is_up_to_date();
+        self.group.as_mut().filter(|_| may_lead).map_or(Ok(()), RaftGroup::take_lead)
+    }
+
     /// Reports that the record of the last [`NodeStep::Persist`] is durable.
     pub fn synced(&mut self) {
         self.own.revision += 1;
@@ -294,6 +302,6 @@ impl Node {
     }
 
     fn is_up_to_date(&self) -> bool {
-        self.facts.is_ready && self.next_to_apply().is_none()
+        self.facts.is_ready && !self.facts.is_leaving && self.next_to_apply().is_none()
     }
 }

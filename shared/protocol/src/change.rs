@@ -99,6 +99,12 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
             require("definition", is_original)
         }
         Body::Redefine(definition) => require("definition", definition.altered == Some(change.dot)),
+        Body::RedefineMany(tables) => {
+            at_most("tables of a change", tables.len(), Catalog::TABLES_MAX)?;
+            distinct("tables of a change", tables.iter().map(|table| table.id))?;
+            let are_altered = tables.iter().all(|table| table.altered == Some(change.dot));
+            require("definitions", tables.len() > 1 && are_altered)
+        }
         Body::Collect(horizon) => require("cut", !horizon.is_empty()),
         Body::Upgrade(protocol) => require("protocol", *protocol >= Catalog::RECORDED_PROTOCOL_MIN),
         Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),

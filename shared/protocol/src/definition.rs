@@ -23,7 +23,8 @@ const WHAT: &str = "definition";
 const WITH_STRATEGY: u8 = 2;
 const WITH_EXTENSION: u8 = 3;
 
-pub(crate) fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
+/// Encodes a definition without its id and its last change.
+pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
     check(&definition.shape)?;
     let wire = DefinitionV1 {
         name: definition.name.as_str(),

@@ -44,6 +44,7 @@ pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};
 pub use cursor::{ScanCursor, decode_cursor, encode_cursor};
+pub use definition::encode_definition;
 pub use error::{DecodeError, EncodeError};
 pub use exceptions::{decode_exceptions, encode_exceptions};
 pub use frame::{

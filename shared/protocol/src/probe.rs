@@ -17,7 +17,7 @@ const WHAT: &str = "probe";
 pub struct Probe {
     /// The item whose context to report. With `None`, the peer reports its whole vector.
     pub item: Option<ItemKey>,
-    /// The region whose silence to report.
+    /// The region whose fitness to report.
     pub suspect: Option<RegionId>,
 }
 
@@ -28,7 +28,7 @@ pub struct ProbeReply {
     pub replica: ReplicaId,
     /// The applied changes.
     pub vector: VersionVector,
-    /// The time since the peer last heard from the suspect; 0 without a suspect.
+    /// The time for which the peer has found the suspect silent or unfit; 0 without a suspect.
     pub silence_ms: u64,
 }
 

@@ -26,6 +26,7 @@ pub(crate) mod body_kind {
     pub(crate) const STUB: u8 = 4;
     pub(crate) const ALTER: u8 = 5;
     pub(crate) const REDEFINE: u8 = 6;
+    pub(crate) const REDEFINE_MANY: u8 = 7;
     pub(crate) const MEMBERS: u8 = 10;
     pub(crate) const COLLECT: u8 = 11;
     pub(crate) const UPGRADE: u8 = 12;

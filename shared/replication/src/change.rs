@@ -48,6 +48,8 @@ pub enum Body {
     },
     /// Changes the strategy or the reign of a table: the definition after it.
     Redefine(Box<TableDefinition>),
+    /// Changes the reigns of several tables at once: their definitions after it.
+    RedefineMany(Vec<TableDefinition>),
     /// Changes the members: the list after it.
     Members(Box<Membership>),
     /// Advances the collection horizon to this vector, which every member has applied.

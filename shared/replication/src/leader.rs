@@ -11,6 +11,7 @@ mod draft;
 mod horizon;
 mod members;
 mod prune;
+mod reigns;
 mod state_join;
 mod tables;
 
@@ -26,6 +27,7 @@ pub use self::decision::{
 };
 pub use self::draft::{CatalogCommand, Draft};
 pub use self::members::MemberDecision;
+pub use self::reigns::ReignStep;
 pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
 use crate::idempotency::{IdempotencyRecord, LedgerLookup, LedgerRecord, RequestIdentity};

@@ -8,6 +8,7 @@
 //! home. The new home asks enough of those followers to find every acknowledged write.
 
 mod failure_detector;
+mod followers;
 mod reconfiguration;
 
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ pub struct Reign {
     pub takeover: Option<Takeover>,
     /// The replica that served last. During a takeover this is the former home.
     pub holder: Option<Holder>,
-    /// Regions that a failover left behind. Writes do not wait for them until they are back.
+    /// Former homes and lost followers. Writes do not wait for them until they are back.
     pub deposed: BTreeSet<RegionId>,
     /// The ends of the latest reigns, the oldest first.
     pub ends: Vec<ReignEnd>,

@@ -79,6 +79,7 @@ impl Driver {
         match input {
             Input::Packet(via, packet) => self.node.receive(via, *packet)?,
             Input::Propose(proposal) => self.node.propose(*proposal)?,
+            Input::TakeLead => self.node.take_lead()?,
             Input::DeclareLost(region) => self.node.declare_lost(region),
             Input::WithdrawLoss(region) => self.node.withdraw_loss(region),
             Input::Connections => {}

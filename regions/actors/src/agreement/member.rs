@@ -12,9 +12,10 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_protocol::{DecodeError, decode_change};
 use tombolo_replication::intake::{Batch, Input};
 use tombolo_replication::{Catalog, RunningHash, SealedChange};
-use tombolo_storage::{DiskSpace, View};
+use tombolo_storage::View;
 
 use super::AgreementHandle;
+use crate::health::{Health, Impairment};
 use crate::intake::{IntakeActor, deliver_to_intake};
 use crate::membership_status::MembershipStatus;
 use crate::membership_view::MembershipView;
@@ -30,7 +31,7 @@ pub(crate) struct LocalMember {
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) transfer: Arc<TransferStatus>,
-    pub(crate) disk_space: Arc<DiskSpace>,
+    pub(crate) health: Arc<Health>,
     /// The last catalog, with the changes that it names and its digest.
     pub(crate) summary: Option<(Arc<Catalog>, VersionVector, u64)>,
 }
@@ -39,7 +40,7 @@ impl LocalMember {
     pub(super) fn facts(&mut self) -> RegionFacts {
         let is_ready = !self.transfer.is_running()
             && self.membership_status.is_member()
-            && !self.disk_space.is_short();
+            && !self.health.impairment().is_some_and(Impairment::blocks_commits);
         let view = self.views.load();
         let (catalog, members) = (view.catalog(), self.membership.members_in(view.catalog()));
         self.summary.take_if(|(last, ..)| !Arc::ptr_eq(last, catalog));
@@ -52,6 +53,7 @@ impl LocalMember {
             catalog: Catalog::changes(named, view.vector()),
             digest: *digest,
             is_ready,
+            is_leaving: self.health.has_given_up_lead(),
             ..RegionFacts::default()
         }
     }

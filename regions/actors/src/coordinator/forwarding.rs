@@ -7,13 +7,14 @@ use tombolo_causality::RegionId;
 use super::Coordinator;
 use crate::error::RequestError;
 use crate::forwarding::{ForwardError, ForwardReply, ForwardRequest, NOT_DONE, is_safe};
+use crate::health::Impairment;
 
 /// The status that means "another region decides". Clients never see it.
 const MISDIRECTED: u16 = 421;
 
 pub(super) enum ForwardOutcome {
     Answered(ForwardReply),
-    /// The peer did nothing, because in its view another region decides.
+    /// The peer did nothing, because in its view another region decides, or soon will.
     Misdirected,
     /// The peer did nothing, because it is unreachable or not ready.
     Unreachable,
@@ -34,6 +35,12 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let request =
             (self.to_forward)(self.region.settings().replication.forward_timeout + peer_wait);
         let is_write = !is_safe(&request.method);
+        // Such a peer might leave a write unanswered, and its outcome unknown.
+        match self.region.0.replicas.impairment(peer) {
+            Some(Impairment::Stopping) => return Ok(ForwardOutcome::Misdirected),
+            Some(Impairment::DiskStalled) if is_write => return Ok(ForwardOutcome::Unreachable),
+            _ => {}
+        }
         match self.region.forward(peer, request).await {
             Ok(reply) if reply.status == MISDIRECTED => Ok(ForwardOutcome::Misdirected),
             Ok(reply) if reply.status == NOT_DONE && reply.body.is_empty() => {

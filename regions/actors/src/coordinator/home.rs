@@ -125,7 +125,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 if self.region.homes().serves(&table) {
                     return Ok(Served::Here(table));
                 }
-                (deadline, "it is taking over".to_owned())
+                let outage = self.region.homes().outage(&table);
+                (deadline, outage.unwrap_or_else(|| "it is taking over".to_owned()))
             } else if self.client.hop == Hop::Forwarded {
                 return Ok(Served::Elsewhere(misdirected()));
             } else {
@@ -185,8 +186,10 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
         let is_committed = |view: &View| {
             let now = view.catalog().by_id(&table.id).map_or(table, |now| now);
+            // Within one epoch only an agreed deposal lowers the copies.
+            let promised = if now.reign.epoch == table.reign.epoch { now } else { table };
             let (holders, copies) =
-                (replicas.followers(view, &changes), self.copies(now).max(self.copies(table)));
+                (replicas.followers(view, &changes), self.copies(now).max(self.copies(promised)));
             let counts = copies == 1
                 || now.reign.epoch == table.reign.epoch
                 || now.shape.strategy.home().is_none()

@@ -33,6 +33,26 @@ impl fmt::Display for Shortfall {
     }
 }
 
+/// The reason why a change of a table's home or strategy could not complete.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum Obstacle {
+    /// The new home, or the former home of a planned move, cannot take part.
+    #[error("{0} cannot take part: {1}")]
+    Home(RegionId, String),
+    /// Too few regions are left for the takeover, or for the requests after it.
+    #[error("no quorum: {0}")]
+    Quorum(Shortfall),
+}
+
+impl From<Obstacle> for RequestError {
+    fn from(obstacle: Obstacle) -> Self {
+        match obstacle {
+            Obstacle::Home(home, cause) => Self::HomeUnavailable { home, cause },
+            Obstacle::Quorum(shortfall) => Self::QuorumUnavailable(shortfall),
+        }
+    }
+}
+
 /// The reason why a read or a write did not get its guarantees.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {

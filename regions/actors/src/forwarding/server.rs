@@ -128,6 +128,8 @@ impl ForwardServer {
         let (handlers, from) = (self.handlers.clone(), self.link.peer);
         let bytes_max = self.answer_bytes_max;
         let wait = Duration::from_millis(forward.timeout_ms).min(self.timeout_max);
+        let is_client = RequestPath::of(&forward.method) == RequestPath::Forwarding;
+        let running = is_client.then(|| Arc::downgrade(&handlers.running));
         self.thread.call(move || {
             spawn_isolated(async move {
                 let Forward { request, method, target, headers, body, .. } = forward;
@@ -146,6 +148,7 @@ impl ForwardServer {
                     let answer = Forwarded { request, status, headers, body };
                     to_writer.send((answer, permit)).await.ok();
                 }
+                drop(running);
             });
         })
     }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError};
 
 use tombolo_causality::RegionId;
-use tombolo_replication::{TableDefinition, TableName, Takeover};
+use tombolo_replication::{LeaderFollower, TableDefinition, TableName, Takeover};
 
 use super::Homes;
 use crate::metrics::RegionMetrics;
@@ -48,8 +48,14 @@ impl Homes {
         &self,
         before: Option<&TableDefinition>,
         table: &TableDefinition,
-        home: RegionId,
+        LeaderFollower { home, acks, .. }: LeaderFollower,
     ) {
+        let members = self.replicas.membership.members();
+        let is_degraded = |table: &TableDefinition| table.reign.is_degraded(acks, &members);
+        if is_degraded(table) && !before.is_some_and(is_degraded) {
+            let deposed = &table.reign.deposed;
+            tracing::warn!(table = %table.name, ?deposed, "writes have fewer copies than usual");
+        }
         let (epoch, takeover) = (table.reign.epoch, table.reign.takeover);
         let before = before.map(|before| (before.reign.epoch, before.reign.takeover));
         if before == Some((epoch, takeover)) {

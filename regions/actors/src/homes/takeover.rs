@@ -9,84 +9,129 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::Probe;
-use tombolo_replication::{
-    LeaderFollower, Opening, Reconfiguration, Redundancy, ReignEnd, TableDefinition, Takeover,
-};
+use tombolo_replication::leader::ReignStep;
+use tombolo_replication::{Opening, Reconfiguration, Reign, ReignEnd, Takeover};
 
-use super::{Homes, ROUND};
+use super::{Homes, ROUND, Watched};
 use crate::replicas::{ProbeResult, RETRY};
 
+/// The regions whose changes this region has inherited.
+struct Answers {
+    replicas: BTreeSet<ReplicaId>,
+    /// The number of those that have every write that they acknowledged.
+    counted: usize,
+}
+
+impl Answers {
+    fn has(&self, region: RegionId) -> bool {
+        self.replicas.iter().any(|replica| replica.region == region)
+    }
+
+    fn has_former(&self, reign: &Reign) -> bool {
+        reign.holder.is_some_and(|holder| self.replicas.contains(&holder.replica))
+    }
+
+    fn are_enough(&self, reign: &Reign, takeover: Takeover, members: usize) -> bool {
+        reign.may_strand(takeover)
+            || self.counted >= reign.answers_needed(takeover, members)
+            || self.replicas.len() >= members
+            || self.replicas.iter().any(|replica| reign.is_complete_at(*replica))
+    }
+}
+
 impl Homes {
-    /// Returns the step that opens the reign, or `None` while too few regions answer.
-    pub(super) async fn take_over(
-        &self,
-        table: &TableDefinition,
-        settings: LeaderFollower,
-        takeover: Takeover,
-    ) -> Option<Reconfiguration> {
-        let answered = self.gather(table, takeover).await?;
-        let members = self.replicas.membership.members();
+    /// Returns the steps that open the reigns which `fence` began. A table has none while too few answer.
+    pub(super) async fn take_over(&self, fence: Dot, tables: &[Watched]) -> Vec<ReignStep> {
+        let answers = self.gather(fence, tables).await;
+        let opening = |watched| Some((watched, self.opening(watched, &answers)?));
+        let openings: Vec<_> = tables.iter().filter_map(opening).collect();
+        let inherits = |watched: &Watched| watched.table.reign.takeover != Some(Takeover::First);
+        let copies = openings.iter().filter(|(watched, _)| inherits(watched));
+        let copies = copies.map(|(_, opening)| opening.redundancy.copies).max().unwrap_or(0);
+        // Tables that lack followers must not delay the others.
+        let links = self.replicas.links.all();
+        let live = 1 + links.iter().filter(|link| !self.is_gone(link.peer)).count();
+        let holders = self.replicate(|holders| holders.len() >= copies.min(live)).await;
+        let step = |(watched, mut opening): (&Watched, Opening)| {
+            if inherits(watched) && holders.len() < opening.redundancy.copies {
+                // The home records more copies once they exist.
+                opening.redundancy.copies = holders.len().max(1);
+            }
+            watched.step(Reconfiguration::Open(opening))
+        };
+        openings.into_iter().map(step).collect()
+    }
+
+    fn opening(&self, watched: &Watched, answers: &Answers) -> Option<Opening> {
+        let (Watched { table, settings, .. }, replicas) = (watched, &self.replicas);
+        let (takeover, members) = (table.reign.takeover?, replicas.membership.members());
+        if !answers.are_enough(&table.reign, takeover, members.members().len()) {
+            return None;
+        }
         let mut reign = table.reign.clone();
         if takeover == Takeover::Forced {
             reign.deposed.extend(members.members().iter().map(|member| member.region));
         }
-        reign.deposed.retain(|region| answered.iter().all(|replica| replica.region != *region));
+        // A home that hands over before it stops answers, and stays deposed.
+        reign.deposed.retain(|region| {
+            *region != replicas.own.region && !(answers.has(*region) && replicas.is_fit(*region))
+        });
         let end = reign.holder.map(|former| ReignEnd {
             epoch: former.epoch,
             replica: former.replica,
-            accepted: self.replicas.views.load().vector().get(&former.replica),
-            fenced_by: (!answered.contains(&former.replica)).then(|| table.last_changed_by()),
+            accepted: replicas.views.load().vector().get(&former.replica),
+            fenced_by: (!answers.has_former(&reign)).then(|| table.last_changed_by()),
         });
-        let mut redundancy = reign.redundancy(settings.acks, &members);
-        let copies = redundancy.copies;
-        if takeover != Takeover::First && !self.replicates(|holders| holders.len() >= copies).await
-        {
-            // Only this region is sure to have the inherited writes. The home records more copies once they
-            // exist.
-            redundancy = Redundancy { copies: 1, ..redundancy };
-        }
-        let opening =
-            Opening { replica: self.replicas.own, redundancy, deposed: reign.deposed, end };
-        Some(Reconfiguration::Open(opening))
+        let redundancy = reign.redundancy(settings.acks, &members);
+        Some(Opening { replica: replicas.own, redundancy, deposed: reign.deposed, end })
     }
 
-    /// Returns the replicas whose changes this region has inherited, if they are enough.
-    ///
-    /// Without the former home it asks every reachable region, so that as little as possible is stranded.
-    async fn gather(
-        &self,
-        table: &TableDefinition,
-        takeover: Takeover,
-    ) -> Option<BTreeSet<ReplicaId>> {
-        let (reign, links) = (&table.reign, self.replicas.links.all());
-        let mut answered = BTreeSet::from([self.replicas.own]);
-        let mut counted = usize::from(!self.replicas.has_amnesia());
-        let mut asked: FuturesUnordered<_> =
-            links.iter().map(|link| self.inherit(link.peer, table.last_changed_by())).collect();
-        let is_former =
-            |replica: &ReplicaId| reign.holder.is_some_and(|holder| holder.replica == *replica);
-        while takeover != Takeover::First && !answered.iter().any(is_former) {
-            let Some(answer) = asked.next().await else {
-                let members = self.replicas.membership.members().members().len();
-                let is_enough = reign.may_strand(takeover)
-                    || counted >= reign.answers_needed(takeover, members)
-                    || answered.len() >= members
-                    || answered.iter().any(|replica| reign.is_complete_at(*replica));
-                return is_enough.then_some(answered);
-            };
+    /// Inherits from the former homes. Without one of them it asks every reachable region, so that as little
+    /// as possible is stranded.
+    async fn gather(&self, fence: Dot, tables: &[Watched]) -> Answers {
+        let (replicas, links) = (&self.replicas, self.replicas.links.all());
+        let counted = usize::from(!replicas.has_amnesia());
+        let mut answers = Answers { replicas: BTreeSet::from([replicas.own]), counted };
+        let reigns = || tables.iter().map(|watched| &watched.table.reign);
+        let is_deposed = |peer| reigns().all(|reign| reign.deposed.contains(&peer));
+        let mut asked: FuturesUnordered<_> = links
+            .iter()
+            .map(|link| self.inherit(link.peer, is_deposed(link.peer), fence))
+            .collect();
+        // A region that is back must get its chance to answer, or it would stay deposed.
+        let is_done = |reign: &Reign, answers: &Answers| match reign.takeover {
+            Some(Takeover::First) => true,
+            Some(Takeover::Forced) => false,
+            _ => {
+                answers.has_former(reign)
+                    && reign.deposed.iter().all(|it| answers.has(*it) || !replicas.is_fit(*it))
+            }
+        };
+        while !reigns().all(|reign| is_done(reign, &answers))
+            && let Some(answer) = asked.next().await
+        {
             if let Some(ProbeResult { reply, counts }) = answer {
-                answered.insert(reply.replica);
-                counted += usize::from(counts);
+                answers.replicas.insert(reply.replica);
+                answers.counted += usize::from(counts);
             }
         }
-        Some(answered)
+        answers
+    }
+
+    /// Returns true if `peer` cannot apply a fence or confirm a write.
+    fn is_gone(&self, peer: RegionId) -> bool {
+        self.replicas.is_silent(peer) || self.replicas.is_blocked(peer)
     }
 
     /// Waits until `peer` has applied `fence`, and this region has applied all that `peer` had then.
-    async fn inherit(&self, peer: RegionId, fence: Dot) -> Option<ProbeResult> {
+    async fn inherit(&self, peer: RegionId, is_deposed: bool, fence: Dot) -> Option<ProbeResult> {
         let (replicas, deadline) = (&self.replicas, Instant::now() + ROUND);
         let probed = loop {
-            if replicas.is_silent(peer) || Instant::now() >= deadline {
+            // A former home that is connected one way only cannot be asked, or cannot ship.
+            let is_cut = is_deposed
+                && replicas.impairment(peer).is_none()
+                && replicas.unfit_ms(peer) > replicas.silence_ms_max;
+            if self.is_gone(peer) || is_cut || Instant::now() >= deadline {
                 return None;
             }
             match replicas.probe(peer, &Probe::default(), deadline).await {

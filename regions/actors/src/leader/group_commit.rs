@@ -48,6 +48,7 @@ impl LeaderActor {
         let Some(latency) = host::with_simulated(|host| host.commit_time()) else {
             return self.commit(closed, ctx);
         };
+        self.journal.health.begin_commit();
         self.pending_group = Some(closed);
         let waited = sleep(latency).into_actor(self);
         ctx.wait(waited.map(|(), leader, ctx| leader.commit_pending(ctx)));

@@ -8,6 +8,7 @@ use tombolo_replication::clock_skew::WrongClock;
 
 use super::{BreakerStatus, Link};
 use crate::clock::{monotonic_ms, wall_ms};
+use crate::health::Impairment;
 
 /// The health of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,8 @@ pub struct LinkStatus {
     pub since_ms: u64,
     /// The reason why the link is not up.
     pub reason: Option<String>,
+    /// The impairment that the peer reports.
+    pub impairment: Option<Impairment>,
     /// The state of the replication breaker.
     pub breaker: BreakerState,
     /// The breakers of replication, forwarding and quorums.
@@ -105,6 +108,8 @@ impl Link {
         } else if silent || facts.breaker != BreakerState::Closed {
             let reason = facts.reason.clone().unwrap_or_else(|| "nothing is heard".to_owned());
             (LinkState::Down, Some(reason))
+        } else if facts.disconnected_ms().is_some_and(|ms| ms > silence_ms_max) {
+            (LinkState::Down, Some(format!("{} cannot dial this region", self.peer)))
         } else if inbound_lag_ms > LAGGING_MS {
             (LinkState::Lagging, Some("more arrives than is shown yet".to_owned()))
         } else {
@@ -121,6 +126,7 @@ impl Link {
             state,
             since_ms: facts.state_change.observe(state, wall_ms, heard_at_ms, breaker_since_ms),
             reason,
+            impairment: facts.impairment().map(|(impairment, _)| impairment),
             breaker: facts.breaker,
             breakers,
             inbound_lag_ms,

@@ -39,7 +39,7 @@ impl Replicas {
         let request = ForwardRequest {
             method: Probe::METHOD.to_owned(),
             target: String::new(),
-            headers: Vec::new(),
+            headers: self.own_headers(),
             body: probe.encode().map_err(|error| error.to_string())?,
             timeout: deadline.saturating_duration_since(Instant::now()),
         };
@@ -47,6 +47,7 @@ impl Replicas {
         let forwarder = link.as_ref().and_then(|link| link.forwarder());
         let asked = forwarder.ok_or_else(|| self.cause(peer))?.forward(request).await;
         let reply = asked.map_err(|_| self.cause(peer))?;
+        self.record_headers(peer, &reply.headers);
         match reply.status {
             ANSWERED | NOT_AUTHORITATIVE => Ok(ProbeResult {
                 reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
@@ -127,19 +128,21 @@ impl Replicas {
         if self.transfer.is_running() {
             return Err("the region catches up".into());
         }
-        let silence_ms = suspect.map_or(0, |region| self.silence_ms(region));
+        let silence_ms = suspect.map_or(0, |region| self.unfit_ms(region));
         Ok(ProbeReply { replica: self.own, vector, silence_ms }.encode()?)
     }
 }
 
 impl ForwardHandler for Replicas {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer {
+        self.record_headers(from, &request.headers);
+        let headers = self.own_headers();
         let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
         Box::pin(core::future::ready(match self.reply_to(&request.body) {
-            Ok(body) => ForwardReply { status, headers: Vec::new(), body },
+            Ok(body) => ForwardReply { status, headers, body },
             Err(error) => {
                 tracing::debug!(%from, %error, "a probe is refused");
-                ForwardReply::without_content(NOT_DONE)
+                ForwardReply { headers, ..ForwardReply::without_content(NOT_DONE) }
             }
         }))
     }

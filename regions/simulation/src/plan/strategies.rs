@@ -1,12 +1,12 @@
 //! This module plans worlds with homes, quorums and global claims.
 
-use super::WorldPlan;
+use super::{Outage, WorldPlan};
 use crate::Random;
 use crate::coverage::FaultKind;
 use crate::network::NetworkConditions;
 
 /// The faults under which the strategies keep their promises. A world loses one directory at most.
-const FAULTS: [FaultKind; 17] = [
+const FAULTS: [FaultKind; 20] = [
     FaultKind::ProcessKilled,
     FaultKind::PowerCut,
     FaultKind::CrashAtCall,
@@ -24,9 +24,27 @@ const FAULTS: [FaultKind; 17] = [
     FaultKind::ConnectionReset,
     FaultKind::ClockJumpedAhead,
     FaultKind::ClockJumpedBack,
+    FaultKind::DiskHung,
+    FaultKind::DialsOutBarred,
+    FaultKind::DialsInBarred,
 ];
 
 impl WorldPlan {
+    /// The faults under which a home is heard, but cannot get writes confirmed.
+    pub const OUTAGES: [FaultKind; 4] = [
+        FaultKind::DiskHung,
+        FaultKind::DiskFull,
+        FaultKind::DialsOutBarred,
+        FaultKind::DialsInBarred,
+    ];
+
+    /// Plans a world in which one of [`Self::OUTAGES`] strikes the home of several tables, and lasts. The
+    /// other regions must serve the tables meanwhile. With an even seed the home also leads the agreement.
+    pub fn outage(seed: u64, fault: FaultKind) -> Self {
+        let outage = Some(Outage { fault, region: usize::from(!seed.is_multiple_of(2)) });
+        Self { outage, run_ms: 45_000, faults: vec![fault], ..Self::strategies(seed) }
+    }
+
     /// Plans three or five regions whose tables have homes, quorums and global claims.
     pub fn strategies(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x40e5_0f7a);

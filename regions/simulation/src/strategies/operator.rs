@@ -34,7 +34,8 @@ impl<'a> Operator<'a> {
         } else {
             (DataType::Register, ResolverKind::LastWriteWins)
         };
-        let strategy = table.any_strategy(plan, self.random.pick(names), &mut self.random);
+        let home = plan.outage.map_or_else(|| self.random.pick(names), |it| names[it.region]);
+        let strategy = table.any_strategy(plan, home, &mut self.random);
         let shape =
             TableShape { data_type, resolver, strategy, consistency: Consistency::Eventual };
         loop {

@@ -39,6 +39,9 @@ impl WorkloadTable {
             Some(Weakening::EventualReads | Weakening::AsyncFailover) => vec![Self::Failover],
             Some(Weakening::SmallQuorums | Weakening::UnorderedWrites) => vec![Self::Quorum],
             Some(Weakening::LocalClaims) => vec![Self::Claims],
+            None if plan.outage.is_some() => {
+                vec![Self::Failover, Self::FailoverCounter, Self::Claims]
+            }
             None => {
                 // An `async` write does not outlive the disk of its home.
                 let is_planned = !plan.allows(FaultKind::DirectoryLost) && random.one_in(3);
@@ -106,6 +109,7 @@ impl WorkloadTable {
             random.pick([semi_sync(1), semi_sync(plan.regions / 2), semi_sync(2), Acks::Sync]);
         let any = random.pick([durable, Acks::Async]);
         let after_ms = random.pick([None, Some(500), Some(1_500), Some(1_500)]);
+        let after_ms = after_ms.or(plan.outage.map(|_| 1_500));
         let led = |acks, failover_after_ms| {
             Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms })
         };

@@ -63,7 +63,7 @@ impl World {
 
     /// Injects a random fault, unless the world has healed.
     pub(super) fn inject_random_fault(&mut self) {
-        if self.healed {
+        if self.healed || self.env.plan.outage.is_some() {
             return;
         }
         let in_us = self.next_fault_in_us();
@@ -129,12 +129,7 @@ impl World {
             }
             FaultKind::DiskFull if is_up => {
                 let space = self.env.random.below(16_384);
-                let used = self.regions[region].disk.used_bytes();
-                self.regions[region].disk.inject(DiskFault::SpaceBytesMax(used + space));
-                if space.is_multiple_of(2) {
-                    self.regions[region].disk.inject(DiskFault::CopyOnWrite);
-                }
-                self.regions[region].hardware.disk_is_full.set(true);
+                self.fill_disk(region, space);
                 self.schedule_follow_up(2_000, 20_000, FaultFollowUp::Disk { region });
             }
             FaultKind::DiskSlow => {
@@ -190,6 +185,10 @@ impl World {
             | FaultKind::LinkFlapped
             | FaultKind::RegionCutOff
             | FaultKind::LinkSlow => self.inject_link_fault(fault, region),
+            FaultKind::DiskHung | FaultKind::DialsOutBarred | FaultKind::DialsInBarred => {
+                let for_ms = 2_000 + self.env.random.below(20_000);
+                self.impair(fault, region, for_ms);
+            }
             FaultKind::ConnectionReset => return self.handles.wire.reset_any(),
             FaultKind::LinkPaused if is_up => {
                 let peer = self.any_other(region);

@@ -73,6 +73,7 @@ impl World {
             ObservedEvent::WorkloadRequest(region, request, client) => {
                 self.on_workload_request(region, *request, client);
             }
+            ObservedEvent::OutageDue => self.begin_outage(),
             ObservedEvent::WorkloadEnded(verdict) => {
                 self.workload = None;
                 self.env.check(verdict);

@@ -214,7 +214,7 @@ impl World {
     pub(super) fn restart_gracefully(&mut self, region: RegionIndex) {
         self.disturb();
         let stopping = &mut self.regions[region];
-        if stopping.stop(&self.handles.events) {
+        if stopping.stop(&self.handles.events, &self.env.plan) {
             let process = stopping.process();
             self.env.queue.schedule(self.env.now_us + STOP_US_MAX, ScheduledEvent::Kill(process));
         }

@@ -90,6 +90,8 @@ pub(super) const ALTER: Codes = &[
     "regions_mismatch",
     "strategy_mismatch",
     "upgrade_needed",
+    "home_unavailable",
+    "quorum_unavailable",
 ];
 pub(super) const BACK_UP: Codes = &[
     "bad_backup",
@@ -159,7 +161,7 @@ fn request_samples() -> Vec<Problem> {
             .map(|source| Problem::BadEncoding { what: "none", source }),
         TableName::new("").err().map(Problem::from),
         JsonText::parse(b"").err().map(Problem::from),
-        region.map(|region| Problem::NotReady { region }),
+        region.map(|region| Problem::NotReady { region, cause: None }),
         region.map(|region| RequestError::ForwardUnanswered { region }.into()),
         region.map(|home| RequestError::HomeUnavailable { home, cause: String::new() }.into()),
         region.map(|region| Problem::Submit(SubmitError::SettingsDiffer { region })),

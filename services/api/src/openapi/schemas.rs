@@ -139,6 +139,8 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<series::SeriesBody>(&mut all);
     add::<homes::HomeRequestBody>(&mut all);
     add::<homes::HomeBody>(&mut all);
+    add::<homes::FailoverRequestBody>(&mut all);
+    add::<homes::FailoverBody>(&mut all);
     add::<backups::BackupRequestBody>(&mut all);
     add::<backups::BackupBody>(&mut all);
     add::<links::LinksBody>(&mut all);

@@ -14,7 +14,7 @@ const READ_HEADERS: &[&Param] = &[&TABLE_ETAG, &SCOPE];
 const HOME: &[ResponseSpec] = &[json(200, "The home.", "Home")];
 const WRITE_HEADERS: &[&Param] = &[&TABLE_ETAG, &ACKS, &SCOPE];
 
-pub(super) static OPERATIONS: [OperationSpec; 7] = [
+pub(super) static OPERATIONS: [OperationSpec; 8] = [
     OperationSpec {
         parameters: &[&[&TABLE]],
         ..read(
@@ -40,6 +40,22 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
             JSON_BODY,
             TABLE_CHANGE,
             &["bad_home", "regions_mismatch", "strategy_mismatch"],
+            &["home_unavailable", "quorum_unavailable"],
+        ],
+    },
+    OperationSpec {
+        class: RouteClass::Failover,
+        verb: Verb::Post,
+        id: "move_homes",
+        tag: "tables",
+        summary: "Move all tables of one home, and wait until they serve",
+        parameters: &[],
+        body: Some(json_body("Only `from` and `to` are needed.", "FailoverRequest")),
+        replies: &[json(200, "The tables whose home was `from`.", "Failover")],
+        problems: &[
+            JSON_BODY,
+            TABLE_CHANGE,
+            &["bad_home", "regions_mismatch"],
             &["home_unavailable", "quorum_unavailable"],
         ],
     },

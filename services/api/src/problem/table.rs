@@ -200,7 +200,9 @@ impl Problem {
                 unfit("read_quorum_too_large", "There are not so many regions")
             }
             Self::StrategyMismatch { .. } => request::STRATEGY_MISMATCH,
-            Self::BadHome { .. } => malformed("bad_home", "Not a move of a home"),
+            Self::BadHome { .. } | Self::BadFailover { .. } => {
+                malformed("bad_home", "Not a move of a home")
+            }
             Self::Request(error) => request::entry(error),
             Self::NotReady { .. } => unavailable("not_ready", "The region is not ready"),
             Self::Stopping => STOPPING,

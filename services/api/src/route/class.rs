@@ -29,6 +29,7 @@ pub(crate) enum RouteClass {
     Members,
     Member,
     Promotion,
+    Failover,
     Settings,
     Counts,
     Series,
@@ -44,7 +45,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 36] = [
+    pub(crate) const ALL: [Self; 37] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -70,6 +71,7 @@ impl RouteClass {
         Self::Members,
         Self::Member,
         Self::Promotion,
+        Self::Failover,
         Self::Settings,
         Self::Counts,
         Self::Series,
@@ -110,6 +112,7 @@ impl RouteClass {
             Self::LinkResync => "/v1/links/{peer}/resync",
             Self::Members => "/v1/members",
             Self::Promotion => "/v1/promotion",
+            Self::Failover => "/v1/failover",
             Self::Member => "/v1/members/{region}",
             Self::Settings => "/v1/settings",
             Self::Counts => "/v1/counts",
@@ -165,6 +168,7 @@ impl RouteClass {
             | Self::LinkResync
             | Self::Members
             | Self::Promotion
+            | Self::Failover
             | Self::Member
             | Self::Settings
             | Self::Counts
@@ -229,6 +233,7 @@ impl Route<'_> {
             Self::Link { action: LinkAction::Resync, .. } => RouteClass::LinkResync,
             Self::Members => RouteClass::Members,
             Self::Promotion => RouteClass::Promotion,
+            Self::Failover => RouteClass::Failover,
             Self::Member { .. } => RouteClass::Member,
             Self::Metrics => RouteClass::Metrics,
             Self::OpenApi => RouteClass::OpenApi,

@@ -245,7 +245,7 @@ async fn strategies_homes_and_claims_are_answered_as_the_document_says() {
     let running = Running::with_tables().await;
     let document = call(running.admin, "GET", "/openapi.json", "", "").await.json();
     let (table, home) = ("/v1/tables/{table}", "/v1/tables/{table}/home");
-    let item = "/v1/tables/{table}/items/{key}";
+    let (item, all) = ("/v1/tables/{table}/items/{key}", "/v1/failover");
     let quorum = r#"{"strategy":{"mode":"quorum","preset":"balanced"}}"#;
     let led = r#"{"strategy":{"mode":"leader_follower","home":"us-east"}}"#;
     let (to_here, absent) = (r#"{"region":"us-east","dry_run":true}"#, "If-None-Match: *\r\n");
@@ -263,6 +263,10 @@ async fn strategies_homes_and_claims_are_answered_as_the_document_says() {
         ("POST", "/v1/tables/reg/home", home, "", to_here, 200),
         ("POST", "/v1/tables/reg/home", home, "", r#"{"region":"mars"}"#, 422),
         ("POST", "/v1/tables/reg/home", home, "", "{}", 400),
+        ("POST", all, all, "", r#"{"from":"us-east","to":"us-east"}"#, 200),
+        ("POST", all, all, "", r#"{"from":"us-east","to":"us-east","dry_run":true}"#, 200),
+        ("POST", all, all, "", r#"{"from":"mars","to":"us-east"}"#, 422),
+        ("POST", all, all, "", r#"["us-east","us-east"]"#, 400),
         ("GET", "/v1/members", "/v1/members", "", "", 200),
         ("POST", "/v1/promotion", "/v1/promotion", "", "", 200),
     ] {

@@ -4,9 +4,9 @@
 
 mod link;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::impact::TableImpact;
+use super::impact::{TableImpact, abridge};
 use super::model::{Agreement, Region, Table};
 use super::status::ClusterStatus;
 use crate::command::Command;
@@ -60,6 +60,7 @@ pub(super) fn all(
         alarms.extend(report.current().map(|it| of_region(&report.name, it)).unwrap_or_default());
     }
     alarms.extend(of_agreement(cx, agreement));
+    alarms.extend(of_copies(tables, status.reports.len()));
     alarms.extend(of_clocks(status));
     alarms.sort_by_key(|alarm| !alarm.is_critical);
     alarms
@@ -74,6 +75,17 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         effect: format!("Writes in {name} fail with 507. Reads work, but grow stale."),
         advice: "Free some room or enlarge the file system; writes then resume. \
                  Never delete files of the data directory."
+            .into(),
+        ..Alarm::default()
+    });
+    let stalled = (region.impairment.as_deref() == Some("disk_stalled")).then(|| Alarm {
+        id: format!("disk-{name}"),
+        is_critical: true,
+        title: format!("The disk of {name} does not respond"),
+        effect: format!(
+            "Writes in {name} hang or fail. Its tables move if they fail over by themselves."
+        ),
+        advice: "Check the disk or its volume. Move the other tables with an unplanned failover."
             .into(),
         ..Alarm::default()
     });
@@ -104,7 +116,21 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         advice: "Read the reasons under “exceptions” in its answer to GET /v1/region.".into(),
         ..Alarm::default()
     });
-    [full, removed, catching_up, quarantined].into_iter().flatten().collect()
+    [full, stalled, removed, catching_up, quarantined].into_iter().flatten().collect()
+}
+
+fn of_copies(tables: &[Table], members: usize) -> Option<Alarm> {
+    let degraded = || tables.iter().filter(|table| table.is_degraded(members));
+    let names: Vec<_> = degraded().map(|table| table.name.as_str()).collect();
+    let deposed: BTreeSet<_> = degraded().flat_map(|table| &table.deposed).cloned().collect();
+    (!names.is_empty()).then(|| Alarm {
+        id: "copies".into(),
+        title: format!("Writes to {} have fewer copies than usual", abridge(&names)),
+        why: format!("Writes do not wait for {}.", format::list(&Vec::from_iter(deposed))),
+        effect: "Writes go on, but the loss of another disk can lose acknowledged ones.".into(),
+        advice: "Bring the deposed regions back. They count again once they have caught up.".into(),
+        ..Alarm::default()
+    })
 }
 
 fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {

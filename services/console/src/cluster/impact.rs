@@ -65,14 +65,18 @@ pub(super) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> 
     for table in tables {
         groups.entry(reach.effect(&table.strategy, &table.deposed)).or_default().push(&table.name);
     }
-    let abridge = |names: Vec<&str>| match names.split_at_checked(TABLES_NAMED) {
-        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
-        _ => names.join(", "),
-    };
     groups
         .into_iter()
-        .map(|((level, text), names)| TableImpact { level, tables: abridge(names), text })
+        .map(|((level, text), names)| TableImpact { level, tables: abridge(&names), text })
         .collect()
+}
+
+/// Lists the first few tables, and counts the rest.
+pub(super) fn abridge(names: &[&str]) -> String {
+    match names.split_at_checked(TABLES_NAMED) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
+    }
 }
 
 impl Reachability<'_> {

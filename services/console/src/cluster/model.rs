@@ -16,6 +16,7 @@ pub(crate) struct Region {
     pub(crate) longitude: Option<f64>,
     pub(crate) storage_full: bool,
     pub(crate) catching_up: bool,
+    pub(crate) impairment: Option<String>,
 }
 
 /// `GET /v1/links`.
@@ -114,7 +115,7 @@ pub(super) struct Tables {
 pub(super) struct Table {
     pub(super) name: String,
     pub(super) strategy: Strategy,
-    /// Former homes that are away. Writes do not wait for them.
+    /// Former homes and followers that are away. Writes do not wait for them.
     #[serde(default)]
     pub(super) deposed: Vec<String>,
 }
@@ -135,6 +136,16 @@ pub(super) enum Strategy {
         r: usize,
         ordered: bool,
     },
+}
+
+impl Table {
+    /// Returns true if writes have fewer copies than usual, because regions are deposed.
+    pub(super) fn is_degraded(&self, members: usize) -> bool {
+        let Strategy::LeaderFollower { acks, followers, .. } = &self.strategy else { return false };
+        let all = members.saturating_sub(1);
+        let usual = if acks == "sync" { all } else { followers.unwrap_or(0).min(all) };
+        all.saturating_sub(self.deposed.len()) < usual
+    }
 }
 
 impl State {

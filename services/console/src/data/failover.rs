@@ -34,6 +34,8 @@ struct Report {
     home: String,
     epoch: u32,
     state: String,
+    /// The cause of an outage.
+    reason: Option<String>,
     deposed: Vec<String>,
     stranded: Vec<StrandedWrite>,
     /// The reason why the list may be incomplete.
@@ -52,12 +54,21 @@ struct StrandedWrite {
 #[derive(Deserialize)]
 struct Links {
     links: Vec<Link>,
+    /// This region's own impairment.
+    #[serde(skip)]
+    own: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Region {
+    impairment: Option<String>,
 }
 
 #[derive(Deserialize)]
 struct Link {
     peer: String,
     state: String,
+    impairment: Option<String>,
 }
 
 #[derive(Template)]
@@ -127,15 +138,23 @@ impl Links {
         self.links.iter().all(|link| link.state == "up" || (link.peer != home && link.peer != to))
     }
 
-    /// The state of the link to the home of `table`, unless it is up or this region is the home.
+    /// The impairment of the home of `table`, or the state of the link to it unless that is up.
     fn trouble(&self, table: &Table) -> Option<String> {
-        let link = self.links.iter().find(|link| Some(link.peer.as_str()) == table.home())?;
-        (link.state != "up").then(|| format!("link {}", link.state.replace('_', " ")))
+        let trouble = match self.links.iter().find(|link| Some(link.peer.as_str()) == table.home())
+        {
+            Some(Link { impairment: None, state, .. }) if state != "up" => {
+                Some(format!("link {state}"))
+            }
+            Some(link) => link.impairment.clone(),
+            None => self.own.clone(),
+        };
+        trouble.map(|trouble| trouble.replace('_', " "))
     }
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let links = cx.get("/v1/links").await?;
+    let Region { impairment } = cx.get("/v1/region").await?;
+    let links = Links { own: impairment, ..cx.get("/v1/links").await? };
     if cx.filled("table").is_none() {
         let mut tables = Table::all(cx).await?;
         tables.retain(|table| table.home().is_some());
@@ -147,7 +166,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let no_home =
         || Error::Input(format!("Table {} has no home, so it needs no failover.", table.name));
     let home = table.home().ok_or_else(no_home)?;
-    // The home comes last. It is offered because a stuck takeover is forced by a move to it.
+    // The home comes last. A forced move to it ends a stuck takeover, or deposes absent followers.
     let others = table.regions.iter().map(String::as_str).filter(|region| *region != home);
     let suggested = if cx.region() == home { "" } else { cx.region() };
     let regions = choices(others.chain([home]), plan.map_or(suggested, |plan| plan.to));

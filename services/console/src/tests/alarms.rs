@@ -83,6 +83,20 @@ fn a_sync_table_is_blocked_unless_the_lost_region_is_deposed() {
 }
 
 #[test]
+fn a_stalled_disk_and_missing_copies_raise_alarms() {
+    run(async {
+        let mock = Mock::healthy();
+        mock.edit("eu-west", "region", |it| it["impairment"] = json!("disk_stalled"));
+        mock.edit(OWN, "tables", |it| it["tables"][0]["deposed"] = json!(["eu-west"]));
+        assert_eq!(alarms(&mock.page("/console").await), ["disk-eu-west"]);
+        mock.edit(OWN, "tables", |it| it["tables"][0]["strategy"]["followers"] = json!(2));
+        let page = mock.page("/console").await;
+        assert_eq!(alarms(&page), ["disk-eu-west", "copies"]);
+        assert_has(&page, &["Writes to accounts have fewer copies", "do not wait for eu-west"]);
+    });
+}
+
+#[test]
 fn a_single_cut_link_offers_no_failover() {
     run(async {
         let mock = Mock::healthy();

@@ -50,11 +50,15 @@ fn delay_or_off(text: &str) -> Result<Value, &'static str> {
     text.parse::<u64>().map(Value::from).map_err(|_| "expected milliseconds, or off")
 }
 
-/// The table whose home to show or move.
+/// The tables whose home to show or move.
 #[derive(Debug, Args)]
 pub(crate) struct Failover {
     /// A leader-follower table.
-    pub(crate) table: String,
+    #[arg(required_unless_present = "from")]
+    pub(crate) table: Option<String>,
+    /// Move all tables of this home.
+    #[arg(long, value_name = "REGION", conflicts_with = "table", requires = "to")]
+    pub(crate) from: Option<String>,
     /// The new home.
     #[arg(long, value_name = "REGION")]
     pub(crate) to: Option<String>,

@@ -1,4 +1,6 @@
-//! `tombolo failover`: shows or moves the home of a leader-follower table.
+//! `tombolo failover`: shows or moves the home of a leader-follower table, or moves all tables of a home.
+
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Deserializer};
 use serde_json::json;
@@ -17,10 +19,24 @@ struct Reign {
     epoch: u64,
     state: String,
     deposed: Vec<String>,
-    dry_run: bool,
+    reason: Option<String>,
+    result: Option<MoveResult>,
     stranded: Vec<Stranded>,
     stranded_complete: bool,
     note: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Moved {
+    tables: Vec<Reign>,
+}
+
+#[derive(Debug, Deserialize)]
+struct MoveResult {
+    home: String,
+    epoch: u64,
+    deposed: Vec<String>,
+    refusal: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -37,27 +53,38 @@ fn including_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Box<RawV
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
-    let Failover { table, to, dry_run, unplanned, force } = arguments;
+    let Failover { table, from, to, dry_run, unplanned, force } = arguments;
     let admin = cx.options.admin();
-    let resource = Resource::at("/v1/tables").segment(table).segment("home");
-    let call = match to {
-        None => RestCall::new("GET", &admin, resource),
-        Some(region) => {
-            let kind = if *unplanned || *force { "unplanned" } else { "planned" };
-            let body = json!({"region": region, "kind": kind, "dry_run": dry_run, "force": force});
-            RestCall::new("POST", &admin, resource).json(body.to_string())
+    let kind = if *unplanned || *force { "unplanned" } else { "planned" };
+    let home = |table| Resource::at("/v1/tables").segment(table).segment("home");
+    let call = match (table, to) {
+        (Some(table), None) => RestCall::new("GET", &admin, home(table)),
+        (Some(table), Some(to)) => {
+            let body = json!({"region": to, "kind": kind, "dry_run": dry_run, "force": force});
+            RestCall::new("POST", &admin, home(table)).json(body.to_string())
+        }
+        (None, _) => {
+            let body =
+                json!({"from": from, "to": to, "kind": kind, "dry_run": dry_run, "force": force});
+            RestCall::new("POST", &admin, Resource::at("/v1/failover")).json(body.to_string())
         }
     };
     let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, &admin))?;
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    Ok(reply.read::<Reign>()?.write(cx.printer.out())?)
+    let reigns = if table.is_some() { vec![reply.read()?] } else { reply.read::<Moved>()?.tables };
+    if let (Some(from), []) = (from, &*reigns) {
+        return Ok(cx.printer.line(&format!("{} is the home of no table", plain(from)))?);
+    }
+    Ok(write(&reigns, *dry_run, cx.printer.out())?)
 }
 
 /// Adds the operator's next step to a failure, if there is one.
 fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError {
-    let Failover { table, to, unplanned, force, .. } = arguments;
+    let Failover { table, from, to, unplanned, force, .. } = arguments;
+    let table = from.as_ref().map(|from| format!("--from {from}")).or(table.clone());
+    let table = table.unwrap_or_default();
     let advice = match (&failure, to) {
         (CliError::Unreachable { .. }, _) => {
             "If that region is down, ask another one with --url or --admin-url.".to_owned()
@@ -81,29 +108,50 @@ fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError 
     CliError::Advised { failure: Box::new(failure), advice }
 }
 
-impl Reign {
-    fn write(self, out: &mut impl std::io::Write) -> std::io::Result<()> {
-        if self.dry_run {
-            writeln!(out, "dry run: nothing was changed")?;
-        }
-        let deposed = if self.deposed.is_empty() { "-".to_owned() } else { self.deposed.join(",") };
-        let known = if self.stranded_complete { "" } else { " known" };
-        let stranded = format!("{}{known}", self.stranded.len());
-        let cells = [self.table, self.home, self.epoch.to_string(), self.state, deposed, stranded];
-        let mut grid = Grid::new(["TABLE", "HOME", "EPOCH", "STATE", "DEPOSED", "STRANDED"]);
-        grid.row(cells.map(|cell| plain(&cell)));
-        grid.write(out)?;
-        if !self.stranded.is_empty() {
-            let mut grid = Grid::new(["STRANDED KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"]);
-            for Stranded { key, written_in, written_at, value } in self.stranded {
-                let value = value.map_or_else(|| "-".to_owned(), |value| brief(value.get()));
-                grid.row([plain(&key), plain(&written_at), plain(&written_in), value]);
-            }
-            writeln!(out)?;
-            grid.write(out)?;
-        }
-        self.note.map_or(Ok(()), |note| writeln!(out, "note: {}", plain(&note)))
+fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std::io::Result<()> {
+    if dry_run {
+        writeln!(out, "dry run: nothing was changed")?;
     }
+    let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { names.join(",") };
+    let mut grid = Grid::new(["TABLE", "HOME", "EPOCH", "STATE", "DEPOSED", "STRANDED"]);
+    for it in reigns {
+        // A dry run shows the table as it would be.
+        let (home, epoch, state, deposed) = match &it.result {
+            Some(after) if after.epoch != it.epoch => {
+                (&after.home, after.epoch, "serving", &after.deposed)
+            }
+            _ => (&it.home, it.epoch, &*it.state, &it.deposed),
+        };
+        let known = if it.stranded_complete { "" } else { " known" };
+        let stranded = format!("{}{known}", it.stranded.len());
+        grid.row(
+            [&*it.table, home, &epoch.to_string(), state, &list(deposed), &stranded].map(plain),
+        );
+    }
+    grid.write(out)?;
+    for it in reigns.iter().filter(|it| !it.stranded.is_empty()) {
+        let mut grid = Grid::new(["STRANDED KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"]);
+        for Stranded { key, written_in, written_at, value } in &it.stranded {
+            let value = value.as_ref().map_or_else(|| "-".to_owned(), |value| brief(value.get()));
+            grid.row([plain(key), plain(written_at), plain(written_in), value]);
+        }
+        writeln!(out)?;
+        if reigns.len() > 1 {
+            writeln!(out, "{}:", plain(&it.table))?;
+        }
+        grid.write(out)?;
+    }
+    let mut notes = BTreeSet::new();
+    for it in reigns {
+        let refusal = it.result.as_ref().and_then(|after| after.refusal.as_ref());
+        notes
+            .extend(refusal.map(|refusal| format!("this region would refuse the move: {refusal}")));
+        notes.extend(
+            it.reason.as_ref().map(|reason| format!("{} does not serve: {reason}", it.home)),
+        );
+        notes.extend(it.note.clone());
+    }
+    notes.iter().try_for_each(|note| writeln!(out, "note: {}", plain(note)))
 }
 
 #[cfg(test)]
@@ -112,12 +160,13 @@ mod tests {
 
     #[test]
     fn stranded_writes_are_listed_and_an_incomplete_list_says_so() {
-        let answer = r#"{"table":"t","home":"b","epoch":2,"state":"serving","deposed":["a"],
+        let answer = r#"{"table":"t","home":"a","epoch":1,"state":"serving","deposed":[],
+            "result":{"home":"b","epoch":2,"deposed":["a"],"refusal":null},
             "dry_run":true,"stranded_complete":false,"note":"a is away","stranded":[
             {"key":"x\n","written_in":"a","written_at":"noon","value":null},
             {"key":"y","written_in":"a","written_at":"noon"}]}"#;
         let mut out = Vec::new();
-        serde_json::from_str::<Reign>(answer).unwrap().write(&mut out).unwrap();
+        write(&[serde_json::from_str(answer).unwrap()], true, &mut out).unwrap();
         let expected = [
             "dry run: nothing was changed",
             "TABLE  HOME  EPOCH  STATE    DEPOSED  STRANDED",

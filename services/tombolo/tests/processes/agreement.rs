@@ -20,7 +20,7 @@ fn agreement(region: &Region) -> Value {
 }
 
 #[track_caller]
-fn wait_for_voters(region: &Region, voters: &[&str]) {
+pub(crate) fn wait_for_voters(region: &Region, voters: &[&str]) {
     until(WAIT_TIMEOUT, "these voters have a leader", || {
         let now = agreement(region);
         let holds = now["voters"] == json!(voters) && now["leader"].is_string();
@@ -35,12 +35,12 @@ fn defines(region: &Region, table: &str) -> bool {
     region.call("GET", &path, None).status == 200
 }
 
-fn promote(region: &Region) {
+pub(crate) fn promote(region: &Region) {
     eventually("it is promoted", || region.call_admin("POST", "/v1/promotion").status == 200);
 }
 
 /// `a` and `b` hold data. `c` is their witness, or does not run.
-fn two_regions(has_witness: bool) -> Cluster {
+pub(crate) fn two_regions(has_witness: bool) -> Cluster {
     let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
         short_timeout(settings);
         let third = settings.cluster.regions.split_off(2);

@@ -2,6 +2,7 @@
 
 mod claims;
 mod failover;
+mod homes;
 mod leader_follower;
 mod quorum;
 

@@ -48,6 +48,9 @@ impl Node {
             let is_stuck = !self.facts.is_ready || self.next_to_apply().is_none();
             return self.successor(group).filter(|_| is_stuck).map(SeatChange::Transfer);
         }
+        if self.facts.is_leaving {
+            return self.successor(group).map(SeatChange::Transfer);
+        }
         let voters = self.wanted_voters(group);
         let mut reachable = self.participants().filter_map(|it| Some((self.id_of(it)?, it)));
         if snapshot.seats.len() < REGIONS_MAX

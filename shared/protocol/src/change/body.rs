@@ -29,6 +29,10 @@ pub(super) fn encode(
         Body::Redefine(table) => {
             (body_kind::REDEFINE, append("table", Vec::new(), &encode_table(table, replicas)?)?)
         }
+        Body::RedefineMany(tables) => {
+            let tables = collect_exact(tables.iter().map(|table| encode_table(table, replicas)))?;
+            (body_kind::REDEFINE_MANY, append("tables", Vec::new(), &tables)?)
+        }
         Body::Drop(table) => {
             (body_kind::DROP, append("table", Vec::new(), &replicas.dot(table.0)?)?)
         }
@@ -71,6 +75,11 @@ pub(super) fn decode(
         body_kind::REDEFINE => {
             let table: TableV1<&[u8]> = decode_exact("table", bytes)?;
             Ok(Body::Redefine(Box::new(decode_table(&table, replicas)?)))
+        }
+        body_kind::REDEFINE_MANY => {
+            let tables: Vec<TableV1<&[u8]>> = decode_exact("tables", bytes)?;
+            let tables = tables.iter().map(|table| decode_table(table, replicas));
+            Ok(Body::RedefineMany(tables.collect::<Result<_, _>>()?))
         }
         body_kind::DROP => Ok(Body::Drop(TableId(replicas.dot(decode_exact("table", bytes)?)?))),
         body_kind::STUB => {

@@ -48,6 +48,11 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let second = |takeover| Reign { epoch: 2, takeover, ..Reign::default() };
     let moving =
         |takeover| redefine(table(leader_follower(Acks::Sync, None), second(Some(takeover))));
+    let many = [3, 4].map(|seq| TableDefinition {
+        id: TableId(Dot::new(eu(), seq)),
+        altered,
+        ..failing_over()
+    });
     let quorum = Strategy::Quorum(Quorum { n: 5, w: 4, r: 2, is_ordered: true, preset: None });
     vec![
         ("change-put-in-epoch", Change { stamp: in_epoch(3, 300), ..put(1, "1") }),
@@ -59,6 +64,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-redefine-planned", moving(Takeover::Planned)),
         ("change-redefine-unplanned", redefine(failing_over())),
         ("change-redefine-forced", moving(Takeover::Forced)),
+        ("change-redefine-many", change(30, Body::RedefineMany(many.into()))),
         ("change-redefine-multi-leader", redefine(table(Strategy::MultiLeader, second(None)))),
     ]
 }

@@ -93,7 +93,11 @@ impl Reauthorer {
                 let renamed: Vec<_> = renamed.collect();
                 if renamed.is_empty() { Body::Stub(Vec::new()) } else { Body::Items(renamed) }
             }
-            Body::Define(_) | Body::Redefine(_) | Body::Drop(_) | Body::Alter { .. } => {
+            Body::Define(_)
+            | Body::Redefine(_)
+            | Body::RedefineMany(_)
+            | Body::Drop(_)
+            | Body::Alter { .. } => {
                 left_over.push(LeftOver::Table { dot });
                 Body::Stub(Vec::new())
             }

@@ -135,6 +135,11 @@ impl Applier {
             }
             (None, Body::Define(definition)) => self.define((**definition).clone()),
             (None, Body::Redefine(definition)) => self.redefine(definition),
+            (None, Body::RedefineMany(definitions)) => {
+                for definition in definitions {
+                    self.redefine(definition);
+                }
+            }
             (None, Body::Drop(table)) => self.drop_table(table),
             (None, Body::Alter { table, consistency }) => self.alter(table, *consistency, dot),
             (None, Body::Members(members)) => self.update_members(members),
@@ -174,6 +179,7 @@ impl Applier {
                 (!has_seen_all(change, horizon)).then_some(QuarantineReason::Unseen)
             }
             Body::Redefine(_)
+            | Body::RedefineMany(_)
             | Body::Drop(_)
             | Body::Alter { .. }
             | Body::Members(_)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 
-use super::{Applier, Leader, MemberDecision, TableCommand, WriteRefusal};
+use super::{Applier, Leader, MemberDecision, ReignStep, TableCommand, WriteRefusal};
 use crate::{Body, Catalog, Change, MemberCommand, Membership, RunningHash};
 
 /// A call that changes the catalog.
@@ -15,6 +15,8 @@ use crate::{Body, Catalog, Change, MemberCommand, Membership, RunningHash};
 pub enum CatalogCommand {
     /// A call on a table.
     Table(Box<TableCommand>),
+    /// Steps in the reigns of tables, each table at most once.
+    Reigns(Vec<ReignStep>),
     /// A call on the members.
     Members(MemberCommand),
     /// Records a protocol. It has no effect if a member is missing from `readers`.
@@ -63,6 +65,10 @@ impl Leader {
                     }
                 }
             }
+            CatalogCommand::Reigns(steps) => match scratch.decide_reigns(now_ms, steps)? {
+                Some(change) => Box::new(change),
+                None => return Ok(Draft::Unchanged(None)),
+            },
             CatalogCommand::Members(command) => {
                 match scratch.decide_members(now_ms, founding, command)? {
                     MemberDecision::Change(change) => change,

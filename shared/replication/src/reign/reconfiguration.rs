@@ -18,6 +18,8 @@ pub enum Reconfiguration {
     Home(RegionId, Takeover),
     /// Completes the takeover.
     Open(Opening),
+    /// Stops waiting for these followers. From this change on, writes may have only that many copies.
+    Depose(BTreeSet<RegionId>, Redundancy),
     /// Counts a deposed region as a follower again.
     Readmit(RegionId),
     /// Records that all acknowledged writes have this many copies.
@@ -56,6 +58,15 @@ impl TableDefinition {
                 table.reign.begin(home, takeover);
             }
             Reconfiguration::Open(opening) => table.reign.open(opening, settings?),
+            Reconfiguration::Depose(regions, left) => {
+                let holder = table.reign.holder.as_mut().ok_or(WriteRefusal::NoHome)?;
+                // The bound must hold for the earlier writes too.
+                holder.redundancy = Redundancy {
+                    copies: holder.redundancy.copies.min(left.copies),
+                    members: holder.redundancy.members.max(left.members),
+                };
+                table.reign.deposed.extend(regions);
+            }
             Reconfiguration::Readmit(region) => {
                 table.reign.deposed.remove(&region);
             }

@@ -93,6 +93,32 @@ fn a_readmitted_home_counts_for_writes_before_it_counts_for_takeovers() {
 }
 
 #[test]
+fn lost_followers_are_deposed_only_when_a_semi_sync_table_needs_them() {
+    let deposes = |acks, lost: &[&str]| {
+        let lost = lost.iter().copied().map(region).collect();
+        served_by_a(acks).reign.deposal(&lost, acks, &members()).is_some()
+    };
+    assert!(!deposes(SEMI_SYNC, &["c"]));
+    assert!(deposes(SEMI_SYNC, &["b", "c"]));
+    assert!(deposes(Acks::SemiSync(SemiSync { followers: 2 }), &["c"]));
+    assert!(!deposes(Acks::Sync, &["c"]) && !deposes(Acks::Async, &["b", "c"]));
+}
+
+#[test]
+fn a_deposal_lowers_the_recorded_copies_in_the_same_change() {
+    let (before, lost) = (served_by_a(SEMI_SYNC), ["b", "c"].map(region).into());
+    let step = before.reign.deposal(&lost, SEMI_SYNC, &members()).unwrap();
+    let reign = before.reconfigured(step).unwrap().reign;
+    assert_eq!((reign.epoch, reign.redundancy(SEMI_SYNC, &members()).copies), (1, 1));
+    // The deposed regions cannot take over without the home, which alone has the new writes.
+    assert_eq!(reign.answers_needed(Takeover::Unplanned, 3), 3);
+    assert_eq!(successor(&reign, &members(), &lost), None);
+    assert_eq!(reign.deposal(&lost, SEMI_SYNC, &members()), None);
+    assert!(reign.is_degraded(SEMI_SYNC, &members()));
+    assert!(!before.reign.is_degraded(SEMI_SYNC, &members()));
+}
+
+#[test]
 fn one_cut_link_moves_no_home_and_a_deposed_home_is_ineligible() {
     let of = |table: &TableDefinition, suspects: &[&str]| {
         successor(&table.reign, &members(), &suspects.iter().copied().map(region).collect())

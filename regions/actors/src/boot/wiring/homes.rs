@@ -29,6 +29,7 @@ impl Wiring<'_> {
             membership: Arc::clone(self.membership),
             views: Arc::clone(self.views),
             transfer: Arc::clone(self.transfer),
+            health: Arc::clone(self.health),
             published: open.published.clone(),
             amnesia: has_amnesia.into(),
             started_ms: monotonic_ms(),
@@ -39,6 +40,12 @@ impl Wiring<'_> {
             Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));
         let watched = Arc::clone(&homes);
         threads.links.run_essential("watcher of homes", move || watched.watch());
+        let (watched, heartbeat) = (Arc::clone(&homes), self.settings.replication.heartbeat);
+        threads.links.run_essential("watcher of the lead", move || watched.watch_lead(heartbeat));
+        let announcer = Arc::clone(&replicas);
+        threads.links.run_essential("announcer of impairments", move || {
+            announcer.announce_impairments(heartbeat)
+        });
         if has_amnesia {
             let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
             threads.background.run(move || replicas.recover(disk));

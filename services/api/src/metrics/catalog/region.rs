@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::GAUGE;
 use super::super::{Metric, Samples};
 use super::metric;
 
-pub(super) static METRICS: [Metric; 15] = [
+pub(super) static METRICS: [Metric; 16] = [
     metric(
         "tombolo_build_info",
         GAUGE,
@@ -63,6 +63,15 @@ pub(super) static METRICS: [Metric; 15] = [
         GAUGE,
         "Members and witnesses that the agreement does not hear from.",
         |scrape, out| out.value(&[], scrape.region.agreement().silent.len()),
+    ),
+    metric(
+        "tombolo_degraded_tables",
+        GAUGE,
+        "Tables whose writes have fewer copies than their acks ask for, because regions are deposed.",
+        |scrape, out| {
+            let (view, homes) = (scrape.region.view(), scrape.region.homes());
+            out.value(&[], view.catalog().iter().filter(|table| homes.is_degraded(table)).count());
+        },
     ),
     metric("tombolo_clock_seconds", GAUGE, "Unix time of the hybrid clock.", |scrape, out| {
         out.millis(&[], scrape.region.hybrid_clock_ms());

@@ -1,0 +1,53 @@
+//! These faults leave a region heard by all, but unable to get writes confirmed.
+
+use super::World;
+use super::faults::FaultFollowUp;
+use crate::coverage::FaultKind;
+use crate::disk::DiskFault;
+use crate::network::RegionIndex;
+use crate::plan::Outage;
+
+impl World {
+    /// Injects the plan's one fault, which lasts until the world heals.
+    pub(super) fn begin_outage(&mut self) {
+        let Some(Outage { fault, region }) = self.env.plan.outage else { return };
+        let name = self.regions[region].name;
+        self.env.log(|| format!("{name}: {fault}"));
+        self.env.coverage.fault(fault);
+        self.impair(fault, region, self.env.plan.run_ms);
+    }
+
+    /// Leaves `space` bytes. With an even number, overwriting needs space too.
+    pub(super) fn fill_disk(&self, region: RegionIndex, space: u64) {
+        let victim = &self.regions[region];
+        victim.disk.inject(DiskFault::SpaceBytesMax(victim.disk.used_bytes() + space));
+        if space.is_multiple_of(2) {
+            victim.disk.inject(DiskFault::CopyOnWrite);
+        }
+        victim.hardware.disk_is_full.set(true);
+    }
+
+    /// Injects `fault` for `for_ms`, or until the world heals.
+    pub(super) fn impair(&mut self, fault: FaultKind, region: RegionIndex, for_ms: u64) {
+        let until_us = (self.env.now_us + for_ms * 1_000).min(self.env.plan.run_ms * 1_000);
+        let for_ms = until_us.saturating_sub(self.env.now_us) / 1_000;
+        match fault {
+            FaultKind::DiskHung => {
+                let until = self.handles.wire.at(until_us);
+                self.regions[region].hardware.disk_hangs_until.set(Some(until));
+            }
+            FaultKind::DiskFull => {
+                self.fill_disk(region, 0);
+                self.schedule_follow_up(for_ms, for_ms, FaultFollowUp::Disk { region });
+            }
+            _ => {
+                for peer in (0..self.regions.len()).filter(|peer| *peer != region) {
+                    let is_outbound = fault == FaultKind::DialsOutBarred;
+                    let (from, to) = if is_outbound { (region, peer) } else { (peer, region) };
+                    self.handles.wire.bar(from, to);
+                    self.schedule_follow_up(for_ms, for_ms, FaultFollowUp::Link { from, to });
+                }
+            }
+        }
+    }
+}
