@@ -8,8 +8,9 @@ use std::sync::Arc;
 use tombolo_protocol::{
     JoinedItem, JournalFrame, JournalRecord, change_dot, decode_catalog, decode_change,
     decode_exceptions, decode_joined_item, decode_ledger_record, decode_position, decode_row,
-    decode_voter_record, encode_catalog, encode_exceptions, encode_joined_item,
-    encode_ledger_record, encode_position, encode_row, encode_voter_record, row_is_contested,
+    decode_void_write, decode_voter_record, encode_catalog, encode_exceptions, encode_joined_item,
+    encode_ledger_record, encode_position, encode_row, encode_void_write, encode_voter_record,
+    row_is_contested,
 };
 use tombolo_simulation::disk::SimulatedDisk;
 use tombolo_storage::disk::Disk;
@@ -60,6 +61,10 @@ fn stored(bytes: &[u8]) {
         Ok(kept) => {
             check_round_trip(&kept, encode_ledger_record, |bytes| decode_ledger_record(bytes));
         }
+        Err(error) => check_error(&error),
+    }
+    match decode_void_write(bytes) {
+        Ok(void) => check_round_trip(&void, encode_void_write, |bytes| decode_void_write(bytes)),
         Err(error) => check_error(&error),
     }
     match decode_catalog(bytes) {

@@ -43,6 +43,7 @@ impl Target {
                 "catalog",
                 "exceptions",
                 "joined-item",
+                "void-write",
             ],
             files: &[],
             // A journal writes zeros ahead, 256 KiB at a time, into two images of a disk.

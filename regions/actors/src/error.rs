@@ -111,6 +111,9 @@ pub enum SubmitError {
     /// The table has another home, or a takeover is under way. The caller gets its command back.
     #[error("this region is not the table's home")]
     NotHome(Box<ItemCommand>),
+    /// The item or its table has as many unconfirmed writes as it may have. Nothing was done.
+    #[error("too many writes wait for their followers")]
+    TooManyUnconfirmed,
     /// The leader refused the command. Nothing was done.
     #[error(transparent)]
     Refused(#[from] WriteRefusal),

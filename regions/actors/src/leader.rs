@@ -5,6 +5,7 @@
 //! fills, so a stalled disk leads to 503 answers.
 
 mod answer;
+mod commands;
 mod continuation;
 mod drafts;
 mod group_commit;
@@ -22,12 +23,10 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::seal;
-use tombolo_replication::leader::{Decided, Leader, WriteRefusal};
+use tombolo_replication::leader::{Leader, WriteRefusal};
 use tombolo_replication::{Change, ItemKey};
 use tombolo_storage::journal::JournalPosition;
-use tombolo_storage::{
-    DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError, with_causes,
-};
+use tombolo_storage::{DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError};
 
 pub use self::answer::{ItemAfterWrite, WriteAnswer};
 pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
@@ -40,13 +39,13 @@ pub(crate) use self::messages::{
 pub(crate) use self::open_run::OpenRun;
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
-use crate::clock::{instant, wall_ms};
+use crate::clock::instant;
 use crate::error::SubmitError;
 use crate::journal::LeaderJournal;
 use crate::materializer::{Close, MaterializerActor};
 use crate::membership_status::MembershipStatus;
 use crate::membership_view::MembershipView;
-use crate::metrics::{RegionMetrics, WriteTimes};
+use crate::metrics::RegionMetrics;
 use crate::observer::{Authored, ObserverSlot};
 use crate::supervisor::Supervisor;
 use crate::watch;
@@ -183,65 +182,6 @@ impl LeaderActor {
             Some(SubmitError::Overloaded)
         } else {
             None
-        }
-    }
-
-    fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {
-        let Submit { command, enqueued, reply } = submit;
-        let dequeued = instant();
-        if let Some(error) = self.admission_error() {
-            if matches!(error, SubmitError::Overloaded) {
-                self.metrics.refused_overlay.inc();
-            }
-            return send_reply(reply, Err(error));
-        }
-        if self.machine.is_fenced(&command.item) {
-            // Wait until the view shows the new home, so that the caller finds it there.
-            let fenced = SubmitError::NotHome(Box::new(command));
-            return self.when_durable(move |result| send_reply(reply, result.and(Err(fenced))));
-        }
-        if let Some(request) = &command.request {
-            match self.machine.repeated(request) {
-                Ok(None) => {}
-                Ok(Some(record)) => {
-                    // The original change may not be durable yet, so wait for it.
-                    self.metrics.repeated.inc();
-                    let repeated = WriteAnswer::repeated(command.item, record);
-                    return self.when_durable(move |result| {
-                        send_reply(reply, result.map(|()| repeated));
-                    });
-                }
-                Err(refusal) => return self.refuse(refusal, reply),
-            }
-        }
-        let state = match self.overlay.latest(&command.item) {
-            Ok(state) => state,
-            Err(error) => {
-                send_reply(reply, Err(SubmitError::Unreadable { detail: with_causes(&error) }));
-                return self.fail(&error);
-            }
-        };
-        match self.machine.decide(wall_ms(), command, state.as_deref()) {
-            Err(refusal) => self.refuse(refusal, reply),
-            Ok(decided) => {
-                let Decided { change, item, state, resolver, existed, returns_value, settled } =
-                    decided;
-                let (dot, state) = (change.dot, Arc::new(state));
-                let after = ItemAfterWrite::Written { state: state.clone(), resolver };
-                let now = instant();
-                let times = Some(WriteTimes { enqueued, dequeued, staged: now, durable: now });
-                let decided = WriteAnswer {
-                    dot,
-                    item: item.clone(),
-                    existed,
-                    returns_value,
-                    after,
-                    settled,
-                    times,
-                };
-                let waiter = Waiter::Command(reply, decided);
-                self.stage(change, Some((item, state)), ctx, waiter);
-            }
         }
     }
 

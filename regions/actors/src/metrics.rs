@@ -39,6 +39,8 @@ pub struct RegionMetrics {
     pub homes_unavailable: IntCounter,
     /// Takeovers that this region has seen begin.
     pub takeovers: IntCounter,
+    /// Unconfirmed writes that a failover has voided.
+    pub void_writes: IntCounter,
     /// The time that requests wait for this region to be fresh enough.
     pub freshness_wait: Histogram,
     /// Requests that a peer has answered in this region's place.
@@ -91,6 +93,7 @@ impl RegionMetrics {
             quorums_unmet: counter(),
             homes_unavailable: counter(),
             takeovers: counter(),
+            void_writes: counter(),
             freshness_wait: durations(),
             forwards_answered: counter(),
             forwards_unanswered: counter(),

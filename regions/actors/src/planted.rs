@@ -39,11 +39,13 @@ pub enum Bug {
     XorDigests,
     /// A region lets a peer start while it still hears that peer's other process.
     DuplicateAdmitted,
+    /// A region takes other regions' tentative writes for committed ones, so a void write shows.
+    VoidWriteShown,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -53,6 +55,7 @@ impl Bug {
         Self::EpochSkipped,
         Self::XorDigests,
         Self::DuplicateAdmitted,
+        Self::VoidWriteShown,
     ];
 
     /// Its name on the page of findings.
@@ -67,6 +70,7 @@ impl Bug {
             Self::EpochSkipped => "epoch skipped",
             Self::XorDigests => "XOR digests",
             Self::DuplicateAdmitted => "second process admitted",
+            Self::VoidWriteShown => "void write shown",
         }
     }
 }
@@ -128,6 +132,7 @@ pub(crate) fn alter_change(mut sealed: SealedChange, overlay: &Overlay) -> Seale
     match PLANTED.get() {
         Some(Bug::NotHeldBack) => ignore_missing(&mut sealed, &overlay.position().streams),
         Some(Bug::RemovalForgotten) => forget_removed(&mut sealed.change),
+        Some(Bug::VoidWriteShown) => sealed.change.tentative = None,
         Some(Bug::TieToTheLatecomer) => win_tie(&mut sealed.change, overlay),
         _ => {}
     }

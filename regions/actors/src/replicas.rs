@@ -94,14 +94,26 @@ impl Replicas {
         let holds = |region: &RegionId| {
             let Some(link) = self.links.get(region) else { return *region == self.own.region };
             let known = &link.facts().known;
-            let is_later = |(stream, seq): (ReplicaId, u64)| {
-                stream.is_agreed() && seq > view.vector().get(&stream)
-            };
             changes.iter().all(|(replica, seq)| known.contains(&Dot::new(replica, seq)))
-                && !known.vector().iter().any(is_later)
+                && !has_later_catalog(&known.vector(), view)
         };
         let members = self.membership.members_in(view.catalog());
         members.members().iter().map(|member| member.region).filter(holds).collect()
+    }
+
+    /// Returns the last sequence of this replica that `copies` members hold, as [`Self::followers`] counts them.
+    pub(crate) fn committed_seq(&self, view: &View, copies: usize) -> u64 {
+        let held = |region: RegionId| {
+            let Some(link) = self.links.get(&region) else {
+                return (region == self.own.region).then(|| view.vector().get(&self.own));
+            };
+            let known = &link.facts().known;
+            (!has_later_catalog(&known.vector(), view)).then(|| known.acknowledged_of(&self.own))
+        };
+        let members = self.membership.members_in(view.catalog());
+        let mut held: Vec<_> = members.members().iter().filter_map(|it| held(it.region)).collect();
+        held.sort_unstable();
+        held.into_iter().nth_back(copies.saturating_sub(1)).unwrap_or(0)
     }
 
     /// Returns the link to `region`, if that is a peer that counts. A joining region does not.
@@ -153,4 +165,9 @@ impl Replicas {
         };
         status.reason.or_else(refusing).unwrap_or_else(|| "it did not answer in time".to_owned())
     }
+}
+
+/// Returns true if a peer that holds `known` has an agreed change that `view` lacks.
+fn has_later_catalog(known: &VersionVector, view: &View) -> bool {
+    known.iter().any(|(stream, seq)| stream.is_agreed() && seq > view.vector().get(&stream))
 }

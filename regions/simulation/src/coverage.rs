@@ -146,6 +146,7 @@ counted! {
         StrongRead => "strong read answered",
         QuorumRead => "quorum read answered",
         WriteUnconfirmed => "write left unconfirmed",
+        WriteVoided => "unconfirmed write voided by a failover",
         ClaimGranted => "global claim granted",
     }
 }

@@ -14,8 +14,9 @@ use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const PATH_PATTERNS: [(&str, &str, PathKind); 33] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 34] = [
     ("a home takes over", "Unplanned", PathKind::FailoverSeen),
+    ("a failover voided unconfirmed writes", "", PathKind::WriteVoided),
     ("the incarnation lives on", "", PathKind::IncarnationConfirmed),
     ("a new incarnation begins", "", PathKind::IncarnationBegun),
     ("a sync has failed in this directory", "", PathKind::Renewed),

@@ -3,6 +3,7 @@
 
 mod adoption;
 mod cell;
+mod cuts;
 mod forks;
 mod item;
 mod members;
@@ -16,10 +17,11 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{DataType, Operation};
 use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
-use tombolo_replication::{Body, Change, ItemKey, Membership, SpanContext, TableId};
+use tombolo_replication::{Body, Change, ItemDelta, ItemKey, Membership, SpanContext, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
+use self::cuts::Cuts;
 pub(crate) use self::forks::ForkPoints;
 use self::forks::Renamed;
 pub(crate) use self::item::Item;
@@ -78,6 +80,7 @@ pub(crate) struct Oracle {
     promised: Vec<RegionRecord>,
     names: Vec<RegionId>,
     memberships: MembershipLog,
+    cuts: Cuts,
     /// True if a region kept parts of streams that no region has in full. The oracle does not track those
     /// parts, so it stops checking values.
     pub(crate) has_partial_streams: bool,
@@ -108,6 +111,7 @@ impl Oracle {
             promised: vec![RegionRecord::default(); names.len()],
             names,
             memberships: MembershipLog::new(founding),
+            cuts: Cuts::default(),
             forged: BTreeSet::new(),
             renamed: BTreeMap::new(),
             replayed: BTreeMap::new(),
@@ -153,7 +157,10 @@ impl Oracle {
                 }
                 self.submission_by_dot.insert(dot, submission);
             }
-            None => drop(self.submission_by_dot.remove(&dot)),
+            None => match rewritten_claim(change) {
+                Some(rewrite) => drop(self.submission_by_dot.insert(dot, rewrite)),
+                None => drop(self.submission_by_dot.remove(&dot)),
+            },
         }
     }
 
@@ -251,6 +258,10 @@ impl Oracle {
         let name = self.submission_by_dot.get(&dot).and_then(|submission| submission.request);
         let Some(name) = name else { return Ok(()) };
         let seen = self.decided_on(change);
+        // The key of a void write is free again.
+        if self.promised[region].requests.get(&name).is_some_and(|first| self.is_void(first)) {
+            self.promised[region].requests.remove(&name);
+        }
         let first = self.promised[region].requests.entry(name).or_insert(dot);
         let had_seen = dot.replica == first.replica || seen.contains(first);
         if *first != dot && had_seen && !self.lost.contains(first) {
@@ -275,20 +286,37 @@ impl Oracle {
                 let Some((data_type, resolver)) = self.tables.get(&submission.item.table) else {
                     return Ok(());
                 };
-                let seen = self.decided_on(change);
-                let collected = self.horizon_at(&seen, *resolver);
-                let mut author = author(change, submission, (seen, collected));
-                if self.renamed.contains_key(&change.dot) {
-                    author.arrival_horizon = self.horizon_at(&seen_by(change), *resolver);
-                }
+                let author = self.context_of(change, submission, *resolver);
                 let item = self.items.entry(submission.item.clone());
                 let item = item.or_insert_with(|| Item::new(*data_type, *resolver));
-                item.apply(&author, &submission.operation);
+                match self.cuts.voided_by(change) {
+                    None => item.apply(&author, &submission.operation),
+                    Some(_) => self.cuts.note_void_write(&submission.item),
+                }
+            }
+            Body::Redefine(table) => self.learn_cuts(table, change.dot)?,
+            Body::RedefineMany(tables) => {
+                tables.iter().try_for_each(|table| self.learn_cuts(table, change.dot))?;
             }
             Body::Collect(horizon) => drop(self.horizons.insert(change.dot, horizon.clone())),
             _ => {}
         }
         Ok(())
+    }
+
+    fn context_of(
+        &self,
+        change: &Change,
+        submission: &SubmittedWrite,
+        resolver: ResolverKind,
+    ) -> WriteContext {
+        let seen = self.decided_on(change);
+        let collected = self.horizon_at(&seen, resolver);
+        let mut author = author(change, submission, (seen, collected));
+        if self.renamed.contains_key(&change.dot) {
+            author.arrival_horizon = self.horizon_at(&seen_by(change), resolver);
+        }
+        author
     }
 
     /// Returns the collection horizon of a region that has applied `seen`.
@@ -342,7 +370,9 @@ impl Oracle {
 
     /// Returns an item's expected values in a region that has applied `seen`.
     pub(crate) fn visible_at(&self, item: &ItemKey, seen: &VersionVector) -> Vec<String> {
-        self.items.get(item).map(|item| item.visible(seen)).unwrap_or_default()
+        let before_cuts = self.before_cuts(item, seen);
+        let model = before_cuts.as_ref().or(self.items.get(item));
+        model.map(|item| item.visible(seen)).unwrap_or_default()
     }
 
     /// Checks that the answer to the write `dot` matches its author's state after it.
@@ -413,6 +443,14 @@ pub(crate) fn seen_by(change: &Change) -> VersionVector {
         seen.raise(change.dot.replica, change.dot.seq - 1);
     }
     seen
+}
+
+/// Returns the write that `change` stands for if a leader has rewritten a claim, which no client asks for.
+fn rewritten_claim(change: &Change) -> Option<SubmittedWrite> {
+    let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else { return None };
+    let ItemDelta { table, key, delta } = items.first()?;
+    let (item, operation) = (ItemKey { table: *table, key: key.clone() }, delta.operation(None)?);
+    Some(SubmittedWrite { item, operation, if_match: None, request: None, by: (usize::MAX, 0) })
 }
 
 fn author(

@@ -32,7 +32,7 @@ impl KeyAction {
     }
 }
 
-/// One call of one client.
+/// One call of one client, with all its repetitions under an idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call {
     /// Its meaning.

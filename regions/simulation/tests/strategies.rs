@@ -1,5 +1,6 @@
 //! Worlds with homes, quorums and claims keep their promises, and their checks notice a weaker store.
 
+use tombolo_actors::planted::{Bug, plant};
 use tombolo_simulation::{FaultKind, Invariant, PathKind, Weakening, WorldPlan, run};
 
 /// Asserts that the first world which breaks under `weakening` breaks `invariant`.
@@ -36,6 +37,17 @@ fn the_tables_of_a_home_that_is_heard_but_cannot_write_serve_elsewhere() {
             assert!(has_moved, "{fault}, seed {seed}");
         }
     }
+}
+
+#[test]
+fn a_void_write_that_shows_is_found() {
+    // The home takes writes that it cannot ship, and its tables fail over.
+    let world = |seed| WorldPlan::outage(seed, FaultKind::DialsOutBarred);
+    let found = (0..20).find(|seed| {
+        let _planted = plant(Bug::VoidWriteShown);
+        run(&world(*seed)).violation.is_some()
+    });
+    assert_eq!(run(&world(found.expect("no world finds the bug"))).violation, None);
 }
 
 #[test]

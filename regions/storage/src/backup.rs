@@ -89,6 +89,7 @@ fn write(
     let mut digester = Digester::default();
     copy_items(view, &state, &mut digester, &check_cancelled)?;
     copy_requests(view, &state, &check_cancelled)?;
+    copy_void_writes(view, &state, &check_cancelled)?;
     state.finish_load(&Checkpoint {
         position: (**view.position()).clone(),
         catalog: (**view.catalog()).clone(),
@@ -161,6 +162,27 @@ fn copy_requests(
             _ => return Ok(()),
         }
     }
+}
+
+fn copy_void_writes(
+    view: &View,
+    state: &StateDatabase,
+    check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
+) -> Result<(), BackupWriteError> {
+    let (mut chunk, mut bytes) = (Vec::new(), 0);
+    for table in view.catalog().iter() {
+        for void in view.void_writes(&table.id)? {
+            let void = void?;
+            bytes += size_of_val(&*void.write) + void.write.delta.bytes();
+            chunk.push(void);
+            if bytes >= CHUNK_BYTES {
+                check_cancelled()?;
+                state.add_void(&core::mem::take(&mut chunk), view.catalog())?;
+                bytes = 0;
+            }
+        }
+    }
+    Ok(state.add_void(&chunk, view.catalog())?)
 }
 
 impl From<io::Error> for BackupWriteError {

@@ -152,11 +152,13 @@ impl StateImporter<'_> {
             let item = ItemKey { table, key };
             let ours = self.overlay.latest(&item)?;
             if let Some(horizon) = local_horizon {
-                Arc::make_mut(&mut theirs).drop_removed_writes(ours.as_deref(), horizon);
+                let both = (&*theirs, ours.as_deref());
+                theirs = Arc::new(self.leader.without_removed_writes(&table, both, horizon));
             }
             // Discard superseded writes only together with joining their replacements.
-            let pruned =
-                ours.clone().map(|ours| self.prune_item(ours, Some(&theirs), &authority.horizon));
+            let pruned = ours
+                .clone()
+                .map(|ours| self.prune_item(&table, (ours, Some(&theirs)), &authority.horizon));
             // A missing table is an error even if it was dropped: the log and the donor may reflect different
             // moments, and no item may be skipped.
             let joined =

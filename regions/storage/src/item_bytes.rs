@@ -2,7 +2,9 @@
 
 use smallvec::SmallVec;
 use tombolo_causality::Dot;
-use tombolo_replication::{ItemKey, TableId};
+use tombolo_replication::{ItemKey, Key, TableId};
+
+use crate::StorageError;
 
 pub(crate) const TABLE_BYTES: usize = 8;
 
@@ -15,6 +17,13 @@ pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
     bytes.extend_from_slice(&table_bytes(&item.table));
     bytes.extend_from_slice(key);
     bytes
+}
+
+/// Returns the item's key within a stored key.
+pub(crate) fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
+    let text = bytes.get(TABLE_BYTES..).and_then(|bytes| core::str::from_utf8(bytes).ok());
+    let key = text.and_then(|text| Key::new(text).ok());
+    key.ok_or_else(|| StorageError::Mismatched { detail: "a stored key is none".to_owned() })
 }
 
 /// Returns a table's key prefix: a hash of its id, short and equal in all regions. At the limit of 10,000

@@ -14,6 +14,7 @@ use tombolo_datatypes::{ItemState, TypeState};
 
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::state_transfer::RecordPosition;
+use tombolo_replication::tentative::VoidWrite;
 
 use crate::item_bytes::ItemBytes;
 use crate::versions::Versions;
@@ -28,6 +29,8 @@ pub(crate) struct Layer {
     requests: Mutex<Vec<(u64, LedgerRecord)>>,
     /// The expired idempotency records, in this layer or below it.
     expired_requests: Mutex<Vec<RecordPosition>>,
+    /// The void writes and their commits.
+    void: Mutex<Vec<(u64, VoidWrite)>>,
     bytes: AtomicUsize,
 }
 
@@ -101,6 +104,17 @@ impl Layer {
     pub(crate) fn add_request(&self, commit: u64, record: LedgerRecord) {
         self.add_weight(VERSION_BYTES);
         self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, record));
+    }
+
+    pub(crate) fn add_void(&self, commit: u64, void: VoidWrite) {
+        self.add_weight(VERSION_BYTES + void.write.delta.bytes());
+        self.void.lock().unwrap_or_else(PoisonError::into_inner).push((commit, void));
+    }
+
+    /// Returns the void writes that are visible at `commit`.
+    pub(crate) fn void_writes(&self, commit: u64) -> Vec<VoidWrite> {
+        let void = self.void.lock().unwrap_or_else(PoisonError::into_inner);
+        void.iter().filter(|(added, _)| *added <= commit).map(|(_, void)| void.clone()).collect()
     }
 
     /// Marks idempotency records as expired. Materializing this layer deletes them from the state.
@@ -184,7 +198,11 @@ impl Layer {
 }
 
 pub(crate) fn weight(state: &ItemState) -> usize {
-    VERSION_BYTES + value_weight(state)
+    let undo = state.undo_log().map_or(0, |undo| {
+        weight(&undo.base)
+            + undo.writes.iter().map(|it| KEY_BYTES + it.delta.bytes()).sum::<usize>()
+    });
+    VERSION_BYTES + value_weight(state) + undo
 }
 
 fn value_weight(state: &ItemState) -> usize {

@@ -6,6 +6,7 @@
 //!                                                                    install ◀─────────┘
 //! ```
 
+mod tentative;
 mod transfer;
 
 use std::collections::VecDeque;
@@ -18,8 +19,10 @@ use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::AppliedChange;
 use tombolo_replication::state_transfer::RecordPosition;
-use tombolo_replication::{Catalog, Exceptions, ItemKey, SealedChange};
+use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::{Body, Catalog, Exceptions, ItemKey, SealedChange};
 
+use self::tentative::TentativeItems;
 use crate::item_bytes::item_bytes;
 use crate::journal::JournalPosition;
 use crate::layer::{Layer, weight};
@@ -38,6 +41,8 @@ pub struct CommitGroup {
     pub payload: Vec<u8>,
     /// The number of changes in the group.
     pub changes: usize,
+    /// The number of writes that the group voids.
+    pub void_writes: u64,
     before: Arc<RegionPosition>,
     position: Arc<RegionPosition>,
     catalog: Arc<Catalog>,
@@ -104,6 +109,11 @@ pub struct Overlay {
     /// The items in the active layer whose versions the open group supersedes.
     replaced: Vec<Arc<Versions>>,
     durable_end: JournalPosition,
+    /// The catalog that the staged states agree with.
+    catalog: Arc<Catalog>,
+    tentative: TentativeItems,
+    /// The number of writes that the open group voids.
+    staged_void: u64,
 }
 
 impl Overlay {
@@ -129,6 +139,9 @@ impl Overlay {
             closed: Arc::clone(&view.position),
             exceptions: Arc::clone(&view.exceptions),
             joined: recovered.joined,
+            catalog: Arc::clone(&view.catalog),
+            tentative: TentativeItems::default(),
+            staged_void: 0,
             view: Arc::new(ArcSwap::from_pointee(view)),
             readers: Readers::default(),
             oldest_read: 1,
@@ -196,22 +209,44 @@ impl Overlay {
         self.active.bytes() + self.pending.iter().map(|s| s.layer.bytes()).sum::<usize>()
     }
 
-    /// Stages a change with the result of applying it: new item states or a quarantine reason.
+    /// Stages a change with the result of applying it: new item states, void writes or a quarantine reason.
+    /// `catalog` is the catalog after it.
     pub fn stage_applied(
         &mut self,
         sealed: &SealedChange,
         applied: AppliedChange,
+        catalog: &Arc<Catalog>,
     ) -> Result<(), StorageError> {
-        let states = applied.states.into_iter();
-        self.stage(sealed, states.map(|(item, state)| (item, Arc::new(state))))?;
+        let states = applied.states.into_iter().map(|(item, state)| (item, Arc::new(state)));
+        self.stage_change(sealed, states)?;
+        if applied.void.is_empty() {
+            self.stage_record(sealed);
+        }
+        applied.void.into_iter().for_each(|void| self.stage_void(void));
         if let Some(reason) = applied.quarantined {
             Arc::make_mut(&mut self.exceptions).add(sealed.change.dot, reason);
         }
-        Ok(())
+        self.follow_catalog(catalog)
     }
 
     /// Stages a change and its resulting item states in the open group.
     pub fn stage(
+        &mut self,
+        sealed: &SealedChange,
+        states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
+    ) -> Result<(), StorageError> {
+        self.stage_change(sealed, states)?;
+        self.stage_record(sealed);
+        Ok(())
+    }
+
+    fn stage_record(&mut self, sealed: &SealedChange) {
+        if let Some(record) = LedgerRecord::of(&sealed.change) {
+            self.active.add_request(self.commit, record);
+        }
+    }
+
+    fn stage_change(
         &mut self,
         sealed: &SealedChange,
         states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
@@ -222,11 +257,6 @@ impl Overlay {
         let floor: &mut HybridTimestamp = &mut self.position.stamp_floor;
         *floor = sealed.change.stamp.time().max(*floor);
         self.active_journaled_bytes += sealed.bytes.len();
-        if let Some(record) = &sealed.change.idempotency {
-            let (dot, stamp) = (sealed.change.dot, sealed.change.stamp.time());
-            self.active
-                .add_request(self.commit, LedgerRecord { record: record.clone(), dot, stamp });
-        }
         let mut changes_items = false;
         for (item, state) in states {
             self.stage_state(&item, state);
@@ -235,6 +265,13 @@ impl Overlay {
         if !changes_items {
             // Count the change anyway: the state's position must still advance past it.
             self.active.add_weight(sealed.bytes.len());
+        }
+        if let (Some(tentative), Body::Items(items)) =
+            (sealed.change.tentative, &sealed.change.body)
+        {
+            let point =
+                CommitPoint { epoch: sealed.change.stamp.epoch().reign, seq: tentative.committed };
+            items.iter().try_for_each(|item| self.commit_tentative(&item.table, point))?;
         }
         Ok(())
     }
@@ -245,6 +282,7 @@ impl Overlay {
     }
 
     fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
+        self.tentative.update(item, &state);
         let key = item_bytes(item);
         let (active, number) = (&self.active, self.active_number);
         let (commit, oldest_read) = (self.commit, self.oldest_read);
@@ -284,6 +322,7 @@ impl Overlay {
         if self.frame.records() == 0 {
             return Ok(None);
         }
+        self.follow_catalog(catalog)?;
         let frame = core::mem::take(&mut self.frame);
         let changes = frame.changes();
         let position = Arc::new(self.position.clone());
@@ -298,6 +337,7 @@ impl Overlay {
             commit,
             payload,
             changes,
+            void_writes: core::mem::take(&mut self.staged_void),
             before,
             position,
             catalog,

@@ -8,6 +8,7 @@ mod layer_writer;
 mod open_database;
 mod requests;
 mod rows;
+mod tentative;
 mod tombstones;
 
 use core::ops::Bound;
@@ -30,6 +31,7 @@ use tombolo_replication::{Catalog, Exceptions};
 pub(crate) use self::bulk_load::BulkRow;
 use self::open_database::OpenDatabase;
 use self::rows::{decode, read_replicas};
+use self::tentative::TentativeTables;
 pub(crate) use self::tombstones::Sweep;
 use crate::disk::{Disk, DiskFile};
 use crate::journal::JournalPosition;
@@ -220,7 +222,8 @@ impl StateDatabase {
                 let contested = transaction.open_table(CONTESTED)?;
                 let requests = requests::open(&transaction)?;
                 let replicas = Arc::new(read_replicas(&transaction.open_table(META)?)?);
-                Ok(StateSnapshot(Some(Tables { items, replicas, contested, requests })))
+                let tentative = TentativeTables::open(&transaction)?;
+                Ok(StateSnapshot(Some(Tables { items, replicas, contested, requests, tentative })))
             }
             Err(redb::TableError::TableDoesNotExist(_)) => Ok(StateSnapshot(None)),
             Err(error) => Err(error.into()),
@@ -269,6 +272,7 @@ struct Tables {
     replicas: Arc<RowReplicas>,
     contested: ReadOnlyTable<&'static [u8], ()>,
     requests: Option<requests::RequestTable>,
+    tentative: TentativeTables,
 }
 
 impl core::fmt::Debug for StateSnapshot {

@@ -275,14 +275,14 @@ impl Replay {
             materialized.catalog.clone(),
         )
         .with_exceptions(Exceptions::clone(&materialized.exceptions));
-        let mut requests = Ledger::new(options.requests);
-        state.requests()?.into_iter().for_each(|record| requests.insert(record));
-        let applier = applier.with_ledger(requests);
+        let mut applier = applier.with_ledger(Ledger::new(options.requests));
+        state.requests()?.into_iter().for_each(|record| applier.insert_record(record));
         let snapshot = Arc::new(state.snapshot()?);
         let catalog: Catalog = materialized.catalog.clone();
         let at = materialized.replay_from;
         let layer = Arc::<Layer>::default();
-        let overlay = Overlay::new(options.overlay, layer, snapshot, materialized, from);
+        let mut overlay = Overlay::new(options.overlay, layer, snapshot, materialized, from);
+        overlay.load_tentative()?;
         Ok(Self {
             applier,
             overlay,
@@ -341,7 +341,7 @@ impl Replay {
         })?;
         if applied.is_new {
             let sealed = SealedChange { change, bytes: bytes.into() };
-            self.overlay.stage_applied(&sealed, applied)?;
+            self.overlay.stage_applied(&sealed, applied, self.applier.catalog())?;
         }
         Ok(())
     }

@@ -43,7 +43,7 @@ pub(crate) struct TestStore {
     directory: TempDir,
 }
 
-fn replica(region: &str) -> ReplicaId {
+pub(crate) fn replica(region: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(1))
 }
 
@@ -192,14 +192,18 @@ impl TestStore {
         self.submit(ItemCommand::new(item.clone(), operation))
     }
 
-    fn submit(&mut self, command: ItemCommand) -> SealedChange {
+    pub(crate) fn submit(&mut self, command: ItemCommand) -> SealedChange {
         let state = self.overlay.latest(&command.item).unwrap();
         let decided = self.leader.decide(self.now_ms, command, state.as_deref()).unwrap();
         let Decided { change, item, state, .. } = decided;
         self.stage(change, Some((item, state.into())))
     }
 
-    fn stage(&mut self, change: Change, state: Option<(ItemKey, Arc<ItemState>)>) -> SealedChange {
+    pub(crate) fn stage(
+        &mut self,
+        change: Change,
+        state: Option<(ItemKey, Arc<ItemState>)>,
+    ) -> SealedChange {
         let sealed = seal(change).unwrap();
         self.overlay.stage(&sealed, state).unwrap();
         sealed
@@ -231,7 +235,7 @@ impl TestStore {
         let sealed = seal(change).unwrap();
         let overlay = &self.overlay;
         let applied = self.leader.apply(&sealed.change, |item| overlay.latest(item)).unwrap();
-        self.overlay.stage_applied(&sealed, applied).unwrap();
+        self.overlay.stage_applied(&sealed, applied, self.leader.catalog()).unwrap();
         sealed
     }
 

@@ -13,12 +13,13 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::RegionPosition;
+use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, TableId};
 
 pub use self::contested::ContestedItem;
 pub use self::listing::{ListingLimits, RequestPage, StatePage};
 pub use self::peer_requests::OfferAnswered;
-use crate::item_bytes::{TABLE_BYTES, after_prefix, item_bytes, table_bytes};
+use crate::item_bytes::{after_prefix, item_bytes, key_of, table_bytes};
 use crate::layer::Layer;
 use crate::state::{ScanEntry, StateSnapshot};
 use crate::{KeyRange, StorageError};
@@ -116,6 +117,16 @@ impl View {
         }))
     }
 
+    /// Iterates over the writes to `table` that this region has voided.
+    pub fn void_writes(
+        &self,
+        table: &TableId,
+    ) -> Result<impl Iterator<Item = Result<VoidWrite, StorageError>>, StorageError> {
+        let recent = self.layers.iter().rev().flat_map(|layer| layer.void_writes(self.commit));
+        let recent = recent.filter(move |void| void.item.table == *table);
+        Ok(self.snapshot.void_writes(table)?.chain(recent.map(Ok)))
+    }
+
     /// Returns the digest and the item count of one table, or of all tables in id order. Reads every item.
     pub fn digest(&self, table: Option<&TableId>) -> Result<(Digest, u64), StorageError> {
         let mut digester = Digester::default();
@@ -150,12 +161,6 @@ impl View {
         sources.push((Box::new(stored) as Box<dyn Iterator<Item = ScanEntry>>).peekable());
         Ok(core::iter::from_fn(move || merge_next(&mut sources)))
     }
-}
-
-fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
-    let text = bytes.get(TABLE_BYTES..).and_then(|bytes| core::str::from_utf8(bytes).ok());
-    let key = text.and_then(|text| Key::new(text).ok());
-    key.ok_or_else(|| StorageError::Mismatched { detail: "a stored key is none".to_owned() })
 }
 
 /// Pops the smallest key from all sources. On a tie, the first (newest) source wins.

@@ -76,7 +76,9 @@ pub(crate) async fn get(
 
     let table = tables::find(&view, name)?;
     let item = ItemKey { table: table.id, key };
-    let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
+    // An item whose only writes are void has an empty context.
+    let state = view.get(&item)?.filter(|state| !state.context().is_empty());
+    let state = state.ok_or(Problem::NoSuchItem)?;
     request.client.session.record_read(state.context());
     let resolver = table.shape.resolver;
     let writes = history(&state, resolver, WRITES_MAX);

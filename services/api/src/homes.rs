@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tombolo_actors::{HomeReport, MovePreview, StrandedWrite};
 use tombolo_causality::RegionId;
+use tombolo_datatypes::{Element, Operation};
 use tombolo_replication::Takeover;
 use utoipa::ToSchema;
 
@@ -126,7 +127,12 @@ struct Stranded {
     written_in: String,
     #[schema(format = DateTime)]
     written_at: String,
-    /// The value, if the write put one into a register.
+    /// True if the write has no effect. Otherwise it merges as a concurrent one.
+    void: bool,
+    /// The method of a request to the item that has the write's effect: `PUT`, `PATCH` or `DELETE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    method: Option<&'static str>,
+    /// The body of that request.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Value>)]
     value: Option<Box<RawValue>>,
@@ -238,14 +244,33 @@ impl From<MovePreview> for MoveResult {
 
 impl From<StrandedWrite> for Stranded {
     fn from(write: StrandedWrite) -> Self {
+        let (method, body) = write.operation.and_then(request_for).unzip();
         Self {
             key: write.key.as_str().to_owned(),
             change: write.change.to_string(),
             written_in: write.change.replica.region.to_string(),
             written_at: rfc3339::text(write.written_at_ms),
-            value: write
-                .value
-                .and_then(|value| RawValue::from_string(value.as_str().to_owned()).ok()),
+            void: write.is_void,
+            method,
+            value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
         }
     }
+}
+
+/// Returns the method and the body of a request that performs `operation`.
+fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
+    let list = |elements: &[Element]| {
+        elements.iter().map(|element| element.text().as_str()).collect::<Vec<_>>().join(",")
+    };
+    Some(match operation {
+        Operation::Put(value) => ("PUT", Some(value.as_str().to_owned())),
+        Operation::Switch(value) => ("PUT", Some(value.to_string())),
+        Operation::Increment(by) => ("PATCH", Some(format!(r#"{{"increment":{by}}}"#))),
+        Operation::Elements { added, removed } => {
+            let body = format!(r#"{{"add":[{}],"remove":[{}]}}"#, list(&added), list(&removed));
+            ("PATCH", Some(body))
+        }
+        Operation::Delete => ("DELETE", None),
+        Operation::Settle(_) => return None,
+    })
 }

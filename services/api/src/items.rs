@@ -89,7 +89,8 @@ pub(crate) async fn write(
     };
     let item = ItemKey { table, key };
     let is_conditional = condition.is_some();
-    let command = ItemCommand { item, operation, condition, request: identity, span, claim: 0 };
+    let command =
+        ItemCommand { condition, request: identity, span, ..ItemCommand::new(item, operation) };
     let written = match coordinator.write(command).await? {
         Served::Here(written) => written,
         Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),

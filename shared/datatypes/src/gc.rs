@@ -63,9 +63,10 @@ impl ItemState {
             TypeState::Flag(flag) => is_stable && flag.live.all().len() == 0,
         };
         if is_gone {
-            *self = Self::new(self.data_type());
+            // The deletion may still be undone.
+            *self = Self { undo: self.undo.take(), ..Self::new(self.data_type()) };
         }
-        !is_gone
+        !is_gone || self.undo.is_some()
     }
 
     /// Collects before a join with `other`, which may have collected less.

@@ -8,8 +8,8 @@ use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 use crate::delta::DeltaHeader;
 use crate::{
     Basis, ConflictDecision, CounterState, DecidedWrite, Delta, DeltaBody, Element, FlagState,
-    ItemLimits, Operation, OperationError, Outcome, RegisterState, SetState, StoredDecision, Write,
-    WriteId,
+    ItemLimits, Operation, OperationError, Outcome, RegisterState, SetState, StoredDecision,
+    UndoLog, Write, WriteId,
 };
 
 /// The data type of a table's items.
@@ -69,6 +69,7 @@ impl FromStr for DataType {
 pub struct ItemState {
     pub(crate) context: VersionVector,
     pub(crate) value: TypeState,
+    pub(crate) undo: Option<Box<UndoLog>>,
 }
 
 /// The state of an item's data type.
@@ -93,12 +94,12 @@ impl ItemState {
             DataType::Set => TypeState::Set(SetState::default()),
             DataType::Flag => TypeState::Flag(FlagState::default()),
         };
-        Self { context: VersionVector::new(), value }
+        Self::from_parts(VersionVector::new(), value)
     }
 
     /// Rebuilds an item from its stored parts.
     pub fn from_parts(context: VersionVector, value: TypeState) -> Self {
-        Self { context, value }
+        Self { context, value, undo: None }
     }
 
     /// Returns the item's version: per replica, the highest sequence that touched it.
@@ -147,6 +148,27 @@ impl ItemState {
             TypeState::Set(set) => set.is_contested(),
             TypeState::Flag(flag) => flag.is_contested(),
         }
+    }
+
+    /// Returns the latest write that makes the item exist, and an operation that leaves its value as it is.
+    pub fn latest_write(&self) -> Option<(WriteId, Operation)> {
+        Some(match &self.value {
+            TypeState::Register(register) => {
+                let latest = register.live.latest()?;
+                (latest.written(), Operation::Put(latest.value.value.clone()?))
+            }
+            TypeState::Counter(counter) => {
+                (counter.live.latest()?.written(), Operation::Increment(0))
+            }
+            TypeState::Set(set) => {
+                let nothing = Operation::Elements { added: Vec::new(), removed: Vec::new() };
+                (set.live.latest()?.written(), nothing)
+            }
+            TypeState::Flag(flag) => {
+                let latest = flag.live.latest()?;
+                (latest.written(), Operation::Switch(latest.value))
+            }
+        })
     }
 
     /// Computes the delta for `operation` by `author`. `basis` is the resolver's view of this item.

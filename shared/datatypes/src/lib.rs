@@ -16,6 +16,7 @@ mod repair;
 mod restoration;
 mod set;
 mod settled;
+mod undo;
 
 pub use counter::{CounterDelta, CounterState, Tally};
 pub use delta::{Basis, Delta, DeltaBody};
@@ -29,3 +30,4 @@ pub use repair::{Disputed, Side};
 pub use restoration::{Restorable, Restoration};
 pub use set::{Element, ElementDelta, Presence, SetDelta, SetState, winning_presence};
 pub use settled::{ConflictDecision, ConflictDecisions, DecidedWrite, Outcome, StoredDecision};
+pub use undo::{TentativeWrite, UndoLog};

@@ -87,7 +87,7 @@ impl ItemState {
     }
 
     /// Returns the changes behind the state's writes and decisions, in no order.
-    pub(crate) fn write_ids(&self) -> Vec<WriteId> {
+    pub fn write_ids(&self) -> Vec<WriteId> {
         let mut write_ids = Vec::new();
         self.for_each_write_id(|written| write_ids.push(written));
         write_ids

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::{Delta, DeltaBody};
+use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{Body, Catalog, Change, SealedChange, SpanContext, TableId};
 
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
@@ -18,7 +19,7 @@ use crate::limits::{ITEMS_MAX, REPLACED_MAX};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::rules::{FormatViolation, ascending, at_most, distinct, require};
 use crate::settled::check_decisions;
-use crate::wire::ChangeV1;
+use crate::wire::{ChangeV1, body_kind};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -33,7 +34,11 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
     replicas.index(change.dot.replica)?;
     let deps = replicas.vector(&change.deps)?;
     let horizon = replicas.vector(&change.horizon)?;
-    let (body_kind, body) = body::encode(&change.body, &mut replicas)?;
+    let (mut body_kind, mut body) = body::encode(&change.body, &mut replicas)?;
+    if let Some(Tentative { committed, increment }) = change.tentative {
+        body_kind = body_kind::TENTATIVE_ITEMS;
+        body.splice(..0, append(WHAT, Vec::new(), &(committed, increment))?);
+    }
     let idempotency = change.idempotency.as_ref();
     let idempotency = idempotency.map(|record| idempotency::encode(record, &mut replicas));
     let wire = ChangeV1 {
@@ -58,17 +63,24 @@ pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
     let wire: ChangeV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
     let replicas = ReplicaLookup::new(&wire.replicas)?;
     let dot = replicas.dot((0, wire.seq))?;
+    let (tentative, kind, body) = if wire.body_kind == body_kind::TENTATIVE_ITEMS {
+        let ((committed, increment), items) = take(WHAT, wire.body)?;
+        (Some(Tentative { committed, increment }), body_kind::ITEMS, items)
+    } else {
+        (None, wire.body_kind, wire.body)
+    };
     let change = Change {
         dot,
         stamp: HybridTimestamp::from_wide_bits(wire.stamp),
         deps: Arc::new(replicas.vector(&wire.deps)?),
         horizon: Arc::new(replicas.vector(&wire.horizon)?),
-        body: body::decode(wire.body_kind, wire.body, dot, replicas)?,
+        body: body::decode(kind, body, dot, replicas)?,
         idempotency: wire
             .idempotency
             .map(|record| idempotency::decode(&record, replicas))
             .transpose()?,
         span: wire.span.map(|(trace, span)| SpanContext { trace, span }),
+        tentative,
     };
     check(&change)?;
     Ok(change)
@@ -85,14 +97,16 @@ pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
 
 /// Checks the invariants that the types do not enforce. The replica table checks dots and vectors.
 fn check(change: &Change) -> Result<(), FormatViolation> {
+    if let Some(Tentative { committed, .. }) = change.tentative {
+        let has_epoch = change.stamp.epoch().reign > 0;
+        let has_items = matches!(change.body, Body::Items(_));
+        require("tentative change", has_items && has_epoch && committed < change.dot.seq)?;
+    }
     match &change.body {
         Body::Items(items) => {
             at_most("items of a change", items.len(), ITEMS_MAX)?;
             distinct("items of a change", items.iter().map(|item| (item.table, &item.key)))?;
-            items.iter().try_for_each(|item| {
-                check_replaced(&item.delta)?;
-                check_decisions(&item.delta)
-            })
+            items.iter().try_for_each(|item| check_delta(&item.delta))
         }
         Body::Define(definition) => {
             let is_original = definition.id == TableId(change.dot) && definition.altered.is_none();
@@ -112,7 +126,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
     }
 }
 
-fn check_replaced(delta: &Delta) -> Result<(), FormatViolation> {
+pub(crate) fn check_delta(delta: &Delta) -> Result<(), FormatViolation> {
     let touched = match &delta.body {
         DeltaBody::Set(set) => Some(set.touched.values()),
         _ => None,
@@ -121,5 +135,6 @@ fn check_replaced(delta: &Delta) -> Result<(), FormatViolation> {
     touched.chain([&delta.ctx]).try_for_each(|replaced| {
         at_most("replaced dots of a delta", replaced.len(), REPLACED_MAX)?;
         ascending("replaced dots of a delta", replaced)
-    })
+    })?;
+    check_decisions(delta)
 }

@@ -34,6 +34,7 @@ mod session;
 mod settled;
 mod stored_rows;
 mod tallies;
+mod tentative;
 mod timeline;
 mod vector;
 mod version;
@@ -61,10 +62,11 @@ pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart}
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
-pub use row::{decode_row, encode_row, row_is_contested};
+pub use row::{decode_row, encode_row, row_is_contested, row_is_tentative};
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,
 };
 pub use stored_rows::RowReplicas;
+pub use tentative::{decode_void_write, encode_void_write};
 pub use timeline::{decode_timeline, encode_timeline};
 pub use version::{decode_version, encode_version};

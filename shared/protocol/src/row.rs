@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::{
     CounterState, Element, FlagState, ItemState, JsonText, Presence, RegisterState, SetState,
-    StoredDecision, TypeState, Write,
+    StoredDecision, TypeState, UndoLog, Write,
 };
 
 use crate::change::{decode_element, decode_json};
@@ -20,12 +21,15 @@ use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, require};
 use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions};
 use crate::tallies::{decode_tallies, encode_restarts, encode_tallies};
-use crate::wire::{CounterRowV1, EntryV1, RegisterRowV1, RowV1, SetRowV1, WriteV1, type_kind};
+use crate::tentative::{decode_undo_log, encode_writes};
+use crate::wire::{CounterRowV1, EntryV1, RegisterRowV1, RowV1, SetRowV1, WriteV1, raw, type_kind};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
 /// The version of a row that uses its file's shared replica table.
 pub(crate) const COMPACT: u8 = 2;
+/// The version of a row with an undo log.
+const TENTATIVE: u8 = 3;
 const WHAT: &str = "row";
 const REGISTER: &str = "register row";
 const COUNTER: &str = "counter row";
@@ -34,6 +38,25 @@ const FLAG: &str = "flag row";
 
 /// Encodes the state of an item.
 pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
+    let row = encode_without_undo_log(state)?;
+    let Some(UndoLog { base, writes }) = state.undo_log() else { return Ok(row) };
+    let base = encode_without_undo_log(base)?;
+    encode_writes(
+        append(WHAT, header(TENTATIVE, state), &TentativeRowV3 { row: &row, base: &base })?,
+        writes,
+    )
+}
+
+/// The head of a row with an undo log. Both fields are rows of version 1, and the writes follow.
+#[derive(Serialize, Deserialize)]
+struct TentativeRowV3<'a> {
+    #[serde(borrow, serialize_with = "raw")]
+    row: &'a [u8],
+    #[serde(borrow, serialize_with = "raw")]
+    base: &'a [u8],
+}
+
+fn encode_without_undo_log(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     let mut replicas = ReplicaTable::default();
     let context = replicas.vector(state.context())?;
     let encoded = encode_state(Vec::new(), state, &mut replicas)?;
@@ -133,6 +156,17 @@ pub(crate) fn decode_compact_row(
 }
 
 fn decode(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
+    if !row_is_tentative(bytes) {
+        return decode_without_undo_log(bytes, source);
+    }
+    let (flag, rest) = split_header(TENTATIVE, bytes)?;
+    let (TentativeRowV3 { row, base }, writes) = take(WHAT, rest)?;
+    let state = decode_without_undo_log(row, source)?;
+    require(WHAT, flag == u8::from(state.is_contested()))?;
+    decode_undo_log(state, decode_without_undo_log(base, source)?, writes)
+}
+
+fn decode_without_undo_log(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
     let (flag, rest) = split_header(VERSION, bytes)?;
     let (replicas, rest) = take::<Vec<ReplicaId>>(WHAT, rest)?;
     let (context, encoded) = take::<Vec<WireDot>>(WHAT, rest)?;
@@ -182,7 +216,12 @@ fn decode_state(
 
 /// True if an encoded row holds a contested item (see [`ItemState::is_contested`]).
 pub fn row_is_contested(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | COMPACT, 1, ..])
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE, 1, ..])
+}
+
+/// True if an encoded row has an undo log.
+pub fn row_is_tentative(bytes: &[u8]) -> bool {
+    matches!(bytes, [TENTATIVE, ..])
 }
 
 fn encode_register(

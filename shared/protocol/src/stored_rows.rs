@@ -21,10 +21,13 @@ impl RowReplicas {
         self.0.replicas().len()
     }
 
-    /// Encodes a row and adds its new replicas. If the table is full, the row lists its own.
+    /// Encodes a row and adds its new replicas. If the table is full, or the item has an undo log, the row
+    /// lists its own.
     pub fn encode_row(&mut self, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
         let count = self.count();
-        if let Ok(row) = encode_compact_row(state, &mut self.0) {
+        if state.undo_log().is_none()
+            && let Ok(row) = encode_compact_row(state, &mut self.0)
+        {
             return Ok(row);
         }
         self.0.truncate(count);

@@ -12,7 +12,7 @@ use crate::replica_table::WireDot;
 use crate::vector::VectorV1;
 
 /// Serializes a slice at once instead of byte by byte. The encoding is the same.
-fn raw<S: Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn raw<S: Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
     to.serialize_bytes(bytes)
 }
 
@@ -31,6 +31,7 @@ pub(crate) mod body_kind {
     pub(crate) const COLLECT: u8 = 11;
     pub(crate) const UPGRADE: u8 = 12;
     pub(crate) const MEMBERS_V2: u8 = 13;
+    pub(crate) const TENTATIVE_ITEMS: u8 = 20;
 }
 
 /// Kinds of deltas and of item states: one number per data type.

@@ -29,9 +29,9 @@ use tombolo_protocol::{
     Probe, ProbeReply, RowReplicas, ScanCursor, SessionKey, change_dot, decode_catalog,
     decode_change, decode_cursor, decode_exceptions, decode_frame, decode_joined_item,
     decode_ledger_record, decode_position, decode_row, decode_session, decode_timeline,
-    decode_voter_record, encode_catalog, encode_cursor, encode_exceptions, encode_frame,
-    encode_joined_item, encode_ledger_record, encode_position, encode_row, encode_session,
-    encode_timeline, encode_version, encode_voter_record, seal,
+    decode_void_write, decode_voter_record, encode_catalog, encode_cursor, encode_exceptions,
+    encode_frame, encode_joined_item, encode_ledger_record, encode_position, encode_row,
+    encode_session, encode_timeline, encode_version, encode_void_write, encode_voter_record, seal,
 };
 use tombolo_replication::{Key, TableId};
 
@@ -79,7 +79,8 @@ fn changes() {
 
 #[test]
 fn rows() {
-    for (name, state) in rows::all().into_iter().chain([("row-in-epoch", strategies::row())]) {
+    let later = [("row-in-epoch", strategies::row()), ("row-tentative", protocol_4::row())];
+    for (name, state) in rows::all().into_iter().chain(later) {
         let bytes = golden(name, &encode_row(&state).unwrap());
         assert_eq!(decode_row(&bytes), Ok(state), "{name}");
     }
@@ -209,9 +210,20 @@ fn versions() {
 
 #[test]
 fn request_records() {
-    let record = stored::ledger_record();
-    let bytes = golden("request-record", &encode_ledger_record(&record).unwrap());
-    assert_eq!(decode_ledger_record(&bytes), Ok(record));
+    for (name, record) in [
+        ("request-record", stored::ledger_record()),
+        ("request-record-tentative", protocol_4::ledger_record()),
+    ] {
+        let bytes = golden(name, &encode_ledger_record(&record).unwrap());
+        assert_eq!(decode_ledger_record(&bytes), Ok(record));
+    }
+}
+
+#[test]
+fn void_writes() {
+    let void = protocol_4::void_write();
+    let bytes = golden("void-write", &encode_void_write(&void).unwrap());
+    assert_eq!(decode_void_write(&bytes), Ok(void));
 }
 
 #[test]
@@ -264,6 +276,9 @@ fn every_golden_file_is_checked() {
         "timeline",
         "voter-record",
         "row-in-epoch",
+        "row-tentative",
+        "request-record-tentative",
+        "void-write",
         "catalog-with-reign",
         "catalog-with-protocol",
         "probe",

@@ -66,6 +66,7 @@ fn encode(body: Body) -> Result<(), EncodeError> {
         body,
         idempotency: None,
         span: None,
+        tentative: None,
     };
     seal(change).map(drop)
 }

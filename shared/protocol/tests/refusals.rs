@@ -63,6 +63,7 @@ fn change(body: Body) -> Change {
         body,
         idempotency: None,
         span: None,
+        tentative: None,
     }
 }
 

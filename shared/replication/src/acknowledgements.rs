@@ -173,6 +173,12 @@ impl PeerProgress {
                 || relayed.is_some_and(|(_, vector)| vector.contains(dot)))
     }
 
+    /// Returns the last sequence of `replica` that the peer has acknowledged, directly or through another.
+    pub fn acknowledged_of(&self, replica: &ReplicaId) -> u64 {
+        let relayed = self.relayed.as_ref().map_or(0, |(_, vector)| vector.get(replica));
+        self.acknowledged.get(replica).max(relayed)
+    }
+
     /// Returns all changes that the peer is known to have stored.
     pub fn vector(&self) -> VersionVector {
         let mut vector = self.direct.clone();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 use tombolo_datatypes::Delta;
 
+use crate::tentative::Tentative;
 use crate::{
     Consistency, IdempotencyRecord, Key, Membership, SpanContext, TableDefinition, TableId,
 };
@@ -28,6 +29,8 @@ pub struct Change {
     pub idempotency: Option<IdempotencyRecord>,
     /// The span of the request, if it is traced. It serves only for trace links.
     pub span: Option<SpanContext>,
+    /// Set if a failover may void the change. Only a change of items can be tentative.
+    pub tentative: Option<Tentative>,
 }
 
 /// The effect of a change.

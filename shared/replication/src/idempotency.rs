@@ -13,7 +13,8 @@ use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
 pub use self::ledger::{Ledger, LedgerLimits, LedgerLookup};
-use crate::{ConflictRecord, ItemKey, TableDefinition};
+use crate::tentative::Fate;
+use crate::{Body, Catalog, Change, ConflictRecord, ItemKey, TableDefinition, TableId};
 
 /// A hash of a request's method, canonical path and idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -106,9 +107,29 @@ pub struct LedgerRecord {
     pub dot: Dot,
     /// The stamp of that change.
     pub stamp: HybridTimestamp,
+    /// The table and the epoch of that change, if it was tentative.
+    pub tentative: Option<(TableId, u32)>,
 }
 
 impl LedgerRecord {
+    /// Returns the record of `change`, if its request had an idempotency key.
+    pub fn of(change: &Change) -> Option<Self> {
+        let record = change.idempotency.clone()?;
+        let tentative = match (&change.body, change.tentative) {
+            (Body::Items(items), Some(_)) => {
+                items.first().map(|item| (item.table, change.stamp.epoch().reign))
+            }
+            _ => None,
+        };
+        Some(Self { record, dot: change.dot, stamp: change.stamp.time(), tentative })
+    }
+
+    /// Returns the fate of the request's write.
+    pub(crate) fn fate(&self, catalog: &Catalog) -> Fate {
+        let Some((table, epoch)) = self.tentative else { return Fate::Committed };
+        catalog.by_id(&table).map_or(Fate::Committed, |table| catalog.fate(table, epoch, self.dot))
+    }
+
     /// Returns the item's value as the response reported it.
     pub fn visible(&self) -> VisibleItem<'_> {
         let written = WriteId { dot: self.dot, stamp: self.stamp };

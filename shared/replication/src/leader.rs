@@ -5,6 +5,7 @@
 //! caller must journal a change before publishing or acknowledging it.
 
 mod applier;
+mod claim;
 mod condition;
 mod decision;
 mod draft;
@@ -32,7 +33,10 @@ pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
 use crate::idempotency::{IdempotencyRecord, LedgerLookup, LedgerRecord, RequestIdentity};
 use crate::state_transfer::{Adopted, RecordPosition};
-use crate::{Body, Catalog, Change, Exceptions, ItemDelta, ItemKey, Streams, conflicts};
+use crate::tentative::{self, CommitPoint, Tentative};
+use crate::{
+    Body, Catalog, Change, Exceptions, ItemDelta, ItemKey, Streams, TableDefinition, conflicts,
+};
 
 /// The state machine that decides local writes and applies remote ones.
 #[derive(Debug)]
@@ -111,9 +115,30 @@ impl Leader {
         self.applier.expire_requests(expired.now_ms, &expired.requests)
     }
 
-    /// Returns true if another replica is the home of `item`, or a takeover is in progress.
-    pub fn is_fenced(&self, item: &ItemKey) -> bool {
-        self.catalog().by_id(&item.table).is_some_and(|table| !table.is_writable_by(self.replica))
+    /// Returns true if the command's table has a home, and this replica does not serve it in the command's
+    /// epoch.
+    pub fn is_fenced(&self, command: &ItemCommand) -> bool {
+        self.catalog().by_id(&command.item.table).is_some_and(|table| {
+            let epoch = table.shape.strategy.home().map(|_| table.reign.epoch);
+            !table.is_writable_by(self.replica) || epoch != command.commit_point.map(|it| it.epoch)
+        })
+    }
+
+    /// Returns the mark for `operation` if a failover may void it.
+    fn tentative(
+        &self,
+        table: &TableDefinition,
+        commit_point: Option<CommitPoint>,
+        operation: &Operation,
+    ) -> Option<Tentative> {
+        table
+            .reign
+            .holder
+            .filter(|holder| holder.survives_failover && self.catalog().has_protocol_4())?;
+        // The write builds on collected tombstones, so no undo log may hold them as tentative.
+        let committed = commit_point?.seq.max(self.applier.horizon().get(&self.replica));
+        let increment = if let Operation::Increment(by) = operation { *by } else { 0 };
+        Some(Tentative { committed, increment })
     }
 
     /// Decides a command on one item, whose present state is `state`. The caller has ruled out
@@ -127,7 +152,8 @@ impl Leader {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
-        let ItemCommand { item, operation, condition, request, span, claim } = command;
+        let ItemCommand { item, operation, condition, request, span, claim, commit_point } =
+            command;
         let definition = self.catalog().by_id(&item.table);
         let definition = definition.ok_or(WriteRefusal::NoSuchTable)?.clone();
         let resolver = definition.shape.resolver.resolver();
@@ -154,12 +180,14 @@ impl Leader {
             Operation::Delete | Operation::Settle(_) => false,
             _ => true,
         };
+        let tentative = self.tentative(&definition, commit_point, &operation);
         let basis = (&state, version.as_ref());
         let delta = self.delta(resolver, basis, operation, request.is_some())?;
         let epoch = Epoch { reign: definition.reign.epoch, claim };
         let floor = state.latest_stamp().unwrap_or_default().in_epoch(epoch);
         let written = self.allocate_dot(now_ms, Some(floor))?;
-        resolver.join(&mut state, written, &delta);
+        let horizon = self.catalog().horizon_in(&item.table);
+        tentative::join(resolver, &mut state, (written, &delta), tentative, horizon);
         // The returned version covers all siblings, so the client must see them before it writes on that
         // version.
         let returns_value =
@@ -169,7 +197,7 @@ impl Leader {
         });
         let ItemKey { table, key } = item.clone();
         let mut change = self.change(written, Body::Items(vec![ItemDelta { table, key, delta }]));
-        change.span = span;
+        (change.span, change.tentative) = (span, tentative);
         let resolver = definition.shape.resolver;
         let mut decided =
             Decided { change, item, state, resolver, existed, returns_value, settled };
@@ -278,6 +306,7 @@ impl Leader {
             body,
             idempotency: None,
             span: None,
+            tentative: None,
         }
     }
 

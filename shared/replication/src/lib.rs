@@ -42,6 +42,7 @@ mod span_context;
 pub mod state_transfer;
 mod strategy;
 mod table;
+pub mod tentative;
 mod timeline;
 
 pub use catalog::Catalog;
@@ -61,7 +62,7 @@ pub use membership::{
     RemovedIncarnation,
 };
 pub use reign::{
-    Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, Takeover, successor,
+    Cut, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, Takeover, successor,
 };
 pub use span_context::SpanContext;
 pub use strategy::{AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority};

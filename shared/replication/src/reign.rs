@@ -7,6 +7,7 @@
 //! Both steps are catalog changes. A follower that has applied the first no longer counts for the former
 //! home. The new home asks enough of those followers to find every acknowledged write.
 
+mod cut;
 mod failure_detector;
 mod followers;
 mod reconfiguration;
@@ -15,6 +16,7 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 
+pub use self::cut::Cut;
 pub use self::failure_detector::successor;
 pub use self::reconfiguration::{Opening, Reconfiguration};
 use crate::{Acks, Membership};
@@ -32,6 +34,8 @@ pub struct Reign {
     pub deposed: BTreeSet<RegionId>,
     /// The ends of the latest reigns, the oldest first.
     pub ends: Vec<ReignEnd>,
+    /// The epoch of the latest cut that is no longer among `ends`, or 0.
+    pub forgotten: u32,
 }
 
 /// The kind of a takeover says whom the new home waits for.
@@ -80,10 +84,12 @@ pub struct ReignEnd {
     pub accepted: u64,
     /// The change that fenced the holder, if the holder did not respond. Only then can writes be stranded.
     pub fenced_by: Option<Dot>,
+    /// Set if the stranded writes are void, because none of them can have been acknowledged.
+    pub cut: Option<Cut>,
 }
 
 impl Reign {
-    /// The number of former reigns that a table remembers.
+    /// The number of former reigns that a table remembers, beside older cuts that are still needed.
     pub const ENDS_MAX: usize = 16;
 
     /// The reign of a new table.

@@ -1,22 +1,27 @@
 //! A global claim creates an item once in the world, on a table without a home.
 //!
 //! The consensus leader decides it: it reads the item from a majority, writes it to a majority, and confirms
-//! its term again. So the leader of any later term finds the claim. The term is part of the claim's stamp, so
-//! a claim that a deposed leader could not confirm loses to the one that was granted.
+//! its term again. So the leader of any later term finds the claim. The term is part of the claim's stamp.
+//! A leader that finds a claim of an earlier term rewrites it in its own before it answers, so every claim
+//! that it did not find loses.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tombolo_replication::leader::{Condition, ItemCommand};
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_datatypes::ItemState;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
 use tombolo_replication::majority;
 use tombolo_replication::read_router::Hop;
+use tombolo_storage::View;
 
 use super::forwarding::{ForwardOutcome, misdirected};
-use super::write::leaderless;
 use super::{ConfirmedWrite, Coordinator, Served};
 use crate::Leadership;
-use crate::error::{RequestError, TableError};
+use crate::error::{RequestError, Shortfall, SubmitError, TableError};
 use crate::forwarding::ForwardRequest;
+use crate::leader::ItemAfterWrite;
 use crate::replicas::RETRY;
 
 const NO_MAJORITY: &str = "no majority of the regions can be reached";
@@ -78,20 +83,79 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let read = self.read_quorum(Some(command.item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
-        let is_idempotent = command.request.is_some();
-        let command = ItemCommand { claim: leadership.term, ..command };
-        let written =
-            self.write_here(command, w, deadline - Instant::now()).await.map_err(leaderless)?;
+        let (item, is_idempotent) = (command.item.clone(), command.request.is_some());
+        let submitted = self.submit(ItemCommand { claim: leadership.term, ..command }).await;
+        let view = self.region.view();
+        let state = view.get(&item)?;
+        let is_open = state.as_deref().is_some_and(|it| view.catalog().open_claim(it).is_some());
+        let mut changes = state.as_deref().map(|it| it.context().clone()).unwrap_or_default();
+        let answer = match submitted {
+            Ok(answer) => answer,
+            // The claim that refuses this one must stand for good.
+            Err(RequestError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)))
+                if is_open =>
+            {
+                let confirmed = self.confirm((&changes, majority), leadership, deadline).await;
+                return Err(confirmed.map_or_else(
+                    |shortfall| RequestError::ClaimUndecided(shortfall.to_string()),
+                    |_| SubmitError::Refused(WriteRefusal::VersionMismatch).into(),
+                ));
+            }
+            Err(error) => return Err(error),
+        };
+        changes.learn(answer.dot);
+        let holders =
+            self.confirm((&changes, w), leadership, deadline).await.map_err(|shortfall| {
+                self.region.metrics().concerns_unmet.inc();
+                RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
+            })?;
+        if let (ItemAfterWrite::Repeated(record), Some(state)) = (&answer.after, state)
+            && self.has_lost(record, &state).await?
+        {
+            return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
+        }
+        Ok(ConfirmedWrite { answer, holders: Some(holders) })
+    }
+
+    /// Waits until `copies` members hold `changes`, and a majority confirms that this region still leads.
+    async fn confirm(
+        &self,
+        (changes, copies): (&VersionVector, usize),
+        leadership: Leadership,
+        deadline: Instant,
+    ) -> Result<Vec<RegionId>, Shortfall> {
+        let replicas = &self.region.0.replicas;
+        let holders = |view: &View| replicas.followers(view, changes);
+        let is_held = |view: &View| Some(holders(view)).filter(|it| it.len() >= copies);
+        let Some(holders) = replicas.until(deadline, is_held).await else {
+            return Err(replicas.shortfall(copies, holders(&self.region.view())));
+        };
         let confirmed =
             self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
         if confirmed.is_ok_and(|confirmed| confirmed == leadership) {
-            return Ok(written);
+            return Ok(holders);
         }
-        let mut shortfall =
-            self.region.0.replicas.shortfall(w, self.region.holders(&written.answer.dot));
-        shortfall
-            .causes
-            .insert(leadership.leader, "no majority confirms that it still leads".to_owned());
-        Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent })
+        let mut shortfall = replicas.shortfall(copies, holders);
+        let cause = "no majority confirms that it still leads";
+        shortfall.causes.insert(leadership.leader, cause.to_owned());
+        Err(shortfall)
+    }
+
+    /// Returns true unless the recorded claim is the item's latest, or no later term has written the item.
+    async fn has_lost(
+        &self,
+        record: &LedgerRecord,
+        state: &ItemState,
+    ) -> Result<bool, RequestError> {
+        if state.latest_write().is_some_and(|(latest, _)| latest.stamp.time() == record.stamp) {
+            return Ok(false);
+        }
+        let Some(latest) = state.latest_stamp() else { return Ok(false) };
+        let epoch = self.region.homes().epoch_of(record.dot).await?;
+        // Without the journal, a claim has lost if it is still beside the latest write.
+        Ok(epoch.map_or_else(
+            || state.write_ids().iter().any(|it| it.stamp.time() == record.stamp),
+            |epoch| epoch < latest.epoch(),
+        ))
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
+use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::View;
 
@@ -38,7 +39,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         };
         let _permit = self.wait_permit()?;
         let is_idempotent = command.request.is_some();
-        match self.submit(command.clone()).await {
+        match self.submit_at_home(&table, &command, deadline).await {
             Ok(answer) if self.region.homes().may_have_lost(&table, &answer).await? => {
                 let cause = "a failover stranded this write, and a later epoch has written the item: read it, and use a new idempotency key";
                 let causes = [(answer.dot.replica.region, cause.to_owned())].into();
@@ -73,6 +74,39 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Submits `command` with the present commit point. Waits while too many writes are unconfirmed.
+    async fn submit_at_home(
+        &mut self,
+        table: &TableDefinition,
+        command: &ItemCommand,
+        deadline: Instant,
+    ) -> Result<WriteAnswer, RequestError> {
+        loop {
+            let commit_point = Some(self.commit_point(table));
+            match self.submit(ItemCommand { commit_point, ..command.clone() }).await {
+                Err(RequestError::Submit(full @ SubmitError::TooManyUnconfirmed)) => {
+                    if Instant::now() >= deadline {
+                        return Err(self.unavailable(self.region.name(), full.to_string()));
+                    }
+                    sleep(RETRY).await;
+                }
+                submitted => return submitted,
+            }
+        }
+    }
+
+    /// Returns the point up to which this home could acknowledge its writes in the epoch of `table`.
+    fn commit_point(&self, table: &TableDefinition) -> CommitPoint {
+        let (view, epoch) = (self.region.view(), table.reign.epoch);
+        let now = view.catalog().by_id(&table.id).filter(|now| now.reign.epoch == epoch);
+        let seq = now.and_then(|now| {
+            let acks = now.shape.strategy.leader_follower()?.acks;
+            let copies = now.reign.redundancy(acks, &self.region.members()).copies;
+            Some(self.region.0.replicas.committed_seq(&view, copies))
+        });
+        CommitPoint { epoch, seq: seq.unwrap_or(0) }
     }
 
     pub(super) async fn read_at_home(
@@ -195,13 +229,14 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 || now.shape.strategy.home().is_none()
                     && !now.reign.has_stranded(table.reign.epoch, dot)
                 || now.reign.has_inherited(table.reign.epoch, dot);
-            (counts && holders.len() >= copies).then_some(holders)
+            let is_void = now.reign.has_voided(table.reign.epoch, dot);
+            (counts && !is_void && holders.len() >= copies).then_some(holders)
         };
         replicas.until(deadline, is_committed).await.ok_or_else(|| {
             let holders = replicas.followers(&self.region.view(), &changes);
             let mut shortfall = replicas.shortfall(self.copies(table), holders);
             if self.table(table.id).is_ok_and(|now| now.reign.epoch != table.reign.epoch) {
-                let cause = "its epoch has ended, and the write may be stranded";
+                let cause = "its epoch has ended, and the write may be stranded or void";
                 shortfall.causes.insert(self.region.name(), cause.to_owned());
             }
             shortfall

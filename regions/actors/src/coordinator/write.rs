@@ -70,7 +70,9 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             };
             match written {
                 // The table has changed since it was looked up.
-                Err(RequestError::Submit(SubmitError::NotHome(returned))) => command = *returned,
+                Err(RequestError::Submit(SubmitError::NotHome(returned))) => {
+                    command = ItemCommand { claim: 0, commit_point: None, ..*returned };
+                }
                 written => return written,
             }
         }
@@ -121,7 +123,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     }
 
     /// Writes in this region and waits until `w` regions hold it.
-    pub(super) async fn write_here(
+    async fn write_here(
         &mut self,
         command: ItemCommand,
         w: usize,
@@ -158,11 +160,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         command: ItemCommand,
     ) -> Result<WriteAnswer, RequestError> {
         let item = command.item.clone();
-        let must_win = command.claim > 0;
         match self.region.submit(command).await {
-            Ok(answer) if must_win && answer.is_repeated() && self.was_outranked(&answer)? => {
-                Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into())
-            }
             Ok(answer) => {
                 self.record_in_session(&answer);
                 Ok(answer)
@@ -177,16 +175,6 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 Err(error.into())
             }
         }
-    }
-
-    /// Returns true if a claim has lost to one of a later term. Its recorded answer was never confirmed.
-    fn was_outranked(&self, answer: &WriteAnswer) -> Result<bool, RequestError> {
-        let resolver = self.table(answer.item.table)?.shape.resolver.resolver();
-        let Some(state) = self.region.view().get(&answer.item)? else { return Ok(false) };
-        Ok(resolver.all_conflicts(&state).iter().any(|record| {
-            let (lost, kept) = (record.lost.written, record.kept.written);
-            lost.dot == answer.dot && lost.stamp.epoch() < kept.stamp.epoch()
-        }))
     }
 
     fn record_in_session(&mut self, answer: &WriteAnswer) {
@@ -214,7 +202,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
 }
 
 /// Marks an unmet write concern as leaderless: a quorum read may or may not return the write.
-pub(super) fn leaderless(mut error: RequestError) -> RequestError {
+fn leaderless(mut error: RequestError) -> RequestError {
     if let RequestError::ConcernUnmet { is_leaderless, .. } = &mut error {
         *is_leaderless = true;
     }

@@ -151,6 +151,7 @@ mod tests {
             body: Body::Stub(Vec::new()),
             idempotency: None,
             span: None,
+            tentative: None,
         };
         let changes: Vec<_> = [1, 2, 3].map(|seq| seal(change(seq)).unwrap()).into();
         let batch = Batch { origin: successor, hash_before: RunningHash::default(), changes };

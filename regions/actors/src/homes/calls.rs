@@ -5,7 +5,9 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::{TableCommand, TableOperation};
-use tombolo_replication::{Holder, Reconfiguration, ReignEnd, Strategy, TableDefinition};
+use tombolo_replication::{
+    Cut, Holder, Reconfiguration, ReignEnd, Strategy, TableDefinition, Takeover,
+};
 
 use super::obstacles::Transition;
 use super::stranded::{StrandedWrite, search};
@@ -119,11 +121,11 @@ impl Homes {
         self.list(table, ends, away, deadline).await
     }
 
-    /// Reports the writes that only the `former` home is known to have.
+    /// Reports the writes that only the `former` home is known to have, and that `takeover` strands.
     pub(super) async fn report_unshipped(
         &self,
         table: Arc<TableDefinition>,
-        former: Option<Holder>,
+        (former, takeover): (Option<Holder>, Takeover),
         deadline: Instant,
     ) -> Result<HomeReport, RequestError> {
         let Some(former) = former else {
@@ -136,8 +138,14 @@ impl Homes {
         let own = (home != replicas.own.region)
             .then(|| replicas.views.load().vector().get(&former.replica));
         let accepted = held.chain(own).max().unwrap_or(0);
-        let end =
-            ReignEnd { epoch: former.epoch, replica: former.replica, accepted, fenced_by: None };
+        let cut = (!table.reign.may_strand(takeover)).then_some(Cut::Open);
+        let end = ReignEnd {
+            epoch: former.epoch,
+            replica: former.replica,
+            accepted,
+            fenced_by: None,
+            cut,
+        };
         self.list(table, vec![end], Some(home).filter(|home| !replicas.is_usable(*home)), deadline)
             .await
     }
@@ -154,15 +162,15 @@ impl Homes {
             let incomplete = Some("too many tables to search; ask for this one alone".to_owned());
             return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
         }
-        let (log, id) = (self.journal.log(), table.id);
-        let searched = host::blocking(move || search(log, id, &ends)).await;
+        let (view, log, id) = (self.replicas.views.load_full(), self.journal.log(), table.id);
+        let searched = host::blocking(move || search((&view, log), id, &ends)).await;
         let (stranded, is_whole) = searched.map_err(|_| SubmitError::Stopping)??;
         let incomplete = match away {
             Some(away) => Some(format!(
                 "{away} is away, and only it knows the writes that it has not shipped: ask it, or ask again when it is back"
             )),
             None if is_whole => None,
-            None => Some("the list is cut short, or the journal has moved on; stranded writes that lost are open conflicts".to_owned()),
+            None => Some("the list is cut short, or the journal has moved on; the former home lists all void writes, and merged writes that lost are open conflicts".to_owned()),
         };
         Ok(HomeReport { table, home, stranded, incomplete, preview: None })
     }

@@ -93,7 +93,8 @@ impl Homes {
             let obstacle = transition.as_ref().and_then(|it| self.obstacle(it, &present));
             let preview = Some(MovePreview { home: to, epoch: after.epoch, deposed, obstacle });
             let former = table.reign.holder.filter(|_| may_strand(table));
-            let report = self.report_unshipped(Arc::clone(table), former, deadline).await?;
+            let report =
+                self.report_unshipped(Arc::clone(table), (former, takeover), deadline).await?;
             reports.push(HomeReport { preview, ..report });
         }
         Ok(reports)

@@ -1,6 +1,7 @@
-//! A stranded write brings its idempotency record along, but the success in that record was never confirmed.
+//! A stranded write that merges brings its idempotency record along, but the success in that record may never
+//! have been visible. A void write brings none.
 
-use tombolo_causality::Dot;
+use tombolo_causality::{Dot, Epoch};
 use tombolo_protocol::decode_change;
 use tombolo_replication::{ReignEnd, TableDefinition};
 use tombolo_resolvers::ResolverKind;
@@ -33,16 +34,21 @@ impl Homes {
             return Ok(false);
         }
         // Its author may have been the home again since. Without the journal, assume that it was not.
-        let log = self.journal.log();
-        let found = host::blocking(move || epoch_of(log, dot)).await;
-        let epoch = found.map_err(|_| SubmitError::Stopping)??.unwrap_or(end.epoch);
+        let epoch = self.epoch_of(dot).await?.map_or(end.epoch, |epoch| epoch.reign);
         Ok(reign.has_stranded(epoch, dot)
             && latest.is_none_or(|latest| latest.epoch().reign > epoch))
     }
+
+    /// The epoch in which `dot` was written, if the journal still has the change.
+    pub(crate) async fn epoch_of(&self, dot: Dot) -> Result<Option<Epoch>, RequestError> {
+        let log = self.journal.log();
+        Ok(host::blocking(move || read_epoch(log, dot))
+            .await
+            .map_err(|_| SubmitError::Stopping)??)
+    }
 }
 
-/// The epoch in which `dot` was written, if the journal still has the change.
-fn epoch_of(mut log: LogReader, dot: Dot) -> Result<Option<u32>, StorageError> {
+fn read_epoch(mut log: LogReader, dot: Dot) -> Result<Option<Epoch>, StorageError> {
     let LogRead::ChangeRun(run) =
         log.read(dot.replica, dot.seq.saturating_sub(1), dot.seq, usize::MAX)?
     else {
@@ -50,5 +56,5 @@ fn epoch_of(mut log: LogReader, dot: Dot) -> Result<Option<u32>, StorageError> {
     };
     let change = run.changes.first().map(|bytes| decode_change(bytes)).transpose();
     let change = change.map_err(|source| StorageError::Decode { what: "change", source })?;
-    Ok(change.map(|change| change.stamp.epoch().reign))
+    Ok(change.map(|change| change.stamp.epoch()))
 }

@@ -1,14 +1,17 @@
-//! A journal search finds the writes that a failover has stranded, or would strand.
+//! The state keeps the void writes. A journal search finds those that a failover has merged, or would strand.
+
+use std::collections::BTreeMap;
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{DeltaBody, JsonText, RegisterDelta};
+use tombolo_datatypes::{Operation, TentativeWrite};
 use tombolo_protocol::decode_change;
+use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Body, Key, ReignEnd, TableId};
-use tombolo_storage::{LogRead, LogReader, StorageError};
+use tombolo_storage::{LogRead, LogReader, StorageError, View};
 
 /// The most writes that one report lists.
 const STRANDED_WRITES_MAX: usize = 10_000;
-/// The most journal bytes that one report reads.
+/// The most bytes that one report reads.
 const STRANDED_SEARCH_BYTES_MAX: usize = 64 << 20;
 const RUN_BYTES: usize = 1 << 20;
 
@@ -21,51 +24,108 @@ pub struct StrandedWrite {
     pub change: Dot,
     /// Its time, in ms since 1970.
     pub written_at_ms: u64,
-    /// The value, if the write put one into a register.
-    pub value: Option<JsonText>,
+    /// An operation with its effect. The amount of an increment is known only if it was tentative.
+    pub operation: Option<Operation>,
+    /// True if it has no effect. Otherwise it merges as a concurrent write.
+    pub is_void: bool,
+}
+
+/// The writes found so far, the latest reign first.
+#[derive(Default)]
+struct Search {
+    writes: BTreeMap<(u32, u64, Key), StrandedWrite>,
+    read_bytes: usize,
 }
 
 /// Lists the writes to `table` after each of `ends`, latest reign first. The flag is true if the list has
 /// every such write applied here.
 pub(super) fn search(
-    mut log: LogReader,
+    (view, mut log): (&View, LogReader),
     table: TableId,
     ends: &[ReignEnd],
 ) -> Result<(Vec<StrandedWrite>, bool), StorageError> {
-    let (mut writes, mut read_bytes) = (Vec::new(), 0);
-    'reigns: for end in ends.iter().rev() {
+    let mut search = Search::default();
+    let mut is_whole = search.read_void(view, table, ends)?;
+    for end in ends.iter().rev() {
+        is_whole &= search.read_journal(&mut log, table, end)?;
+    }
+    Ok((search.writes.into_values().collect(), is_whole))
+}
+
+impl Search {
+    /// Adds a write of `epoch`. Returns false if the report is full.
+    fn add(&mut self, epoch: u32, write: StrandedWrite) -> bool {
+        let place = (u32::MAX - epoch, write.change.seq, write.key.clone());
+        let fits = self.writes.len() < STRANDED_WRITES_MAX || self.writes.contains_key(&place);
+        if fits {
+            self.writes.insert(place, write);
+        }
+        fits
+    }
+
+    fn read_void(
+        &mut self,
+        view: &View,
+        table: TableId,
+        ends: &[ReignEnd],
+    ) -> Result<bool, StorageError> {
+        let mut bytes = 0;
+        for void in view.void_writes(&table)? {
+            let VoidWrite { item, write } = void?;
+            let TentativeWrite { written, delta, increment } = &*write;
+            let epoch = written.stamp.epoch().reign;
+            if !ends.iter().any(|end| end.epoch == epoch) {
+                continue;
+            }
+            let write = StrandedWrite {
+                key: item.key,
+                change: written.dot,
+                written_at_ms: written.stamp.millis(),
+                operation: delta.operation(Some(*increment)),
+                is_void: true,
+            };
+            bytes += delta.bytes();
+            if !self.add(epoch, write) || bytes >= STRANDED_SEARCH_BYTES_MAX {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn read_journal(
+        &mut self,
+        log: &mut LogReader,
+        table: TableId,
+        end: &ReignEnd,
+    ) -> Result<bool, StorageError> {
         let mut after = end.accepted;
         loop {
             let run = match log.read(end.replica, after, u64::MAX, RUN_BYTES)? {
-                LogRead::ChangeRun(run) if read_bytes < STRANDED_SEARCH_BYTES_MAX => run,
-                LogRead::Nothing => continue 'reigns,
-                LogRead::ChangeRun(_) | LogRead::Released => return Ok((writes, false)),
+                LogRead::ChangeRun(run) if self.read_bytes < STRANDED_SEARCH_BYTES_MAX => run,
+                LogRead::Nothing => return Ok(true),
+                LogRead::ChangeRun(_) | LogRead::Released => return Ok(false),
             };
-            (after, read_bytes) = (run.last, read_bytes + run.bytes);
+            (after, self.read_bytes) = (run.last, self.read_bytes + run.bytes);
             for bytes in run.changes {
                 let change = decode_change(&bytes)
                     .map_err(|source| StorageError::Decode { what: "change", source })?;
                 if end.fenced_by.is_some_and(|fence| change.deps.contains(&fence)) {
-                    continue 'reigns;
+                    return Ok(true);
                 }
                 let Body::Items(items) = change.body else { continue };
                 for item in items.into_iter().filter(|item| item.table == table) {
-                    if writes.len() == STRANDED_WRITES_MAX {
-                        return Ok((writes, false));
-                    }
-                    let value = match item.delta.body {
-                        DeltaBody::Register(RegisterDelta(Some(write))) => write.value,
-                        _ => None,
-                    };
-                    writes.push(StrandedWrite {
+                    let write = StrandedWrite {
                         key: item.key,
                         change: change.dot,
                         written_at_ms: change.stamp.millis(),
-                        value,
-                    });
+                        operation: item.delta.operation(change.tentative.map(|it| it.increment)),
+                        is_void: end.cut.is_some() && change.tentative.is_some(),
+                    };
+                    if !self.add(end.epoch, write) {
+                        return Ok(false);
+                    }
                 }
             }
         }
     }
-    Ok((writes, true))
 }

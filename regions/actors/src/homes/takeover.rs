@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::Probe;
 use tombolo_replication::leader::ReignStep;
-use tombolo_replication::{Opening, Reconfiguration, Reign, ReignEnd, Takeover};
+use tombolo_replication::{Cut, Opening, Reconfiguration, Reign, ReignEnd, Takeover};
 
 use super::{Homes, ROUND, Watched};
 use crate::replicas::{ProbeResult, RETRY};
@@ -31,9 +31,14 @@ impl Answers {
         reign.holder.is_some_and(|holder| self.replicas.contains(&holder.replica))
     }
 
+    /// Returns true if they are too many to have missed an acknowledged write.
+    fn overlap(&self, reign: &Reign, takeover: Takeover, members: usize) -> bool {
+        !reign.may_strand(takeover) && self.counted >= reign.answers_needed(takeover, members)
+    }
+
     fn are_enough(&self, reign: &Reign, takeover: Takeover, members: usize) -> bool {
         reign.may_strand(takeover)
-            || self.counted >= reign.answers_needed(takeover, members)
+            || self.overlap(reign, takeover, members)
             || self.replicas.len() >= members
             || self.replicas.iter().any(|replica| reign.is_complete_at(*replica))
     }
@@ -76,11 +81,16 @@ impl Homes {
         reign.deposed.retain(|region| {
             *region != replicas.own.region && !(answers.has(*region) && replicas.is_fit(*region))
         });
+        let (view, is_fenced) = (replicas.views.load(), !answers.has_former(&reign));
+        let voids = is_fenced
+            && answers.overlap(&table.reign, takeover, members.members().len())
+            && view.catalog().has_protocol_4();
         let end = reign.holder.map(|former| ReignEnd {
             epoch: former.epoch,
             replica: former.replica,
-            accepted: replicas.views.load().vector().get(&former.replica),
-            fenced_by: (!answers.has_former(&reign)).then(|| table.last_changed_by()),
+            accepted: view.vector().get(&former.replica),
+            fenced_by: is_fenced.then(|| table.last_changed_by()),
+            cut: voids.then_some(Cut::Open),
         });
         let redundancy = reign.redundancy(settings.acks, &members);
         Some(Opening { replica: replicas.own, redundancy, deposed: reign.deposed, end })

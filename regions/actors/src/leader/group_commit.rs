@@ -76,6 +76,13 @@ impl LeaderActor {
     fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
         let now = instant();
         let sealed = self.overlay.publish(&closed.group, end);
+        if let writes @ 1.. = closed.group.void_writes {
+            self.metrics.void_writes.inc_by(writes);
+            tracing::warn!(
+                writes,
+                "a failover voided unconfirmed writes; `tombolo failover TABLE` lists them"
+            );
+        }
         if let Some(observer) = self.observer_slot.get() {
             observer.committed(&closed.group.payload);
         }

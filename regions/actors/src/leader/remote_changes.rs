@@ -137,8 +137,8 @@ impl LeaderActor {
         }
         self.metrics.changes_remote.inc();
         self.count_conflicts(&applied.states)?;
-        let is_visible = applied.quarantined.is_none();
-        self.overlay.stage_applied(sealed, applied)?;
+        let is_visible = applied.quarantined.is_none() && applied.void.is_empty();
+        self.overlay.stage_applied(sealed, applied, self.machine.catalog())?;
         if is_visible {
             self.observe_applied(&sealed.change);
         }

@@ -76,9 +76,14 @@ impl Oracle {
         }
     }
 
-    /// Rebuilds an item's model from scratch, because an earlier change has reappeared.
-    fn rebuild_item(&mut self, item: &ItemKey) -> Result<(), Violation> {
+    /// Rebuilds an item's model from scratch, because an earlier change has reappeared or is void.
+    pub(super) fn rebuild_item(&mut self, item: &ItemKey) -> Result<(), Violation> {
         self.items.remove(item);
+        self.changes_of(item).iter().try_for_each(|change| self.learn(change))
+    }
+
+    /// Returns the surviving changes of `item`, in causal order.
+    pub(super) fn changes_of(&self, item: &ItemKey) -> Vec<Arc<Change>> {
         let all = self.streams.values().flatten().map(|known| &known.change);
         let touches_item = |change: &&Arc<Change>| {
             let submission = self.submission_by_dot.get(&change.dot);
@@ -91,7 +96,7 @@ impl Oracle {
             seen_by(change).iter().map(|(_, seq)| u128::from(seq)).sum()
         };
         changes.sort_by_cached_key(|change| (seen(change), change.dot));
-        changes.iter().try_for_each(|change| self.learn(change))
+        changes
     }
 
     /// Checks that a region which resumes serving has the dependencies of all its changes.

@@ -18,7 +18,7 @@ pub(crate) type Time = (HybridTimestamp, ReplicaId, u64);
 pub(crate) enum Rule {
     /// The latest unreplaced write.
     Last,
-    /// The earliest ever.
+    /// The earliest ever, of the latest epoch.
     First,
     /// All unreplaced writes.
     All,
@@ -175,7 +175,7 @@ impl Cell {
     pub(crate) fn winner(&self, seen: &VersionVector) -> Option<&Write> {
         let ever = self.all(seen).filter(|write| !write.only_replaces);
         match self.rule {
-            Rule::First => ever.min_by_key(|write| write.time),
+            Rule::First => ever.min_by_key(|write| (Reverse(write.time.0.epoch()), write.time)),
             Rule::Largest => ever.max_by(|a, b| ranked(a, b, |order| order)),
             Rule::Smallest => ever.max_by(|a, b| ranked(a, b, Ordering::reverse)),
             Rule::Last | Rule::All => self.live(seen).into_iter().max_by_key(|w| w.time),

@@ -22,7 +22,7 @@ use crate::timeline::{Call, KeyAction, Value};
 const ATTEMPTS_MAX: usize = 6;
 /// The time after which clients turn to a new key and leave the oldest. A write that is lost there stays lost.
 const KEY_EVERY_US: u64 = 10_000_000;
-/// The key rotation interval for claims, which only a new key can grant.
+/// The key rotation interval for tables whose keys are written once.
 const CLAIM_EVERY_US: u64 = 3_000_000;
 
 type Item = (WorkloadTable, u64);
@@ -49,8 +49,7 @@ impl<'a> TimelineClient<'a> {
                 self.region = self.random.index(plan.regions);
             }
             let table = self.random.pick(tables);
-            let every_us =
-                if table == WorkloadTable::Claims { CLAIM_EVERY_US } else { KEY_EVERY_US };
+            let every_us = if table.is_written_once() { CLAIM_EVERY_US } else { KEY_EVERY_US };
             let key = wire.now_us() / every_us + self.random.below(plan.keys);
             self.call((table, key)).await;
             sleep(Duration::from_millis(1 + self.random.below(2 * plan.think_ms))).await;
@@ -80,15 +79,16 @@ impl<'a> TimelineClient<'a> {
     }
 
     async fn call(&mut self, item: Item) {
-        let is_register = !item.0.is_counter() && item.0 != WorkloadTable::Claims;
+        let is_register = !item.0.is_counter() && !item.0.is_written_once();
         let value = Some(self.workload.next_number());
         match self.random.below(10) {
             0 if is_register => self.write(item, KeyAction::Write(None), None).await,
             1 if is_register => {
                 self.write(item, KeyAction::Swap(None, value), Some(Condition::Absent)).await
             }
-            2..5 if is_register => {
+            2..5 if is_register || item.0 == WorkloadTable::FailoverCounter => {
                 let Some((found, version)) = self.read(item).await else { return };
+                let value = if is_register { value } else { Some(found.unwrap_or(0) + 1) };
                 let condition =
                     found.map_or(Condition::Absent, |_| Condition::Versions(vec![version]));
                 self.write(item, KeyAction::Swap(found, value), Some(condition)).await
@@ -102,7 +102,7 @@ impl<'a> TimelineClient<'a> {
     async fn put(&mut self, item: Item) -> bool {
         let value = Some(self.workload.next_number());
         match item.0 {
-            WorkloadTable::Claims => {
+            table if table.is_written_once() => {
                 self.write(item, KeyAction::Swap(None, value), Some(Condition::Absent)).await
             }
             table if table.is_counter() => self.write(item, KeyAction::Increment, None).await,
@@ -129,24 +129,27 @@ impl<'a> TimelineClient<'a> {
         Some((value, context))
     }
 
-    /// Returns whether the write was decided. Each unanswered attempt may take effect by itself.
+    /// Returns whether the write was decided.
+    ///
+    /// Where one region decides, all attempts are one call. Elsewhere each unanswered attempt may take effect
+    /// by itself.
     async fn write(&mut self, item: Item, action: KeyAction, condition: Option<Condition>) -> bool {
         let StrategiesWorkload { plan, wire, .. } = self.workload;
         let operation = match action {
+            _ if item.0.is_counter() => Operation::Increment(1),
             KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
                 Operation::Put(JsonText::from_checked(value.to_string().as_str()))
             }
-            KeyAction::Increment => Operation::Increment(1),
             _ => Operation::Delete,
         };
         let name = u128::from(self.workload.next_number()).to_le_bytes();
         let named = IdempotentRequest { key: IdempotencyKeyHash(name), hash: RequestHash(name) };
-        let named = self.random.one_in(3).then_some(named);
+        let named = self.random.one_in(2).then_some(named);
         let is_global =
             item.0 == WorkloadTable::Claims && plan.weakening != Some(Weakening::LocalClaims);
         let (table, key) = (item.0.name(), key_of(item));
         let kind = ClientOperation::Write { table, key, operation, condition, named, is_global };
-        let began_us = wire.now_us();
+        let (began_us, mut is_unanswered) = (wire.now_us(), false);
         for _ in 0..named.map_or(1, |_| ATTEMPTS_MAX) {
             let decided = match (self.send(Consistency::Session, kind.clone()).await, action) {
                 (SimulatedReply::Wrote { .. }, _) => action,
@@ -157,7 +160,14 @@ impl<'a> TimelineClient<'a> {
                 (reply, _) => {
                     if matches!(reply, SimulatedReply::Unknown) {
                         self.workload.record_path(PathKind::WriteUnconfirmed);
-                        self.record(item, action, began_us, None);
+                        is_unanswered = item.0.has_one_decider();
+                        if !is_unanswered {
+                            self.record(item, action, began_us, None);
+                        }
+                    }
+                    // A repetition may go to any region.
+                    if self.random.one_in(2) {
+                        self.region = self.random.index(plan.regions);
                     }
                     sleep(RETRY).await;
                     continue;
@@ -168,6 +178,9 @@ impl<'a> TimelineClient<'a> {
             }
             self.record(item, decided, began_us, Some(wire.now_us()));
             return true;
+        }
+        if is_unanswered {
+            self.record(item, action, began_us, None);
         }
         false
     }

@@ -4,10 +4,8 @@ use core::time::Duration;
 
 use tokio::time::sleep;
 use tombolo_causality::Session;
-use tombolo_datatypes::DataType;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Reconfiguration, TableName, TableShape};
-use tombolo_resolvers::ResolverKind;
 
 use super::StrategiesWorkload;
 use super::table::WorkloadTable;
@@ -29,11 +27,7 @@ impl<'a> Operator<'a> {
 
     pub(super) async fn define(&mut self, table: WorkloadTable) -> Result<(), Violation> {
         let StrategiesWorkload { plan, names, .. } = self.workload;
-        let (data_type, resolver) = if table.is_counter() {
-            (DataType::Counter, ResolverKind::Merge)
-        } else {
-            (DataType::Register, ResolverKind::LastWriteWins)
-        };
+        let (data_type, resolver) = table.data_type();
         let home = plan.outage.map_or_else(|| self.random.pick(names), |it| names[it.region]);
         let strategy = table.any_strategy(plan, home, &mut self.random);
         let shape =

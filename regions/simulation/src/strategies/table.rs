@@ -1,9 +1,11 @@
 //! Each table of the workload tests one promise, under all settings that make that promise.
 
 use tombolo_causality::RegionId;
+use tombolo_datatypes::DataType;
 use tombolo_replication::{
     Acks, Consistency, LeaderFollower, Quorum, SemiSync, Strategy, Takeover,
 };
+use tombolo_resolvers::ResolverKind;
 
 use super::Weakening;
 use crate::Random;
@@ -18,6 +20,8 @@ pub(super) enum WorkloadTable {
     Failover,
     /// Counters with the same settings.
     FailoverCounter,
+    /// Registers under `first_write_wins` with the same settings.
+    FailoverImmutable,
     /// Registers with any `acks`, through planned switchovers.
     Switchover,
     /// Registers with W + R > N.
@@ -45,8 +49,10 @@ impl WorkloadTable {
             None => {
                 // An `async` write does not outlive the disk of its home.
                 let is_planned = !plan.allows(FaultKind::DirectoryLost) && random.one_in(3);
+                let failover =
+                    random.pick([Self::Failover, Self::Failover, Self::FailoverImmutable]);
                 vec![
-                    if is_planned { Self::Switchover } else { Self::Failover },
+                    if is_planned { Self::Switchover } else { failover },
                     random.pick([Self::Quorum, Self::Claims, Self::Changing]),
                     random.pick([
                         Self::FailoverCounter,
@@ -62,6 +68,7 @@ impl WorkloadTable {
         match self {
             Self::Failover => "failover",
             Self::FailoverCounter => "failover_counter",
+            Self::FailoverImmutable => "failover_immutable",
             Self::Switchover => "switchover",
             Self::Quorum => "quorum",
             Self::QuorumCounter => "quorum_counter",
@@ -75,10 +82,33 @@ impl WorkloadTable {
         matches!(self, Self::FailoverCounter | Self::QuorumCounter | Self::ChangingCounter)
     }
 
+    pub(super) fn data_type(self) -> (DataType, ResolverKind) {
+        match self {
+            _ if self.is_counter() => (DataType::Counter, ResolverKind::Merge),
+            Self::FailoverImmutable => (DataType::Register, ResolverKind::FirstWriteWins),
+            _ => (DataType::Register, ResolverKind::LastWriteWins),
+        }
+    }
+
+    /// Returns true if each key is written once, on the condition that it is absent.
+    pub(super) fn is_written_once(self) -> bool {
+        matches!(self, Self::Claims | Self::FailoverImmutable)
+    }
+
+    /// Returns true if it survives failovers by the promise of `sync` and `semi_sync`.
+    fn is_durable(self) -> bool {
+        matches!(self, Self::Failover | Self::FailoverCounter | Self::FailoverImmutable)
+    }
+
+    /// Returns true if one region decides its writes. A repeated write then takes effect at most once.
+    pub(super) fn has_one_decider(self) -> bool {
+        self.is_durable() || matches!(self, Self::Switchover | Self::Claims)
+    }
+
     pub(super) fn read_level(self, plan: &WorldPlan) -> Consistency {
         match self {
             _ if plan.weakening == Some(Weakening::EventualReads) => Consistency::Eventual,
-            Self::Failover | Self::FailoverCounter | Self::Switchover => Consistency::Strong,
+            _ if self.is_durable() || self == Self::Switchover => Consistency::Strong,
             _ => Consistency::Quorum,
         }
     }
@@ -87,7 +117,7 @@ impl WorkloadTable {
     pub(super) fn any_takeover(self, random: &mut Random) -> Option<Takeover> {
         match self {
             Self::Switchover => Some(Takeover::Planned),
-            Self::Failover | Self::FailoverCounter => {
+            Self::Failover | Self::FailoverCounter | Self::FailoverImmutable => {
                 Some(random.pick([Takeover::Planned, Takeover::Unplanned]))
             }
             Self::Changing | Self::ChangingCounter => {
@@ -116,7 +146,9 @@ impl WorkloadTable {
         let quorum = Strategy::Quorum(any_quorum(plan, random));
         match self {
             _ if plan.weakening == Some(Weakening::AsyncFailover) => led(Acks::Async, after_ms),
-            Self::Failover | Self::FailoverCounter => led(durable, after_ms),
+            Self::Failover | Self::FailoverCounter | Self::FailoverImmutable => {
+                led(durable, after_ms)
+            }
             Self::Switchover => led(any, None),
             Self::Quorum | Self::QuorumCounter => quorum,
             Self::Claims => Strategy::MultiLeader,
@@ -132,12 +164,10 @@ impl WorkloadTable {
     /// Checks the calls on one key against the promise.
     pub(super) fn check(self, key: u64, timeline: &KeyTimeline) -> Result<(), Violation> {
         let (invariant, checked) = match self {
-            Self::Failover | Self::Switchover => {
+            Self::Failover | Self::FailoverCounter | Self::FailoverImmutable | Self::Switchover => {
                 (Invariant::Linearizable, timeline.check_linearizable())
             }
-            Self::FailoverCounter | Self::QuorumCounter => {
-                (Invariant::Overlap, timeline.check_counted())
-            }
+            Self::QuorumCounter => (Invariant::Overlap, timeline.check_counted()),
             Self::Quorum => (Invariant::Overlap, timeline.check_regular()),
             Self::Claims => (Invariant::ClaimedOnce, timeline.check_claimed_once()),
             // The world itself checks their values against all changes.

@@ -1,4 +1,4 @@
-//! The checker searches for an order of calls that a single register could have answered.
+//! The checker searches for an order of calls that a single register or counter could have answered.
 //!
 //! It tries orders with fewer unanswered writes first. It skips a state that it reached before with a subset
 //! of those writes, so many of them cost little.
@@ -16,34 +16,25 @@ pub(super) const STATES_MAX: usize = 1_000_000;
 /// Stands for all values that no call has seen. They are interchangeable.
 const UNSEEN: Value = Some(u64::MAX);
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Register {
-    value: Value,
-    /// A stranded write has arrived and lost. The value has a new version, so `If-Match` may fail.
-    is_touched: bool,
-}
-
-impl Register {
-    fn after(self, action: KeyAction) -> Option<Self> {
-        let written = |value| Self { value, is_touched: false };
-        match action {
-            KeyAction::Read(value) => (self.value == value).then_some(self),
-            KeyAction::Write(value) => Some(written(value)),
-            KeyAction::Swap(from, to) => (self.value == from).then_some(written(to)),
-            KeyAction::Mismatch(value) => (self.value != value || self.is_touched).then_some(self),
-            KeyAction::Increment => None,
-        }
+/// Returns the value after `action`, or `None` if the action does not fit `value`.
+fn after(value: Value, action: KeyAction) -> Option<Value> {
+    match action {
+        KeyAction::Read(found) => (value == found).then_some(value),
+        KeyAction::Write(written) => Some(written),
+        KeyAction::Swap(from, to) => (value == from).then_some(to),
+        KeyAction::Mismatch(expected) => (value != expected).then_some(value),
+        KeyAction::Increment => Some(Some(value.unwrap_or(0) + 1)),
     }
 }
 
-/// The register after some of the answered calls.
+/// The key after some of the answered calls.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct State {
     /// The first call that waits for one of `open` to end.
     next: usize,
     /// The calls that may come next in the order.
     open: Vec<usize>,
-    register: Register,
+    value: Value,
 }
 
 impl State {
@@ -78,8 +69,8 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
         furthest = furthest.filter(|call| call.ended_us > due.ended_us).or(Some(due));
         let mut is_blocked = false;
         for (place, call) in state.open.iter().enumerate() {
-            if let Some(register) = state.register.after(answered[*call].action) {
-                let mut next = State { register, ..state.clone() };
+            if let Some(value) = after(state.value, answered[*call].action) {
+                let mut next = State { value, ..state.clone() };
                 next.open.remove(place);
                 queue.push_front((next, used.clone()));
             } else {
@@ -93,11 +84,9 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
                 continue;
             }
             tried.push(call.action);
-            let lost =
-                state.register.value.map(|_| Register { is_touched: true, ..state.register });
-            for register in state.register.after(call.action).into_iter().chain(lost) {
+            if let Some(value) = after(state.value, call.action) {
                 let used = used.iter().copied().chain([nth]).collect();
-                queue.push_back((State { register, ..state.clone() }, used));
+                queue.push_back((State { value, ..state.clone() }, used));
             }
         }
     }
@@ -112,9 +101,12 @@ fn prepare(calls: &[Call]) -> (Vec<Call>, Vec<Call>) {
     });
     let seen: BTreeSet<_> = seen.chain([None]).collect();
     let mut calls = calls.to_vec();
-    calls.retain(|call| call.ended_us.is_some() || call.action.written().is_some());
+    let counts = |call: &Call| call.action == KeyAction::Increment;
+    calls.retain(|call| call.ended_us.is_some() || call.action.written().is_some() || counts(call));
+    // An increment builds on a value that no call need have seen.
+    let is_counter = calls.iter().any(counts);
     calls.sort_by_key(|call| call.began_us);
-    for call in calls.iter_mut().filter(|call| call.ended_us.is_none()) {
+    for call in calls.iter_mut().filter(|call| call.ended_us.is_none() && !is_counter) {
         if let KeyAction::Write(value) | KeyAction::Swap(_, value) = &mut call.action
             && !seen.contains(value)
         {

@@ -73,16 +73,18 @@ fn an_unanswered_write_takes_effect_late_or_never_but_not_twice() {
 }
 
 #[test]
-fn a_stranded_write_excuses_mismatches_of_one_value_only() {
-    let calls = [
-        (Write(C), 0, NEVER),
-        (Write(A), 1, 2),
-        (Mismatch(A), 3, 4),
-        (Swap(A, B), 5, 6),
-        (Mismatch(B), 7, 8),
-    ];
-    assert!(is_linearizable(&calls[..4]));
-    assert!(!is_linearizable(&calls[1..4]) && !is_linearizable(&calls));
+fn an_unanswered_write_excuses_a_mismatch_only_if_it_takes_effect() {
+    let calls = [(Write(C), 0, NEVER), (Write(A), 1, 2), (Mismatch(A), 3, 4), (Swap(A, B), 5, 6)];
+    assert!(is_linearizable(&calls[..3]));
+    assert!(!is_linearizable(&calls[1..3]) && !is_linearizable(&calls));
+}
+
+#[test]
+fn a_counter_counts_each_increment_once_and_its_conditions_hold() {
+    let counted = [(Swap(None, A), 0, 1), (Increment, 0, NEVER), (Increment, 2, 3)];
+    let may_follow = |action| is_linearizable(&[&counted[..], &[(action, 4, 5)]].concat());
+    assert_eq!([Read(B), Read(C), Swap(B, C)].map(may_follow), [true; 3]);
+    assert_eq!([Read(A), Read(Some(4)), Swap(A, B)].map(may_follow), [false; 3]);
 }
 
 #[test]

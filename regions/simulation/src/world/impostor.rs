@@ -132,6 +132,7 @@ impl Impostor {
             body,
             idempotency: None,
             span: None,
+            tentative: None,
         };
         let changes = [change(1, Body::Items(vec![self.delta])), change(2, Body::Stub(Vec::new()))];
         let sealed = changes.into_iter().map(seal).collect::<Result<Vec<_>, _>>();

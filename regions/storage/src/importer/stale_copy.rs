@@ -61,7 +61,7 @@ impl StateImporter<'_> {
         for (key, _) in held.into_iter().filter(|(key, _)| !is_listed(key)) {
             let item = ItemKey { table, key };
             let Some(ours) = self.overlay.latest(&item)? else { continue };
-            let pruned = self.prune_item(Arc::clone(&ours), None, horizon);
+            let pruned = self.prune_item(&table, (Arc::clone(&ours), None), horizon);
             if pruned != ours {
                 self.overlay.stage_joined(&item, pruned)?;
             }
@@ -79,13 +79,13 @@ impl StateImporter<'_> {
     /// Returns `ours` without the writes within `horizon` that `theirs` lacks.
     pub(super) fn prune_item(
         &self,
-        mut ours: Arc<ItemState>,
-        theirs: Option<&ItemState>,
+        table: &TableId,
+        (ours, theirs): (Arc<ItemState>, Option<&ItemState>),
         horizon: &VersionVector,
     ) -> Arc<ItemState> {
-        if !self.leader.applied().descends(horizon) {
-            Arc::make_mut(&mut ours).drop_removed_writes(theirs, horizon);
+        if self.leader.applied().descends(horizon) {
+            return ours;
         }
-        ours
+        Arc::new(self.leader.without_removed_writes(table, (&ours, theirs), horizon))
     }
 }

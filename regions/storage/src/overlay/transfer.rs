@@ -31,11 +31,11 @@ impl Overlay {
     }
 
     /// Stages a catalog received from a peer. It becomes visible when the caller closes a group with it.
-    pub fn stage_catalog(&mut self, catalog: &Catalog) -> Result<(), StorageError> {
+    pub fn stage_catalog(&mut self, catalog: &Arc<Catalog>) -> Result<(), StorageError> {
         let record = encode_catalog(catalog)?;
         self.frame.add_catalog(&record)?;
         self.count_record(&record);
-        Ok(())
+        self.follow_catalog(catalog)
     }
 
     /// Stages an idempotency record received from a peer.

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::tentative::VoidWrite;
 
 use super::rows::ItemTables;
+use super::tentative::write_void;
 use super::{CONTESTED, Checkpoint, ITEMS, StateDatabase, requests, write_meta};
 use crate::StorageError;
 use crate::item_bytes::ItemBytes;
@@ -35,6 +37,17 @@ impl StateDatabase {
     pub(crate) fn add_requests(&self, records: &[LedgerRecord]) -> Result<(), StorageError> {
         let transaction = self.database.begin_write()?;
         requests::write(&transaction, records, &[])?;
+        Ok(transaction.commit()?)
+    }
+
+    /// Adds void writes whose cuts `catalog` has, durably.
+    pub(crate) fn add_void(
+        &self,
+        void: &[VoidWrite],
+        catalog: &Catalog,
+    ) -> Result<(), StorageError> {
+        let transaction = self.database.begin_write()?;
+        write_void(&transaction, void, (catalog, catalog))?;
         Ok(transaction.commit()?)
     }
 

@@ -13,6 +13,7 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::{Catalog, TableDefinition};
 
 use super::rows::ItemTables;
+use super::tentative::write_void;
 use super::{Checkpoint, StateDatabase, Sweep, catch_damage, requests, write_meta};
 use crate::StorageError;
 use crate::item_bytes::table_bytes;
@@ -67,6 +68,7 @@ impl StateDatabase {
             drop(rows);
             let (added, expired) = (layer.requests_after(None, u64::MAX), layer.expired_requests());
             requests::write(&transaction, &added, &expired)?;
+            write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
             write_meta(&transaction, before, after)?;
             transaction.set_quick_repair(true);
             transaction.commit()?;

@@ -1,13 +1,13 @@
-//! This module writes item rows and maintains the contested index, the tombstone index and the shared replica
-//! table.
+//! This module writes item rows and maintains their indexes and the shared replica table.
 
 use core::ops::Bound;
 use std::sync::Arc;
 
-use redb::{ReadableTable, Table, WriteTransaction};
+use redb::{AccessGuard, ReadableTable, Table, WriteTransaction};
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::{RowReplicas, row_is_contested};
+use tombolo_protocol::{RowReplicas, row_is_contested, row_is_tentative};
 
+use super::tentative::TENTATIVE;
 use super::tombstones::TOMBSTONES;
 use super::{CONTESTED, ITEMS, META};
 use crate::StorageError;
@@ -18,6 +18,7 @@ const REPLICAS: &str = "replicas";
 pub(super) struct ItemTables<'a> {
     items: Table<'a, &'static [u8], &'static [u8]>,
     contested: Table<'a, &'static [u8], ()>,
+    tentative: Table<'a, &'static [u8], ()>,
     /// The keys of items that may hold tombstones.
     pub(super) tombstones: Table<'a, &'static [u8], ()>,
     meta: Table<'a, &'static str, &'static [u8]>,
@@ -35,6 +36,7 @@ impl<'a> ItemTables<'a> {
         Ok(Self {
             items: transaction.open_table(ITEMS)?,
             contested: transaction.open_table(CONTESTED)?,
+            tentative: transaction.open_table(TENTATIVE)?,
             tombstones: transaction.open_table(TOMBSTONES)?,
             meta,
             replicas,
@@ -60,22 +62,15 @@ impl<'a> ItemTables<'a> {
         }
         self.changed_bytes += PAGE_BYTES + row.len();
         let before = self.items.insert(key, &*row)?;
-        // Update the index only if the contested flag changes, which is rare.
-        match (before.is_some_and(|row| row_is_contested(row.value())), state.is_contested()) {
-            (false, true) => drop(self.contested.insert(key, ())?),
-            (true, false) => drop(self.contested.remove(key)?),
-            _ => {}
-        }
-        Ok(())
+        let before = before.as_ref().map_or(&[][..], AccessGuard::value);
+        update_indexes([&mut self.contested, &mut self.tentative], key, (before, &row))
     }
 
     pub(super) fn remove(&mut self, key: &[u8]) -> Result<(), StorageError> {
         self.changed_bytes += PAGE_BYTES;
         let before = self.items.remove(key)?;
-        if before.is_some_and(|row| row_is_contested(row.value())) {
-            self.contested.remove(key)?;
-        }
-        Ok(())
+        let before = before.as_ref().map_or(&[][..], AccessGuard::value);
+        update_indexes([&mut self.contested, &mut self.tentative], key, (before, &[]))
     }
 
     pub(super) fn remove_all(&mut self, prefix: [u8; 8]) -> Result<(), StorageError> {
@@ -84,9 +79,27 @@ impl<'a> ItemTables<'a> {
         let end = end.as_ref().map_or(Bound::Unbounded, |end| Bound::Excluded(&end[..]));
         self.items.retain_in::<&[u8], _>((start, end), |_, _| false)?;
         self.contested.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
+        self.tentative.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
         self.tombstones.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
         Ok(())
     }
+}
+
+/// Updates the indexes of contested and of tentative rows. An absent row is empty.
+fn update_indexes(
+    indexes: [&mut Table<'_, &'static [u8], ()>; 2],
+    key: &[u8],
+    (before, after): (&[u8], &[u8]),
+) -> Result<(), StorageError> {
+    for (index, is_listed) in indexes.into_iter().zip([row_is_contested, row_is_tentative]) {
+        // An index is written only if the row enters or leaves it, which is rare.
+        match (is_listed(before), is_listed(after)) {
+            (false, true) => drop(index.insert(key, ())?),
+            (true, false) => drop(index.remove(key)?),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Reads the table of replicas that rows refer to.

@@ -1,6 +1,7 @@
 //! These tests check replay and the refusal of incomplete directories.
 
 mod quarantine;
+mod tentative;
 mod transfer;
 
 use std::sync::Arc;

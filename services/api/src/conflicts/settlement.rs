@@ -55,7 +55,8 @@ pub(crate) async fn settle(
             action: action.settle_action(),
         });
         let item = ItemKey { table: found.table.id, key: found.key };
-        let command = ItemCommand { item, operation, condition, request: identity, span, claim: 0 };
+        let command =
+            ItemCommand { condition, request: identity, span, ..ItemCommand::new(item, operation) };
         match coordinator.write(command).await? {
             Served::Here(written) => written,
             Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),

@@ -47,6 +47,8 @@ struct StrandedWrite {
     key: String,
     written_in: String,
     written_at: String,
+    #[serde(default)]
+    void: bool,
     #[serde(default, deserialize_with = "present")]
     value: Option<Json>,
 }

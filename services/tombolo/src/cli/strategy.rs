@@ -71,4 +71,7 @@ pub(crate) struct Failover {
     /// Serve with the regions that answer, even if acknowledged writes may be missing. Implies --unplanned.
     #[arg(long, requires = "to")]
     pub(crate) force: bool,
+    /// Write a void write again, as a new one. The list of stranded writes names its change.
+    #[arg(long, value_name = "CHANGE", conflicts_with_all = ["to", "from"])]
+    pub(crate) restore: Option<String>,
 }

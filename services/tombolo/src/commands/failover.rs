@@ -42,6 +42,10 @@ struct MoveResult {
 #[derive(Debug, Deserialize)]
 struct Stranded {
     key: String,
+    change: String,
+    #[serde(default)]
+    void: bool,
+    method: Option<String>,
     written_in: String,
     written_at: String,
     #[serde(default, deserialize_with = "including_null")]
@@ -53,7 +57,7 @@ fn including_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Box<RawV
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(), CliError> {
-    let Failover { table, from, to, dry_run, unplanned, force } = arguments;
+    let Failover { table, from, to, dry_run, unplanned, force, restore } = arguments;
     let admin = cx.options.admin();
     let kind = if *unplanned || *force { "unplanned" } else { "planned" };
     let home = |table| Resource::at("/v1/tables").segment(table).segment("home");
@@ -70,6 +74,9 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
         }
     };
     let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, &admin))?;
+    if let Some(change) = restore {
+        return restore_void(cx, &reply.read()?, change);
+    }
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
@@ -78,6 +85,31 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
         return Ok(cx.printer.line(&format!("{} is the home of no table", plain(from)))?);
     }
     Ok(write(&reigns, *dry_run, cx.printer.out())?)
+}
+
+/// Repeats the void write `change` under a key of its own, so that a second restore changes nothing.
+fn restore_void(cx: &mut CommandContext<'_>, reign: &Reign, change: &str) -> Result<(), CliError> {
+    let write = reign.stranded.iter().find(|write| write.void && write.change == change);
+    let method = write.and_then(|write| {
+        ["PUT", "PATCH", "DELETE"].into_iter().find(|it| write.method.as_deref() == Some(it))
+    });
+    let (Some(write), Some(method)) = (write, method) else {
+        let (table, change) = (plain(&reign.table), plain(change));
+        let detail =
+            format!("This region lists no void write {change} of table {table} to restore");
+        return Err(CliError::Usage { detail });
+    };
+    let mut call = RestCall::new(method, &cx.options.url, Resource::item(&reign.table, &write.key))
+        .headers(vec![("Idempotency-Key", format!("restore-{change}"))]);
+    if let Some(value) = &write.value {
+        call = call.json(value.get());
+    }
+    cx.client.send(call)?;
+    let line = match cx.printer.format {
+        Format::Json => json!({"key": write.key, "restored": change}).to_string(),
+        Format::Table => format!("{} restored", plain(&write.key)),
+    };
+    Ok(cx.printer.line(&line)?)
 }
 
 /// Adds the operator's next step to a failure, if there is one.
@@ -130,10 +162,23 @@ fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std:
     }
     grid.write(out)?;
     for it in reigns.iter().filter(|it| !it.stranded.is_empty()) {
-        let mut grid = Grid::new(["STRANDED KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"]);
-        for Stranded { key, written_in, written_at, value } in &it.stranded {
-            let value = value.as_ref().map_or_else(|| "-".to_owned(), |value| brief(value.get()));
-            grid.row([plain(key), plain(written_at), plain(written_in), value]);
+        let mut grid =
+            Grid::new(["STRANDED KEY", "WRITTEN AT", "WRITTEN IN", "VALUE", "EFFECT", "CHANGE"]);
+        for Stranded { key, change, void, method, written_in, written_at, value } in &it.stranded {
+            let value = match (value, method.as_deref()) {
+                (Some(value), _) => brief(value.get()),
+                (None, Some("DELETE")) => "(deleted)".to_owned(),
+                (None, _) => "-".to_owned(),
+            };
+            let effect = if *void { "void" } else { "merges" }.to_owned();
+            grid.row([
+                plain(key),
+                plain(written_at),
+                plain(written_in),
+                value,
+                effect,
+                plain(change),
+            ]);
         }
         writeln!(out)?;
         if reigns.len() > 1 {
@@ -163,8 +208,8 @@ mod tests {
         let answer = r#"{"table":"t","home":"a","epoch":1,"state":"serving","deposed":[],
             "result":{"home":"b","epoch":2,"deposed":["a"],"refusal":null},
             "dry_run":true,"stranded_complete":false,"note":"a is away","stranded":[
-            {"key":"x\n","written_in":"a","written_at":"noon","value":null},
-            {"key":"y","written_in":"a","written_at":"noon"}]}"#;
+            {"key":"x\n","change":"a:1","void":true,"method":"PUT","written_in":"a","written_at":"noon","value":null},
+            {"key":"y","change":"a:2","written_in":"a","written_at":"noon"}]}"#;
         let mut out = Vec::new();
         write(&[serde_json::from_str(answer).unwrap()], true, &mut out).unwrap();
         let expected = [
@@ -172,9 +217,9 @@ mod tests {
             "TABLE  HOME  EPOCH  STATE    DEPOSED  STRANDED",
             "t      b     2      serving  a        2 known",
             "",
-            "STRANDED KEY  WRITTEN AT  WRITTEN IN  VALUE",
-            "x\\u{a}        noon        a           null",
-            "y             noon        a           -",
+            "STRANDED KEY  WRITTEN AT  WRITTEN IN  VALUE  EFFECT  CHANGE",
+            "x\\u{a}        noon        a           null   void    a:1",
+            "y             noon        a           -      merges  a:2",
             "note: a is away",
         ];
         assert_eq!(str::from_utf8(&out).unwrap().lines().collect::<Vec<_>>(), expected);

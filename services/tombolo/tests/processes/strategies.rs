@@ -5,6 +5,7 @@ mod failover;
 mod homes;
 mod leader_follower;
 mod quorum;
+mod void_writes;
 
 use serde_json::{Value, json};
 

@@ -8,9 +8,10 @@ impl ItemState {
     /// Returns a form that converged regions share, whether or not they have collected up to `horizon`, or
     /// `None` if nothing survives. Never join it: its context omits entries within the horizon.
     pub fn normalized(&self, horizon: &VersionVector) -> Option<Self> {
-        let mut state = self.clone();
+        let mut state = Self::from_parts(self.context.clone(), self.value.clone());
         if horizon.is_empty() {
-            return Some(state);
+            // An item whose only writes were undone equals one that never existed.
+            return (state != Self::new(self.data_type())).then_some(state);
         }
         if !state.collect_tombstones(horizon) {
             return None;

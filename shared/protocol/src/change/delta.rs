@@ -20,7 +20,7 @@ const COUNTER: &str = "counter delta";
 const SET: &str = "set delta";
 const FLAG: &str = "flag delta";
 
-pub(super) fn encode(
+pub(crate) fn encode(
     body: &DeltaBody,
     replicas: &mut ReplicaTable,
 ) -> Result<(u8, Vec<u8>), EncodeError> {
@@ -40,7 +40,7 @@ pub(super) fn encode(
     })
 }
 
-pub(super) fn decode(
+pub(crate) fn decode(
     kind: u8,
     bytes: &[u8],
     replicas: ReplicaLookup<'_>,

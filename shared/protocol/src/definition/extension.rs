@@ -4,17 +4,21 @@
 //! written to one in [`ExtensionV3::apply`].
 
 use serde::{Deserialize, Serialize};
-use tombolo_replication::{Preset, Strategy, TableDefinition};
+use tombolo_causality::Dot;
+use tombolo_replication::{Cut, Preset, Reign, Strategy, TableDefinition};
 
 use super::decode_consistency;
 use super::strategy::{StrategyV2, check_strategy};
 use crate::DecodeError;
-use crate::rules::FormatViolation;
+use crate::rules::{FormatViolation, at_most};
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct ExtensionV3 {
     preset: Option<PresetV3>,
     created_with: Option<(StrategyV2, String)>,
+    /// The cuts, by the place of their end. Each has the change that closed it, if one has.
+    cuts: Vec<(usize, Option<Dot>)>,
+    forgotten: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
@@ -33,7 +37,15 @@ impl ExtensionV3 {
         let created_with = table.created_with.map(|(strategy, consistency)| {
             check_strategy(strategy).map(|()| (strategy.into(), consistency.name().to_owned()))
         });
-        Ok(Self { preset, created_with: created_with.transpose()? })
+        let cuts = table.reign.ends.iter().enumerate().filter_map(|(at, end)| match end.cut? {
+            Cut::Open => Some((at, None)),
+            Cut::Closed(by) => Some((at, Some(by))),
+        });
+        let cuts: Vec<_> = cuts.collect();
+        at_most("cuts", cuts.len(), Reign::CUTS_MAX)?;
+        at_most("former reigns", table.reign.ends.len() - cuts.len(), Reign::ENDS_MAX)?;
+        let (created_with, forgotten) = (created_with.transpose()?, table.reign.forgotten);
+        Ok(Self { preset, created_with, cuts, forgotten })
     }
 
     /// Completes a table that was decoded as far as version 2 goes.
@@ -44,6 +56,12 @@ impl ExtensionV3 {
         if let Some((strategy, consistency)) = &self.created_with {
             table.created_with = Some(((*strategy).into(), decode_consistency(consistency)?));
         }
+        for (at, closed_by) in &self.cuts {
+            let end =
+                table.reign.ends.get_mut(*at).ok_or(DecodeError::Malformed { what: "cut" })?;
+            end.cut = Some(closed_by.map_or(Cut::Open, Cut::Closed));
+        }
+        table.reign.forgotten = self.forgotten;
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use tombolo_replication::{
     Strategy, TableDefinition, Takeover,
 };
 
-use crate::rules::{FormatViolation, ascending, at_most, require};
+use crate::rules::{FormatViolation, ascending, require};
 
 const WHAT: &str = "definition";
 
@@ -63,7 +63,6 @@ fn counts(some: usize, all: usize) -> Result<(), FormatViolation> {
 }
 
 fn check(strategy: Strategy, reign: &Reign) -> Result<(), FormatViolation> {
-    at_most("former reigns", reign.ends.len(), Reign::ENDS_MAX)?;
     if let Some(Holder { redundancy, .. }) = reign.holder {
         counts(redundancy.copies, redundancy.members)?;
     }
@@ -155,6 +154,7 @@ impl From<ReignV2> for Reign {
             replica,
             accepted,
             fenced_by,
+            cut: None,
         };
         let ends = wire.ends.into_iter().map(end).collect();
         Self {
@@ -163,6 +163,7 @@ impl From<ReignV2> for Reign {
             holder,
             deposed: wire.deposed.into_iter().collect(),
             ends,
+            forgotten: 0,
         }
     }
 }

@@ -6,7 +6,7 @@ use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
 use tombolo_causality::{
-    Dot, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
+    Dot, Epoch, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
     ConflictDecision, CounterDelta, CounterState, DataType, Delta, DeltaBody, Element,
@@ -18,6 +18,7 @@ use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, LedgerRecord, RecordedBody, RecordedConflict,
     RecordedResponse, RequestHash,
 };
+use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{
     AgreedHorizon, Body, Catalog, Change, ConflictRecord, Consistency, Exceptions,
     IdempotencyRecord, ItemDelta, ItemKey, Key, Member, MemberAddress, Membership,
@@ -291,12 +292,17 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
     let dot_and_body = dot().prop_flat_map(|dot| (Just(dot), body(dot)));
     let span = option::of(any::<([u8; 16], [u8; 8])>())
         .prop_map(|span| span.map(|(trace, span)| SpanContext { trace, span }));
-    (dot_and_body, stamp(), vector(), vector(), option::of(idempotency()), span).prop_map(
-        |((dot, body), stamp, deps, horizon, idempotency, span)| {
+    let tentative = option::of((1..=u32::MAX, any::<u64>(), any::<i64>()));
+    (dot_and_body, stamp(), vector(), vector(), option::of(idempotency()), span, tentative)
+        .prop_map(|((dot, body), mut stamp, deps, horizon, idempotency, span, tentative)| {
             let (deps, horizon) = (Arc::new(deps), Arc::new(horizon));
-            Change { dot, stamp, deps, horizon, body, idempotency, span }
-        },
-    )
+            let tentative = tentative.filter(|_| matches!(body, Body::Items(_)));
+            let tentative = tentative.map(|(reign, committed, increment)| {
+                stamp = stamp.in_epoch(Epoch { reign, claim: 0 });
+                Tentative { committed: committed % dot.seq, increment }
+            });
+            Change { dot, stamp, deps, horizon, body, idempotency, span, tentative }
+        })
 }
 
 fn live<T: Clone + core::fmt::Debug>(
@@ -374,9 +380,7 @@ pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
 }
 
 pub(crate) fn ledger_record() -> impl Strategy<Value = LedgerRecord> {
-    (idempotency(), dot(), stamp()).prop_map(|(record, dot, stamp)| LedgerRecord {
-        record,
-        dot,
-        stamp,
-    })
+    let tentative = option::of((dot().prop_map(TableId), any::<u32>()));
+    (idempotency(), dot(), stamp(), tentative)
+        .prop_map(|(record, dot, stamp, tentative)| LedgerRecord { record, dot, stamp, tentative })
 }

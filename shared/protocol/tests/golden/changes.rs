@@ -67,6 +67,7 @@ pub(crate) fn change(seq: u64, body: Body) -> Change {
         body,
         idempotency: None,
         span: None,
+        tentative: None,
     }
 }
 

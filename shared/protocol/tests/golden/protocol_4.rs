@@ -1,14 +1,21 @@
-//! These fixtures cover the recorded protocol, joining members and version 3 definitions.
+//! These fixtures cover the recorded protocol, joining members, version 3 definitions and tentative writes.
+
+use std::sync::Arc;
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::DataType;
+use tombolo_datatypes::{
+    CounterDelta, DataType, Delta, DeltaBody, ItemState, Tally, TentativeWrite, UndoLog, WriteId,
+};
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::tentative::{Tentative, VoidWrite};
 use tombolo_replication::{
-    Body, Catalog, Change, Consistency, Membership, Preset, Quorum, Strategy, TableDefinition,
+    Body, Catalog, Change, Consistency, Cut, ItemDelta, ItemKey, Key, Membership, Preset, Quorum,
+    Strategy, TableDefinition, TableId,
 };
 
-use crate::changes::{change, definition, members, us};
+use crate::changes::{change, definition, eu, members, us};
 use crate::stored::catalog_with_horizon;
-use crate::strategies::failing_over;
+use crate::strategies::{failing_over, in_epoch};
 
 fn with_joining() -> Membership {
     members().with_joining(3, 1).unwrap()
@@ -17,7 +24,47 @@ fn with_joining() -> Membership {
 /// A table that uses every field of version 3 that goes with a home.
 fn extended() -> TableDefinition {
     let created_with = Some((Strategy::MultiLeader, Consistency::Session));
-    TableDefinition { created_with, altered: Some(Dot::new(us(), 30)), ..failing_over() }
+    let mut table =
+        TableDefinition { created_with, altered: Some(Dot::new(us(), 30)), ..failing_over() };
+    let cuts = [Cut::Closed(Dot::new(eu(), 9)), Cut::Open];
+    table.reign.ends.iter_mut().zip(cuts).for_each(|(end, cut)| end.cut = Some(cut));
+    table.reign.forgotten = 1;
+    table
+}
+
+/// An increment by 5 in the third epoch.
+fn increment() -> Arc<TentativeWrite> {
+    let written = WriteId { dot: Dot::new(us(), 8), stamp: in_epoch(3, 0) };
+    let total = CounterDelta::Adjusted(Tally { up: 7, down: 0, restarted_at: 0 });
+    let delta = Delta::new(vec![Dot::new(us(), 4)], DeltaBody::Counter(total));
+    Arc::new(TentativeWrite { written, delta, increment: 5 })
+}
+
+pub(crate) fn void_write() -> VoidWrite {
+    let item = ItemKey { table: TableId(Dot::new(eu(), 1)), key: Key::new("hits").unwrap() };
+    VoidWrite { item, write: increment() }
+}
+
+fn tentative_change() -> Change {
+    let VoidWrite { item: ItemKey { table, key }, write } = void_write();
+    let body = Body::Items(vec![ItemDelta { table, key, delta: write.delta.clone() }]);
+    let tentative = Some(Tentative { committed: 6, increment: write.increment });
+    Change { stamp: write.written.stamp, tentative, ..change(8, body) }
+}
+
+pub(crate) fn row() -> ItemState {
+    let (mut state, write) = (ItemState::new(DataType::Counter), increment());
+    let total = CounterDelta::Adjusted(Tally { up: 2, down: 0, restarted_at: 0 });
+    state.apply(Dot::new(us(), 4), in_epoch(2, 0), &Delta::new(vec![], DeltaBody::Counter(total)));
+    let base = Arc::new(state.clone());
+    state.apply(write.written.dot, write.written.stamp, &write.delta);
+    state.set_undo_log(UndoLog { base, writes: vec![write] });
+    state
+}
+
+pub(crate) fn ledger_record() -> LedgerRecord {
+    let tentative = Some((void_write().item.table, 3));
+    LedgerRecord { tentative, ..crate::stored::ledger_record() }
 }
 
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
@@ -25,6 +72,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let preset = Some(Preset::ReadHeavy);
     table.shape.strategy = Strategy::Quorum(Quorum { n: 3, w: 3, r: 1, is_ordered: true, preset });
     vec![
+        ("change-tentative", tentative_change()),
         ("change-upgrade", change(1, Body::Upgrade(4))),
         ("change-members-joining", change(19, Body::Members(Box::new(with_joining())))),
         ("change-define-preset", change(7, Body::Define(Box::new(table)))),

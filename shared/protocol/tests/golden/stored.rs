@@ -66,7 +66,12 @@ pub(crate) fn joined_item() -> JoinedItem {
 
 pub(crate) fn ledger_record() -> LedgerRecord {
     let change = crate::changes::put_with_everything();
-    LedgerRecord { record: change.idempotency.unwrap(), dot: change.dot, stamp: change.stamp }
+    LedgerRecord {
+        record: change.idempotency.unwrap(),
+        dot: change.dot,
+        stamp: change.stamp,
+        tentative: None,
+    }
 }
 
 /// Builds the frame and records that the recipient of a state transfer journals.

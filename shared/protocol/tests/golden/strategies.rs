@@ -12,7 +12,7 @@ use tombolo_replication::{
 
 use crate::changes::{ap, change, definition, eu, json, put, stamp, us, vector};
 
-fn in_epoch(reign: u32, claim: u32) -> HybridTimestamp {
+pub(crate) fn in_epoch(reign: u32, claim: u32) -> HybridTimestamp {
     stamp(7).in_epoch(Epoch { reign, claim })
 }
 
@@ -29,8 +29,15 @@ fn leader_follower(acks: Acks, failover_after_ms: Option<u64>) -> Strategy {
 /// A table in its third failover.
 pub(crate) fn failing_over() -> TableDefinition {
     let redundancy = Redundancy { copies: 2, members: 5 };
-    let end = |epoch, replica, fenced_by| ReignEnd { epoch, replica, accepted: 300, fenced_by };
+    let end = |epoch, replica, fenced_by| ReignEnd {
+        epoch,
+        replica,
+        accepted: 300,
+        fenced_by,
+        cut: None,
+    };
     let reign = Reign {
+        forgotten: 0,
         epoch: 4,
         takeover: Some(Takeover::Unplanned),
         holder: Some(Holder { replica: eu(), epoch: 3, redundancy, survives_failover: true }),

@@ -123,6 +123,8 @@ impl Reauthorer {
             body,
             idempotency,
             span: change.span,
+            // No cut names the new author, so the write merges.
+            tentative: None,
         };
         Some(ReauthoredChange { change, left_over })
     }

@@ -50,6 +50,7 @@ fn change(seq: u64, deps: &[(ReplicaId, u64)], body: Body) -> Change {
         body,
         idempotency: None,
         span: None,
+        tentative: None,
     }
 }
 

@@ -69,7 +69,7 @@ mod tests {
             request: request(key, hash),
             response: RecordedResponse::default(),
         };
-        LedgerRecord { record, dot: Dot::new(replica, key.into()), stamp: NOW }
+        LedgerRecord { record, dot: Dot::new(replica, key.into()), stamp: NOW, tentative: None }
     }
 
     #[test]

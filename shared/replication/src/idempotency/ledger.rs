@@ -5,6 +5,7 @@
 //! because the local clock may have been wrong. If eviction frees too little, new keys are refused: no record
 //! is dropped early.
 
+use core::ops::RangeBounds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -127,16 +128,36 @@ impl Ledger {
     }
 
     fn add(&mut self, change: &Change, created_ms: Option<u64>) {
-        if let Some(record) = &change.idempotency {
-            let (dot, stamp) = (change.dot, change.stamp.time());
-            let before = self.by_key.get(&record.request.key);
-            if before.is_some_and(|before| change.deps.contains(&before.stored.dot)) {
-                // The author had seen the earlier record. It must have expired there, or the author would
-                // have replayed it.
-                self.remove(record.request.key);
+        let Some(stored) = LedgerRecord::of(change) else { return };
+        let key = stored.record.request.key;
+        if let Some(LedgerEntry { stored: before, .. }) = self.by_key.get(&key) {
+            // Of two attempts at one claim, the later has the higher term and wins the item.
+            let is_claim = change.stamp.epoch().claim > 0 && !stored.record.response.existed;
+            // An author that had seen the earlier record would have replayed it, unless it had expired there.
+            if change.deps.contains(&before.dot) || is_claim && before.stamp < stored.stamp {
+                self.remove(key);
+            } else if is_claim && before.dot.replica != stored.dot.replica {
+                return self.discard(&stored);
             }
-            let stored = Arc::new(LedgerRecord { record: record.clone(), dot, stamp });
-            self.insert_entry(LedgerEntry { stored, created_ms });
+        }
+        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms });
+    }
+
+    /// Leaves `record` out, and has it deleted from storage.
+    pub(crate) fn discard(&mut self, record: &LedgerRecord) {
+        self.removed.push(RecordPosition::of(record));
+    }
+
+    /// Removes the records of the changes within `dots` for which `is_removed` holds.
+    pub(crate) fn remove_if(
+        &mut self,
+        dots: impl RangeBounds<Dot>,
+        is_removed: impl Fn(&LedgerRecord) -> bool,
+    ) {
+        let keys = self.by_change.range(dots).map(|(_, key)| *key);
+        let keys = keys.filter(|key| self.by_key.get(key).is_some_and(|it| is_removed(&it.stored)));
+        for key in keys.collect::<Vec<_>>() {
+            self.remove(key);
         }
     }
 
@@ -163,7 +184,7 @@ impl Ledger {
             };
             if !wins {
                 if stored.dot != before.dot {
-                    self.removed.push(RecordPosition::of(stored));
+                    self.discard(stored);
                 }
                 return;
             }
@@ -188,11 +209,7 @@ impl Ledger {
         }
         self.now_ms = now_ms;
         for (replica, seq) in expired.iter() {
-            let changes = self.by_change.range(Dot::new(replica, 0)..=Dot::new(replica, seq));
-            let keys: Vec<_> = changes.map(|(_, key)| *key).collect();
-            for key in keys {
-                self.remove(key);
-            }
+            self.remove_if(Dot::new(replica, 0)..=Dot::new(replica, seq), |_| true);
         }
     }
 
@@ -304,7 +321,7 @@ mod tests {
             response: RecordedResponse::default(),
         };
         let stamp = HybridTimestamp::new(at_ms, 0);
-        LedgerRecord { record, dot: Dot::new(replica, seq), stamp }
+        LedgerRecord { record, dot: Dot::new(replica, seq), stamp, tentative: None }
     }
 
     #[test]

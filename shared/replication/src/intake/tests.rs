@@ -26,6 +26,7 @@ fn change(name: &str, seq: u64, deps: &[(&str, u64)]) -> SealedChange {
         body: Body::Stub(Vec::new()),
         idempotency: None,
         span: None,
+        tentative: None,
     };
     let bytes = format!("{name}{seq}").into_bytes().into();
     SealedChange { change, bytes }

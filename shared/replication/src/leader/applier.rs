@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridClock, HybridTimestamp, ReplicaId, VersionVector};
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{ItemState, TentativeWrite};
 use tombolo_resolvers::WriteId;
 
 use super::{AppliedChange, ApplyError};
 use crate::idempotency::{Ledger, LedgerLimits, LedgerLookup, LedgerRecord, RequestIdentity};
 use crate::state_transfer::RecordPosition;
+use crate::tentative::{self, Fate, Tentative, VoidWrite};
 use crate::{
     AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
     QuarantineReason, Streams, TableDefinition, TableId,
@@ -48,7 +49,7 @@ impl Applier {
         Self { exceptions, ..self }
     }
 
-    /// Sets the idempotency ledger.
+    /// Sets the idempotency ledger. Add stored records with [`Self::insert_record`].
     #[must_use]
     pub fn with_ledger(self, ledger: Ledger) -> Self {
         Self { ledger, ..self }
@@ -149,7 +150,9 @@ impl Applier {
             (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
             (None, Body::Stub(_)) => {}
         }
-        self.ledger.record_applied(change);
+        if applied.void.is_empty() {
+            self.ledger.record_applied(change);
+        }
         self.observe(change.stamp);
         self.applied.learn(dot);
         Ok(applied)
@@ -211,15 +214,29 @@ impl Applier {
         };
         let shape = &definition.shape;
         let item = ItemKey { table: *table, key: key.clone() };
+        let written = WriteId { dot, stamp: change.stamp };
+        let mut tentative = change.tentative;
+        if let Some(Tentative { increment, .. }) = tentative {
+            match self.catalog.fates(definition)(written) {
+                Fate::Tentative => {}
+                Fate::Committed | Fate::Forgotten => tentative = None,
+                Fate::Void => {
+                    let write =
+                        Arc::new(TentativeWrite { written, delta: delta.clone(), increment });
+                    applied.void.push(VoidWrite { item, write });
+                    return Ok(());
+                }
+            }
+        }
+        let horizon = self.catalog.horizon_in(table);
         let present = state(&item).map_err(ApplyError::State)?;
-        let present =
-            present.and_then(|present| present.without_tombstones(self.catalog.horizon_in(table)));
+        let present = present.and_then(|present| present.without_tombstones(horizon));
         let mut next = match present {
             Some(present) => Arc::unwrap_or_clone(present),
             None => ItemState::new(shape.data_type),
         };
-        let written = WriteId { dot, stamp: change.stamp };
-        if shape.resolver.resolver().join(&mut next, written, delta) {
+        let resolver = shape.resolver.resolver();
+        if tentative::join(resolver, &mut next, (written, delta), tentative, horizon) {
             applied.states.push((item, next));
         }
         Ok(())
@@ -254,12 +271,21 @@ impl Applier {
 
     /// Replaces the catalog with one from a state transfer.
     pub fn replace_catalog(&mut self, catalog: Arc<Catalog>) {
-        self.catalog = catalog;
+        let before = core::mem::replace(&mut self.catalog, catalog);
+        self.ledger.remove_if(.., |record| match record.fate(&self.catalog) {
+            Fate::Void => true,
+            Fate::Forgotten => record.fate(&before) == Fate::Tentative,
+            Fate::Committed | Fate::Tentative => false,
+        });
     }
 
-    /// Adds an idempotency record.
+    /// Adds an idempotency record, unless its write is void.
     pub fn insert_record(&mut self, record: LedgerRecord) {
-        self.ledger.insert(record);
+        if record.fate(&self.catalog) == Fate::Void {
+            self.ledger.discard(&record);
+        } else {
+            self.ledger.insert(record);
+        }
     }
 
     pub(super) fn define(&mut self, definition: TableDefinition) {
@@ -268,6 +294,11 @@ impl Applier {
 
     pub(super) fn redefine(&mut self, definition: &TableDefinition) {
         Arc::make_mut(&mut self.catalog).redefine(definition);
+        // The keys of void writes are free again. Only the latest end can be new.
+        if let Some(end) = definition.reign.ends.last().filter(|end| end.cut.is_some()) {
+            let after = Dot::new(end.replica, end.accepted)..=Dot::new(end.replica, u64::MAX);
+            self.ledger.remove_if(after, |record| record.fate(&self.catalog) == Fate::Void);
+        }
     }
 
     pub(super) fn alter(&mut self, table: &TableId, consistency: Consistency, dot: Dot) {

@@ -5,6 +5,7 @@ use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use crate::idempotency::{RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity};
+use crate::tentative::{CommitPoint, VoidWrite};
 use crate::{Change, ConflictRecord, ItemKey, QuarantineReason, SpanContext};
 
 /// A client's operation on one item.
@@ -22,12 +23,22 @@ pub struct ItemCommand {
     pub span: Option<SpanContext>,
     /// The consensus term in which it is a global claim; 0 for any other write.
     pub claim: u32,
+    /// The home's commit point, if the table has a home. The command is valid only in that epoch.
+    pub commit_point: Option<CommitPoint>,
 }
 
 impl ItemCommand {
     /// Creates a command without a condition, idempotency key or span.
     pub fn new(item: ItemKey, operation: Operation) -> Self {
-        Self { item, operation, condition: None, request: None, span: None, claim: 0 }
+        Self {
+            item,
+            operation,
+            condition: None,
+            request: None,
+            span: None,
+            claim: 0,
+            commit_point: None,
+        }
     }
 }
 
@@ -167,6 +178,8 @@ pub struct AppliedChange {
     pub states: Vec<(ItemKey, ItemState)>,
     /// The number of deltas for dropped tables.
     pub of_dropped_tables: usize,
+    /// The writes that a cut has voided. They have no effect, and the change must still be journaled.
+    pub void: Vec<VoidWrite>,
     /// The reason for quarantine, if any. A quarantined change has no effect but must still be journaled.
     pub quarantined: Option<QuarantineReason>,
 }

@@ -42,8 +42,7 @@ impl Leader {
         }
         let written = self.allocate_dot(now_ms, None)?;
         for table in &mut tables {
-            table.altered = Some(written.dot);
-            self.applier.redefine(table);
+            self.redefine(table, written.dot);
         }
         let body = match <[_; 1]>::try_from(tables) {
             Ok([table]) => Body::Redefine(Box::new(table)),

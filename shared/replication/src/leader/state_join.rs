@@ -8,7 +8,7 @@ use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector
 use tombolo_datatypes::{Disputed, ItemState, Side};
 
 use super::Leader;
-use crate::ItemKey;
+use crate::{ItemKey, TableDefinition, TableId, tentative};
 
 /// The merge authority decides which side is right when two regions disagree about a write.
 ///
@@ -122,27 +122,47 @@ impl Leader {
         scope: JoinScope,
     ) -> Result<Option<ItemState>, StateJoinError> {
         let definition = self.catalog().by_id(&item.table).ok_or(StateJoinError::NoSuchTable)?;
-        let shape = &definition.shape;
-        if shape.data_type != theirs.data_type() {
+        if definition.shape.data_type != theirs.data_type() {
             return Err(StateJoinError::WrongType);
         }
-        let mut theirs = theirs.clone();
-        // Neither side may bring back tombstones that the other has collected.
-        let mut next = match ours {
-            Some(ours) => ours.clone(),
-            None => ItemState::new(shape.data_type),
-        };
-        let mut horizon = self.catalog().horizon_in(&item.table).clone();
-        if definition.collects_tombstones() {
-            horizon.join(&authority.horizon);
+        if ours.and_then(ItemState::undo_log).or(theirs.undo_log()).is_none() {
+            return self.join_committed(definition, ours, theirs, authority, scope);
         }
-        let ours = next.clone();
-        next.collect_before_join(&theirs, &horizon);
-        let before = next.clone();
-        // A state transfer cannot skip an item, so it leaves disputes to a later comparison.
-        let otherwise = (scope != JoinScope::Applied).then_some(Side::Ours);
-        let agreed = next.reconcile(&mut theirs, |replica| authority.side(replica).or(otherwise));
-        agreed.map_err(|Disputed| StateJoinError::Disputed)?;
+        // The committed states are joined, and the tentative writes of both are applied again.
+        let resolver = definition.shape.resolver.resolver();
+        let (theirs, _) = tentative::resolve(resolver, theirs, self.catalog().fates(definition));
+        self.check_seen(&theirs, authority, scope)?;
+        let absent = ItemState::new(definition.shape.data_type);
+        let ours = ours.unwrap_or(&absent);
+        let (base, their_base) = (ours.committed(), theirs.committed());
+        let joined = self.join_committed(definition, Some(base), their_base, authority, scope)?;
+        let writes = tentative::writes_of(ours).chain(tentative::writes_of(&theirs)).collect();
+        let next = tentative::replay(resolver, joined.unwrap_or_else(|| base.clone()), writes);
+        Ok((next != *ours).then_some(next))
+    }
+
+    /// Drops the writes within `horizon` that `other` lacks; see [`ItemState::drop_removed_writes`]. It drops
+    /// all tentative ones within `horizon`, because `other` has those that are in effect.
+    pub fn without_removed_writes(
+        &self,
+        table: &TableId,
+        (state, other): (&ItemState, Option<&ItemState>),
+        horizon: &VersionVector,
+    ) -> ItemState {
+        let mut base = state.committed().clone();
+        base.drop_removed_writes(other.map(ItemState::committed), horizon);
+        let Some(table) = self.catalog().by_id(table) else { return base };
+        let writes = tentative::writes_of(state).filter(|it| !horizon.contains(&it.written.dot));
+        tentative::replay(table.shape.resolver.resolver(), base, writes.collect())
+    }
+
+    /// Refuses a state that has seen changes which it may not bring here.
+    fn check_seen(
+        &self,
+        theirs: &ItemState,
+        authority: &MergeAuthority,
+        scope: JoinScope,
+    ) -> Result<(), StateJoinError> {
         if scope == JoinScope::Applied && !self.applied().descends(theirs.context()) {
             return Err(StateJoinError::Ahead);
         }
@@ -157,6 +177,36 @@ impl Leader {
         if scope == JoinScope::Applied && theirs.latest_stamp().is_some_and(is_unknown) {
             return Err(StateJoinError::UnknownStamp);
         }
+        Ok(())
+    }
+
+    fn join_committed(
+        &self,
+        definition: &TableDefinition,
+        ours: Option<&ItemState>,
+        theirs: &ItemState,
+        authority: &MergeAuthority,
+        scope: JoinScope,
+    ) -> Result<Option<ItemState>, StateJoinError> {
+        let shape = &definition.shape;
+        let mut theirs = theirs.clone();
+        // Neither side may bring back tombstones that the other has collected.
+        let mut next = match ours {
+            Some(ours) => ours.clone(),
+            None => ItemState::new(shape.data_type),
+        };
+        let mut horizon = self.catalog().horizon_in(&definition.id).clone();
+        if definition.collects_tombstones() {
+            horizon.join(&authority.horizon);
+        }
+        let ours = next.clone();
+        next.collect_before_join(&theirs, &horizon);
+        let before = next.clone();
+        // A state transfer cannot skip an item, so it leaves disputes to a later comparison.
+        let otherwise = (scope != JoinScope::Applied).then_some(Side::Ours);
+        let agreed = next.reconcile(&mut theirs, |replica| authority.side(replica).or(otherwise));
+        agreed.map_err(|Disputed| StateJoinError::Disputed)?;
+        self.check_seen(&theirs, authority, scope)?;
         // A change that the peer has quarantined explains why the two sides hold different writes.
         let has_seen = |dot: &Dot| theirs.context().contains(dot) || next.context().contains(dot);
         if scope == JoinScope::Applied && !authority.quarantined.iter().any(has_seen) {

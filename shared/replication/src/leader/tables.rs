@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::VersionVector;
+use tombolo_causality::{Dot, VersionVector};
 use tombolo_resolvers::ResolverKind;
 
 use super::{Condition, Leader, WriteRefusal, condition};
@@ -155,9 +155,17 @@ impl Leader {
             return Ok(None);
         }
         let written = self.allocate_dot(now_ms, None)?;
-        next.altered = Some(written.dot);
-        self.applier.redefine(&next);
+        self.redefine(&mut next, written.dot);
         Ok(Some(self.change(written, Body::Redefine(Box::new(next)))))
+    }
+
+    /// Makes `table` the definition as of the change `dot`. It loses the cuts that are no longer needed.
+    pub(super) fn redefine(&mut self, table: &mut TableDefinition, dot: Dot) {
+        table.altered = Some(dot);
+        if let Some(collected) = self.catalog().collected() {
+            table.reign.collect_cuts(collected);
+        }
+        self.applier.redefine(table);
     }
 
     /// Drops a table.

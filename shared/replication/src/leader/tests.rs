@@ -1,5 +1,6 @@
 //! These tests check the exact outputs of the leader.
 
+mod claims;
 mod horizon;
 mod members;
 mod tables;
@@ -80,6 +81,7 @@ fn a_put_replaces_the_visible_write_in_one_change() {
             }]),
             idempotency: None,
             span: None,
+            tentative: None,
         }
     );
     assert!(!first.existed && second.existed);
@@ -317,6 +319,7 @@ fn a_definition_beyond_the_table_limit_is_quarantined() {
             body: Body::Define(Box::new(definition(seq, name))),
             idempotency: None,
             span: None,
+            tentative: None,
         };
         b.apply(&change, no_state).unwrap().quarantined
     };

@@ -7,7 +7,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 
 use super::messages::{ItemCopy, Offer};
-use crate::Key;
+use crate::{Catalog, Key};
 
 /// The result of comparing two states of an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +51,14 @@ pub fn verdict(
     }
     if !initiator_visible.descends(horizon) || !responder_visible.descends(horizon) {
         // Changes within the horizon can be ignored only after both sides have applied all of them.
+        return ItemVerdict::InFlight;
+    }
+    let is_tentative = |copy: &ItemCopy| copy.state().is_some_and(|it| it.undo_log().is_some());
+    let agreed = |visible| Catalog::changes(&VersionVector::new(), visible);
+    if (is_tentative(initiator) || is_tentative(responder))
+        && agreed(initiator_visible) != agreed(responder_visible)
+    {
+        // One region may know of a cut that has not reached the other.
         return ItemVerdict::InFlight;
     }
     let (initiator_context, responder_context) = (context(initiator), context(responder));

@@ -97,8 +97,9 @@ impl TableDefinition {
         if let Some(home) = strategy.home() {
             self.reign.begin(home, Takeover::Planned);
         } else {
-            let (epoch, ends) = (self.reign.epoch.saturating_add(1), self.reign.ends.clone());
-            self.reign = Reign { epoch, ends, ..Reign::default() };
+            let Reign { epoch, ends, forgotten, .. } = core::mem::take(&mut self.reign);
+            self.reign =
+                Reign { epoch: epoch.saturating_add(1), ends, forgotten, ..Reign::default() };
         }
         Ok(())
     }
@@ -120,7 +121,8 @@ impl Reign {
         self.holder = Some(Holder { replica, epoch: self.epoch, redundancy, survives_failover });
         self.takeover = None;
         self.deposed = deposed;
-        self.ends.extend(end);
-        self.ends.drain(..self.ends.len().saturating_sub(Self::ENDS_MAX));
+        if let Some(end) = end {
+            self.record_end(end);
+        }
     }
 }

@@ -59,7 +59,12 @@ fn record(name: u8, at_ms: u64) -> LedgerRecord {
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([name; 16]), hash: RequestHash([0; 16]) };
     let record = IdempotencyRecord { request, response: RecordedResponse::default() };
-    LedgerRecord { record, dot: Dot::new(replica("a"), 1), stamp: HybridTimestamp::new(at_ms, 0) }
+    LedgerRecord {
+        record,
+        dot: Dot::new(replica("a"), 1),
+        stamp: HybridTimestamp::new(at_ms, 0),
+        tentative: None,
+    }
 }
 
 fn pull(request: u64, part: PartSelector) -> Output {

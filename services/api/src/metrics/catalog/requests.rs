@@ -6,7 +6,7 @@ use super::super::Metric;
 use super::super::requests::STATUS_CLASSES;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 18] = [
+pub(super) static METRICS: [Metric; 19] = [
     metric(
         "tombolo_http_connections",
         GAUGE,
@@ -129,6 +129,12 @@ pub(super) static METRICS: [Metric; 18] = [
         COUNTER,
         "Requests refused because too few regions answered a read.",
         |scrape, out| out.value(&[], scrape.region.metrics().quorums_unmet.get()),
+    ),
+    metric(
+        "tombolo_void_writes_total",
+        COUNTER,
+        "Unconfirmed writes that a failover has voided, as far as they have reached this region.",
+        |scrape, out| out.value(&[], scrape.region.metrics().void_writes.get()),
     ),
     metric(
         "tombolo_home_unavailable_total",

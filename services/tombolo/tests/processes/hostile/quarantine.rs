@@ -35,6 +35,7 @@ fn change(seq: u64, table: TableId, key: &str, body: DeltaBody) -> Change {
         body: Body::Items(vec![ItemDelta { table, key: Key::new(key).unwrap(), delta }]),
         idempotency: None,
         span: None,
+        tentative: None,
     }
 }
 

@@ -40,12 +40,14 @@ fn the_majority_decides_claims_and_the_minority_refuses() {
     let cluster = Cluster::start();
     let [a, b, _] = cluster.all();
     a.define("names", "register");
-    put(a, "names", "ada?scope=global", &ABSENT, 1).expect(201);
+    let keyed = [ABSENT[0], ("Idempotency-Key", "first")];
+    put(a, "names", "ada?scope=global", &keyed, 1).expect(201);
     isolate(&cluster, "a");
     let refused = put(a, "names", "bob?scope=global&timeout_ms=300", &ABSENT, 1);
     assert_refused(&refused, 503, "claim_undecided", "not_applied");
     eventually("the name stays taken", || {
         put(b, "names", "ada?scope=global", &ABSENT, 2).status == 412
     });
+    put(b, "names", "ada?scope=global", &keyed, 1).expect(201);
     put(b, "names", "bob?scope=global", &ABSENT, 2).expect(201);
 }

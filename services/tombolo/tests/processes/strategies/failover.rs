@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{assert_refused, define, get, home, home_at, isolate, put, reconnect, wait_serving};
 use crate::support::{Cluster, Region, Reply, eventually, item};
 
-fn move_home(region: &Region, table: &str, body: &Value) -> Reply {
+pub(super) fn move_home(region: &Region, table: &str, body: &Value) -> Reply {
     region.send_admin("POST", &format!("/v1/tables/{table}/home"), Some(body))
 }
 

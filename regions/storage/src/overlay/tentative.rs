@@ -1,0 +1,122 @@
+//! The overlay commits and undoes tentative writes as soon as a commit point or the catalog decides them.
+//!
+//! So every staged state agrees with the catalog, and readers need not know about cuts. Nothing here is
+//! journaled: a replay meets the same changes and repeats it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tombolo_datatypes::{ItemState, WriteId};
+use tombolo_replication::tentative::{CommitPoint, Fate, VoidWrite, resolve};
+use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
+
+use super::Overlay;
+use crate::StorageError;
+use crate::layer::weight;
+
+/// A table takes no write while its items with tentative writes have this size.
+const TABLE_BYTES_MAX: usize = 256 << 20;
+
+/// The index of the items that have tentative writes.
+#[derive(Debug, Default)]
+pub(super) struct TentativeItems(BTreeMap<TableId, TableIndex>);
+
+#[derive(Debug, Default)]
+struct TableIndex {
+    /// Each item's earliest tentative write, and its size.
+    by_key: BTreeMap<Key, (WriteId, usize)>,
+    /// The items by the epoch and the sequence of that write. Writes are decided in this order.
+    by_write: BTreeSet<(u32, u64, Key)>,
+    bytes: usize,
+}
+
+impl TentativeItems {
+    /// Records the new state of `item`.
+    pub(super) fn update(&mut self, item: &ItemKey, state: &ItemState) {
+        let place = |it: WriteId| (it.stamp.epoch().reign, it.dot.seq, item.key.clone());
+        if let Some(index) = self.0.get_mut(&item.table)
+            && let Some((earliest, bytes)) = index.by_key.remove(&item.key)
+        {
+            index.by_write.remove(&place(earliest));
+            index.bytes -= bytes;
+        }
+        if let Some(earliest) = state.undo_log().and_then(|undo| undo.writes.first()) {
+            let (index, bytes) = (self.0.entry(item.table).or_default(), weight(state));
+            index.by_key.insert(item.key.clone(), (earliest.written, bytes));
+            index.by_write.insert(place(earliest.written));
+            index.bytes += bytes;
+        }
+    }
+
+    /// Returns the items of `table` that have a write whose fate is decided.
+    fn decided(&self, table: TableId, fate: impl Fn(WriteId) -> Fate) -> Vec<ItemKey> {
+        let Some(index) = self.0.get(&table) else { return Vec::new() };
+        let is_decided =
+            |key: &&Key| index.by_key.get(*key).is_some_and(|it| fate(it.0) != Fate::Tentative);
+        let keys = index.by_write.iter().map(|(_, _, key)| key).take_while(is_decided);
+        keys.map(|key| ItemKey { table, key: key.clone() }).collect()
+    }
+}
+
+impl Overlay {
+    /// Indexes the tentative writes of the state file. Call it before anything is staged.
+    pub(crate) fn load_tentative(&mut self) -> Result<(), StorageError> {
+        for table in self.catalog.iter().map(|table| table.id) {
+            for key in self.snapshot.tentative_keys(&table)? {
+                let item = ItemKey { table, key };
+                if let Some(state) = self.latest(&item)? {
+                    self.tentative.update(&item, &state);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true if `table` has as many tentative writes as it may have.
+    pub fn is_full_of_tentative(&self, table: &TableId) -> bool {
+        self.tentative.0.get(table).is_some_and(|index| index.bytes >= TABLE_BYTES_MAX)
+    }
+
+    /// Commits the tentative writes to `table` up to `point`.
+    pub fn commit_tentative(
+        &mut self,
+        table: &TableId,
+        point: CommitPoint,
+    ) -> Result<(), StorageError> {
+        let Some(table) = self.catalog.by_id(table).cloned() else { return Ok(()) };
+        self.resolve_table(&table, |written| point.fate(written))
+    }
+
+    /// Commits and undoes the tentative writes that `catalog` decides.
+    pub(super) fn follow_catalog(&mut self, catalog: &Arc<Catalog>) -> Result<(), StorageError> {
+        if Arc::ptr_eq(&self.catalog, catalog) {
+            return Ok(());
+        }
+        self.catalog = Arc::clone(catalog);
+        self.tentative.0.retain(|id, index| index.bytes > 0 && catalog.by_id(id).is_some());
+        let tables: Vec<_> = self.tentative.0.keys().filter_map(|id| catalog.by_id(id)).collect();
+        tables.into_iter().try_for_each(|table| self.resolve_table(table, catalog.fates(table)))
+    }
+
+    fn resolve_table(
+        &mut self,
+        table: &TableDefinition,
+        fate: impl Fn(WriteId) -> Fate,
+    ) -> Result<(), StorageError> {
+        for item in self.tentative.decided(table.id, &fate) {
+            let Some(state) = self.latest(&item)? else { continue };
+            let (state, void) = resolve(table.shape.resolver.resolver(), &state, &fate);
+            self.stage_state(&item, Arc::new(state));
+            for write in void {
+                self.stage_void(VoidWrite { item: item.clone(), write });
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps a void write for the list of stranded writes.
+    pub(super) fn stage_void(&mut self, void: VoidWrite) {
+        self.staged_void += 1;
+        self.active.add_void(self.commit, void);
+    }
+}

@@ -1,0 +1,110 @@
+//! These tables index the rows that have tentative writes, and keep the writes that were voided.
+//!
+//! A void write stays for as long as its table remembers the cut.
+
+use core::ops::Bound;
+
+use redb::{ReadOnlyTable, ReadTransaction, TableDefinition, Value, WriteTransaction};
+use tombolo_protocol::{decode_void_write, encode_void_write};
+use tombolo_replication::tentative::VoidWrite;
+use tombolo_replication::{Catalog, Key, TableId};
+
+use super::{StateSnapshot, catch_damage, guard_scan};
+use crate::StorageError;
+use crate::item_bytes::{key_of, table_bytes};
+
+/// The keys of the rows that have an undo log.
+pub(super) const TENTATIVE: TableDefinition<'static, &[u8], ()> = TableDefinition::new("tentative");
+/// The key is [`void_key`].
+const VOID: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("void");
+
+/// The two tables. A file of an earlier release has neither.
+pub(super) struct TentativeTables {
+    keys: Option<ReadOnlyTable<&'static [u8], ()>>,
+    void: Option<ReadOnlyTable<&'static [u8], &'static [u8]>>,
+}
+
+impl TentativeTables {
+    pub(super) fn open(transaction: &ReadTransaction) -> Result<Self, StorageError> {
+        Ok(Self { keys: open(transaction, TENTATIVE)?, void: open(transaction, VOID)? })
+    }
+}
+
+fn open<V: Value + 'static>(
+    transaction: &ReadTransaction,
+    table: TableDefinition<'_, &'static [u8], V>,
+) -> Result<Option<ReadOnlyTable<&'static [u8], V>>, StorageError> {
+    match transaction.open_table(table) {
+        Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
+        table => Ok(Some(table?)),
+    }
+}
+
+/// Returns the table's prefix, the big-endian epoch and sequence, and the item's key.
+fn void_key(VoidWrite { item, write }: &VoidWrite) -> Vec<u8> {
+    let epoch = epoch_bytes(&item.table, write.written.stamp.epoch().reign);
+    [&epoch[..], &write.written.dot.seq.to_be_bytes(), item.key.as_str().as_bytes()].concat()
+}
+
+fn epoch_bytes(table: &TableId, epoch: u32) -> Vec<u8> {
+    [&table_bytes(table)[..], &epoch.to_be_bytes()].concat()
+}
+
+/// Adds the `void` writes whose cuts `after` has. Removes those whose cuts it has lost since `before`.
+pub(super) fn write_void(
+    transaction: &WriteTransaction,
+    void: &[VoidWrite],
+    (before, after): (&Catalog, &Catalog),
+) -> Result<(), StorageError> {
+    let mut stored = transaction.open_table(VOID)?;
+    let forgotten = |id| after.by_id(id).map_or(u32::MAX, |table| table.reign.forgotten);
+    for void in void {
+        if void.write.written.stamp.epoch().reign > forgotten(&void.item.table) {
+            stored.insert(&*void_key(void), &*encode_void_write(void)?)?;
+        }
+    }
+    for table in before.iter().filter(|table| table.reign.forgotten < forgotten(&table.id)) {
+        let first = epoch_bytes(&table.id, 0);
+        let kept = epoch_bytes(&table.id, forgotten(&table.id).saturating_add(1));
+        stored.retain_in::<&[u8], _>(&first[..]..&kept[..], |_, _| false)?;
+    }
+    Ok(())
+}
+
+impl StateSnapshot {
+    /// Returns the keys of the items of `table` that have tentative writes.
+    pub(crate) fn tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError> {
+        let keys = self.0.as_ref().and_then(|tables| tables.tentative.keys.as_ref());
+        scan(keys, table, |key, ()| key_of(key))?.collect()
+    }
+
+    /// Iterates over the void writes of `table`, in the order of [`void_key`].
+    pub(crate) fn void_writes(
+        &self,
+        table: &TableId,
+    ) -> Result<impl Iterator<Item = Result<VoidWrite, StorageError>>, StorageError> {
+        let void = self.0.as_ref().and_then(|tables| tables.tentative.void.as_ref());
+        scan(void, table, |_, bytes| {
+            decode_void_write(bytes)
+                .map_err(|source| StorageError::Decode { what: "void write", source })
+        })
+    }
+}
+
+/// Decodes the entries of `stored` that belong to `table`.
+fn scan<V: Value + 'static, T>(
+    stored: Option<&ReadOnlyTable<&'static [u8], V>>,
+    table: &TableId,
+    decode: impl Fn(&[u8], V::SelfType<'_>) -> Result<T, StorageError>,
+) -> Result<impl Iterator<Item = Result<T, StorageError>>, StorageError> {
+    let prefix = table_bytes(table);
+    let from = (Bound::Included(&prefix[..]), Bound::Unbounded);
+    let range = catch_damage(|| Ok(stored.map(|it| it.range::<&[u8]>(from)).transpose()?))?;
+    Ok(guard_scan(range.map(|range| {
+        range.map_while(move |entry| match entry {
+            Ok((key, _)) if !key.value().starts_with(&prefix) => None,
+            Ok((key, value)) => Some(decode(key.value(), value.value())),
+            Err(error) => Some(Err(error.into())),
+        })
+    })))
+}

@@ -1,0 +1,321 @@
+//! A cut undoes the writes after it, wherever their items are stored and however they arrived.
+
+use tombolo_causality::ReplicaId;
+use tombolo_datatypes::{Element, ItemState, JsonText};
+use tombolo_replication::leader::{
+    ItemCommand, Leader, MergeAuthority, TableCommand, TableOperation,
+};
+use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::{
+    Acks, Change, Consistency, Cut, LeaderFollower, Opening, Reconfiguration, Redundancy, Reign,
+    ReignEnd, Strategy, TableName, TableShape, Takeover,
+};
+use tombolo_resolvers::ResolverKind;
+
+use super::*;
+use crate::StateImporter;
+use crate::test_store::replica;
+
+/// A region with one `sync` table, and the item that the tests write.
+struct Home {
+    region: TestStore,
+    item: ItemKey,
+}
+
+impl Home {
+    fn new(options: OverlayOptions, data_type: DataType, resolver: ResolverKind) -> Self {
+        let mut region = TestStore::new(options);
+        let mut catalog = Catalog::default();
+        catalog.upgrade(4);
+        region.leader.replace_catalog(Arc::new(catalog));
+        region.overlay.stage_catalog(region.leader.catalog()).unwrap();
+        let own = region.leader.replica();
+        let led = LeaderFollower { home: own.region, acks: Acks::Sync, failover_after_ms: None };
+        let (strategy, consistency) = (Strategy::LeaderFollower(led), Consistency::Eventual);
+        let shape = TableShape { data_type, resolver, strategy, consistency };
+        let change = region.leader.define(1, &name(), &shape).unwrap().unwrap();
+        let item = item(tombolo_replication::TableId(change.dot), "k");
+        region.stage(change, None);
+        let mut home = Self { region, item };
+        home.open(own, None);
+        home
+    }
+
+    fn counter() -> Self {
+        Self::new(NEVER_SEALS, DataType::Counter, ResolverKind::Merge)
+    }
+
+    fn reign(&self) -> Reign {
+        self.region.leader.catalog().by_id(&self.item.table).unwrap().reign.clone()
+    }
+
+    fn reconfigure(&mut self, step: Reconfiguration) {
+        let operation = TableOperation::Reconfigure(Box::new(step));
+        let command = TableCommand { name: name(), operation, condition: None, request: None };
+        let change = self.region.leader.decide_table(1, command).unwrap().unwrap();
+        self.region.stage(change, None);
+        self.region.commit_and_install();
+    }
+
+    fn open(&mut self, replica: ReplicaId, end: Option<ReignEnd>) {
+        let redundancy = Redundancy { copies: 3, members: 3 };
+        let opening = Opening { replica, redundancy, deposed: [].into(), end };
+        self.reconfigure(Reconfiguration::Open(opening));
+    }
+
+    /// Moves the home to `to`, which has the former home's changes up to `accepted`.
+    fn fail_over(&mut self, to: &str, accepted: u64, cut: Option<Cut>) {
+        let former = self.reign().holder.unwrap();
+        self.reconfigure(Reconfiguration::Home(replica(to).region, Takeover::Unplanned));
+        let table = self.region.leader.catalog().by_id(&self.item.table).unwrap();
+        let (epoch, fenced_by) = (former.epoch, table.altered);
+        let end = ReignEnd { epoch, replica: former.replica, accepted, fenced_by, cut };
+        self.open(replica(to), Some(end));
+    }
+
+    fn seq(&self) -> u64 {
+        self.region.leader.applied().get(&self.region.leader.replica())
+    }
+
+    fn command(&self, operation: Operation, committed: u64) -> ItemCommand {
+        let commit_point = Some(CommitPoint { epoch: self.reign().epoch, seq: committed });
+        ItemCommand { commit_point, ..ItemCommand::new(self.item.clone(), operation) }
+    }
+
+    /// Returns false if the data type or the resolver refuses the operation.
+    fn write(&mut self, command: ItemCommand) -> bool {
+        let state = self.region.overlay.latest(&command.item).unwrap();
+        let Ok(decided) = self.region.leader.decide(1, command, state.as_deref()) else {
+            return false;
+        };
+        self.region.stage(decided.change, Some((decided.item, decided.state.into())));
+        self.region.commit_and_install();
+        true
+    }
+
+    fn add(&mut self, by: i64, committed: u64) {
+        let request = Some(request(by).into());
+        assert!(
+            self.write(ItemCommand {
+                request,
+                ..self.command(Operation::Increment(by), committed)
+            })
+        );
+    }
+
+    fn state(&self) -> Option<Arc<ItemState>> {
+        self.region.view().get(&self.item).unwrap()
+    }
+
+    fn compared(&self) -> Option<ItemState> {
+        self.state()?.normalized(&tombolo_causality::VersionVector::new())
+    }
+
+    fn value(&self) -> Option<i64> {
+        visible(&self.region.view(), &self.item)
+    }
+
+    fn void_increments(&self) -> Vec<i64> {
+        let view = self.region.view();
+        view.void_writes(&self.item.table).unwrap().map(|it| it.unwrap().write.increment).collect()
+    }
+
+    fn remembers(&mut self, by: i64) -> bool {
+        self.region.leader.repeated(&request(by).into()).unwrap().is_some()
+    }
+
+    fn reopen(self, options: OverlayOptions) -> Self {
+        Self { region: self.region.reopen(options), ..self }
+    }
+
+    fn repair_from(&mut self, theirs: Arc<ItemState>) -> u64 {
+        let TestStore { leader, overlay, .. } = &mut self.region;
+        let items = vec![(self.item.key.clone(), theirs)];
+        let repaired = StateImporter { leader, overlay }
+            .repair(self.item.table, items, &MergeAuthority::default())
+            .unwrap();
+        assert!(repaired.skipped.is_empty(), "{repaired:?}");
+        repaired.changed
+    }
+}
+
+fn name() -> TableName {
+    TableName::new("t").unwrap()
+}
+
+/// The request that increments by `by`.
+fn request(by: i64) -> IdempotentRequest {
+    let name = i128::from(by).to_le_bytes();
+    IdempotentRequest { key: IdempotencyKeyHash(name), hash: RequestHash(name) }
+}
+
+fn operations(data_type: DataType) -> [Operation; 5] {
+    let json = |text: &str| JsonText::parse(text.as_bytes()).unwrap();
+    let one = |text| vec![Element::new(&json(text)).unwrap()];
+    let [first, second, third, fourth] = match data_type {
+        DataType::Register => ["2", "3", "1", "4"].map(|text| Operation::Put(json(text))),
+        DataType::Counter => [2, -3, 1, 4].map(Operation::Increment),
+        DataType::Flag => [true, false, true, false].map(Operation::Switch),
+        DataType::Set => {
+            [("1", "9"), ("2", "1"), ("1", "2"), ("3", "9")].map(|(added, removed)| {
+                Operation::Elements { added: one(added), removed: one(removed) }
+            })
+        }
+    };
+    [first, second, Operation::Delete, third, fourth]
+}
+
+#[test]
+fn a_cut_restores_the_state_before_it_under_every_type_and_resolver() {
+    for data_type in DataType::ALL {
+        for (resolver, kept) in ResolverKind::for_type(data_type)
+            .iter()
+            .flat_map(|it| (0..5).map(move |kept| (*it, kept)))
+        {
+            let options = if kept % 2 == 0 { NEVER_SEALS } else { SEALS_EACH_GROUP };
+            let mut home = Home::new(options, data_type, resolver);
+            let (mut accepted, mut expected, mut void) = (home.seq(), None, 0);
+            for (nth, operation) in operations(data_type).into_iter().enumerate() {
+                // The commit point lags by one write, so some accepted writes are still tentative.
+                let is_written = home.write(home.command(operation, accepted - 1));
+                if nth < kept {
+                    (accepted, expected) = (home.seq(), home.compared());
+                } else {
+                    void += usize::from(is_written);
+                }
+            }
+            let mut home = home.reopen(options);
+            home.fail_over("next", accepted, Some(Cut::Open));
+            for _ in 0..2 {
+                let case = format!("{resolver:?} with {kept} writes kept");
+                assert_eq!(
+                    (home.compared(), home.void_increments().len()),
+                    (expected.clone(), void),
+                    "{case}"
+                );
+                assert_eq!(home.state().unwrap().undo_log(), None, "{case}");
+                home = home.reopen(options);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_void_increment_frees_its_key_and_stays_out_of_later_totals() {
+    for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
+        let mut home = Home::new(options, DataType::Counter, ResolverKind::Merge);
+        home.add(1, 0);
+        let accepted = home.seq();
+        home.add(10, 0);
+        home.fail_over("next", accepted, Some(Cut::Open));
+        assert_eq!([home.remembers(1), home.remembers(10)], [true, false]);
+        let mut home = home.reopen(options);
+        assert_eq!([home.remembers(1), home.remembers(10)], [true, false]);
+        home.fail_over("here", 0, Some(Cut::Open));
+        home.add(10, 0);
+        let mut home = home.reopen(options);
+        assert_eq!((home.value(), home.void_increments()), (Some(11), vec![10]));
+        assert!(home.remembers(10));
+    }
+}
+
+#[test]
+fn without_a_cut_a_stranded_write_stays() {
+    let mut home = Home::counter();
+    home.add(1, 0);
+    home.fail_over("next", 0, None);
+    assert_eq!((home.value(), home.remembers(1)), (Some(1), true));
+    assert_eq!(home.state().unwrap().undo_log(), None);
+}
+
+/// Returns the home's change that increments by `by`, on an item that it has never written.
+fn stranded_increment(former: &mut Leader, command: ItemCommand, by: i64) -> Change {
+    let command = ItemCommand { request: Some(request(by).into()), ..command };
+    former.decide(1, command, None).unwrap().change
+}
+
+#[test]
+fn a_write_that_arrives_after_its_cut_has_no_effect_and_is_listed() {
+    let mut follower = Home::counter();
+    follower.fail_over("former", follower.seq(), None);
+    let mut former = follower.region.other_region("former");
+    let change = stranded_increment(&mut former, follower.command(Operation::Increment(7), 0), 7);
+    follower.fail_over("here", 0, Some(Cut::Open));
+    follower.region.apply_remote(change);
+    follower.region.commit();
+    follower.region.install_active();
+    let mut follower = follower.reopen(NEVER_SEALS);
+    assert_eq!((follower.state(), follower.void_increments()), (None, vec![7]));
+    assert!(!follower.remembers(7));
+}
+
+#[test]
+fn a_repair_neither_revives_a_void_write_nor_commits_a_tentative_one() {
+    let mut home = Home::counter();
+    home.add(1, 0);
+    let (accepted, lost) = (home.seq(), home.state().unwrap());
+    home.add(10, 0);
+    let with_void = home.state().unwrap();
+    // The row loses its latest write, and gets it back from a peer.
+    home.region.overlay.stage_joined(&home.item, lost).unwrap();
+    assert_eq!(home.repair_from(Arc::clone(&with_void)), 1);
+    home.region.commit();
+    assert_eq!(home.value(), Some(11));
+    home.fail_over("next", accepted, Some(Cut::Open));
+    assert_eq!((home.repair_from(with_void), home.value()), (0, Some(1)));
+}
+
+#[test]
+fn the_commit_point_keeps_undo_logs_short() {
+    let mut home = Home::counter();
+    for by in 1..=20 {
+        home.add(by, home.seq() - 2);
+    }
+    assert_eq!(home.state().unwrap().undo_log().unwrap().writes.len(), 3);
+    let other = ItemCommand {
+        item: item(home.item.table, "other"),
+        ..home.command(Operation::Increment(1), home.seq())
+    };
+    assert!(home.write(other));
+    assert_eq!((home.state().unwrap().undo_log(), home.value()), (None, Some(210)));
+}
+
+#[test]
+fn a_cut_outlasts_any_number_of_failovers_until_all_members_have_applied_it() {
+    let mut home = Home::new(SEALS_EACH_GROUP, DataType::Counter, ResolverKind::Merge);
+    home.add(1, 0);
+    let old_copy = home.state().unwrap();
+    home.fail_over("next", 0, Some(Cut::Open));
+    for to in ["here", "next"].repeat(Reign::ENDS_MAX) {
+        home.fail_over(to, u64::MAX, None);
+    }
+    for to in ["here", "next"] {
+        assert_eq!(
+            (home.reign().ends.len(), home.void_increments()),
+            (Reign::ENDS_MAX + 1, vec![1])
+        );
+        home.region.advance_horizon();
+        home.fail_over(to, u64::MAX, None);
+    }
+    let reign = home.reign();
+    assert_eq!(
+        (reign.ends.len(), reign.forgotten, home.void_increments()),
+        (Reign::ENDS_MAX, 1, vec![])
+    );
+    assert_eq!((home.repair_from(old_copy), home.value()), (0, None));
+}
+
+#[test]
+fn an_item_is_full_until_its_writes_are_committed() {
+    let mut home = Home::new(NEVER_SEALS, DataType::Register, ResolverKind::LastWriteWins);
+    let value = JsonText::from_checked(&format!("\"{}\"", "x".repeat(1 << 19)));
+    let point = |seq| CommitPoint { epoch: 1, seq };
+    for _ in 0..16 {
+        assert!(home.state().is_none_or(|state| !point(0).is_full(&state)));
+        home.region.submit(home.command(Operation::Put(value.clone()), 0));
+        let group = home.region.group();
+        home.region.overlay.publish(&group, home.region.journal.end());
+    }
+    let state = home.state().unwrap();
+    assert!(point(0).is_full(&state) && !point(home.seq() - 1).is_full(&state));
+}

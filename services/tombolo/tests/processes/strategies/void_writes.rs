@@ -1,0 +1,85 @@
+//! A failover voids the writes that a `semi_sync` home could not confirm, so each request has one winner.
+
+use serde_json::{Value, json};
+
+use super::failover::move_home;
+use super::{assert_refused, home, home_at, isolate, reconnect, wait_serving};
+use crate::support::{CliRun, Cluster, Region, Reply, eventually, item};
+
+const TABLES: [(&str, &str, &str); 3] = [
+    ("names", "register", "first_write_wins"),
+    ("hits", "counter", "merge"),
+    ("tags", "set", "add_wins"),
+];
+
+/// Sends a write whose idempotency key is `key`.
+fn send(
+    region: &Region,
+    (method, table, key): (&str, &str, &str),
+    query: &str,
+    body: &Value,
+) -> Reply {
+    let headers = [("Idempotency-Key", key), ("If-None-Match", "*")];
+    let headers = &headers[..if method == "PUT" { 2 } else { 1 }];
+    let path = item(table, "k") + query;
+    region.client().send(method, &path, headers, body.to_string().as_bytes()).unwrap()
+}
+
+fn listed(region: &Region, table: &str) -> Value {
+    let report = home(region, table);
+    let writes = report["stranded"].as_array().unwrap().iter();
+    writes.map(|it| json!([it["key"], it["void"], it["method"], it["value"]])).collect()
+}
+
+#[test]
+fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
+    let mut cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    for (table, data_type, resolver) in TABLES {
+        let body =
+            json!({"type": data_type, "resolver": resolver, "strategy": home_at("a", "semi_sync")});
+        a.call("PUT", &format!("/v1/tables/{table}"), Some(&body)).expect(201);
+        wait_serving(a, table);
+    }
+    a.define("plain", "register");
+    send(a, ("PATCH", "tags", "first"), "", &json!({"add": ["kept"]})).expect(200);
+    isolate(&cluster, "a");
+    let unconfirmed = [
+        (("PUT", "names", "alice"), json!("alice")),
+        (("PATCH", "hits", "order"), json!({"increment": 5})),
+        (("PATCH", "tags", "swap"), json!({"add": ["new"], "remove": ["kept"]})),
+    ];
+    for (request, body) in &unconfirmed {
+        let reply = send(a, *request, "?timeout_ms=100", body);
+        assert_refused(&reply, 504, "write_concern_unmet", "applied_locally");
+    }
+    a.put("plain", "k", "stays");
+    for (table, ..) in TABLES {
+        move_home(c, table, &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    }
+    let [alice, order, _] = &unconfirmed;
+    send(b, ("PUT", "names", "bob"), "", &json!("bob")).expect(201);
+    assert_eq!(send(b, order.0, "", &order.1).expect(200)["value"], 5);
+
+    reconnect(&cluster, "a");
+    cluster.converge();
+    assert_eq!(send(c, alice.0, "", &alice.1).status, 412);
+    assert_eq!(send(c, order.0, "", &order.1).expect(200)["value"], 5);
+    eventually("the void writes are counted", || a.metric("tombolo_void_writes_total") > 2.5);
+    cluster.at_mut("a").kill();
+    cluster.at_mut("a").start_and_catch_up();
+    for region in cluster.all() {
+        let values = ["names", "hits", "tags", "plain"].map(|table| region.value(table, "k"));
+        assert_eq!(json!(values), json!(["bob", 5, ["kept"], "stays"]));
+        assert_eq!(region.call("GET", "/v1/conflicts", None).expect(200)["conflicts"], json!([]));
+        for ((method, table, _), body) in &unconfirmed {
+            assert_eq!(listed(region, table), json!([["k", true, method, body]]));
+        }
+    }
+    let b = cluster.at("b");
+    let change = home(b, "tags")["stranded"][0]["change"].as_str().unwrap().to_owned();
+    let restore = |change| CliRun::at(b, &["failover", "tags", "--restore", change]);
+    restore("none").expect(2);
+    assert_eq!(restore(&change).expect(0).out, "k restored\n");
+    assert_eq!(b.value("tags", "k"), json!(["new"]));
+}

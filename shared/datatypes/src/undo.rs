@@ -1,0 +1,82 @@
+//! An undo log lets a region take back the latest writes to an item.
+//!
+//! It is part of the item's state, so it travels with every row: through the state file, a backup, a repair
+//! and a state transfer. Readers and comparisons ignore it.
+
+use std::sync::Arc;
+
+use crate::{
+    CounterDelta, Delta, DeltaBody, FlagDelta, ItemState, Operation, Presence, RegisterDelta,
+    WriteId,
+};
+
+/// An item's tentative writes, and its state without them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UndoLog {
+    /// The committed state. It has no undo log.
+    pub base: Arc<ItemState>,
+    /// The tentative writes, the earliest first. There is at least one.
+    pub writes: Vec<Arc<TentativeWrite>>,
+}
+
+/// A write that a failover may still void.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TentativeWrite {
+    /// Its stamp and dot.
+    pub written: WriteId,
+    /// Its effect.
+    pub delta: Delta,
+    /// The amount that it adds to a counter, whose delta holds only a total. It is 0 for other writes.
+    pub increment: i64,
+}
+
+impl ItemState {
+    /// Returns the undo log, if the item has tentative writes.
+    pub fn undo_log(&self) -> Option<&UndoLog> {
+        self.undo.as_deref()
+    }
+
+    /// Removes the undo log. The tentative writes stay in effect.
+    pub fn take_undo_log(&mut self) -> Option<UndoLog> {
+        self.undo.take().map(|undo| *undo)
+    }
+
+    /// Sets the undo log. Its writes, applied to its base, must give this state.
+    pub fn set_undo_log(&mut self, undo: UndoLog) {
+        self.undo = (!undo.writes.is_empty()).then(|| Box::new(undo));
+    }
+
+    /// Returns the state without its tentative writes.
+    pub fn committed(&self) -> &Self {
+        self.undo_log().map_or(self, |undo| &undo.base)
+    }
+}
+
+impl Delta {
+    /// Returns an operation with the same effect. `increment` is the amount of an increment, if it is known.
+    pub fn operation(&self, increment: Option<i64>) -> Option<Operation> {
+        match &self.body {
+            DeltaBody::Register(RegisterDelta(write)) => {
+                Some(write.as_ref()?.value.clone().map_or(Operation::Delete, Operation::Put))
+            }
+            DeltaBody::Counter(CounterDelta::Reset(_)) => Some(Operation::Delete),
+            DeltaBody::Counter(CounterDelta::Adjusted(_) | CounterDelta::Restarted(_)) => {
+                increment.map(Operation::Increment)
+            }
+            DeltaBody::Flag(FlagDelta(Some(value))) => Some(Operation::Switch(*value)),
+            DeltaBody::Set(set) if set.exists => {
+                let with = |presence| {
+                    let touched = set.touched.iter();
+                    let touched = touched.filter(|(_, touch)| touch.presence == Some(presence));
+                    touched.map(|(element, _)| element.clone()).collect()
+                };
+                let (added, removed) = (with(Presence::Added), with(Presence::Removed));
+                Some(Operation::Elements { added, removed })
+            }
+            // The dismissal of a conflict writes nothing.
+            DeltaBody::Flag(_) | DeltaBody::Set(_) => {
+                self.decisions.is_none().then_some(Operation::Delete)
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! This module encodes tentative writes: in the undo log of a row, and by themselves once they are void.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::{Dot, ReplicaId};
+use tombolo_datatypes::{Delta, ItemState, TentativeWrite, UndoLog};
+use tombolo_replication::tentative::VoidWrite;
+use tombolo_replication::{ItemKey, Key, TableId};
+
+use crate::change::{check_delta, delta};
+use crate::envelope::{append, collect_exact, decode_exact, strip_version, take};
+use crate::live::{decode_write_id, encode_write_id};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::require;
+use crate::settled::{decode_decisions, encode_decisions};
+use crate::wire::{DeltaDecisionsV1, WireStamp, raw};
+use crate::{DecodeError, EncodeError};
+
+const VOID_VERSION: u8 = 1;
+const VOID: &str = "void write";
+const WHAT: &str = "tentative write";
+
+#[derive(Serialize, Deserialize)]
+struct TentativeWriteV1<'a> {
+    written: (WireDot, WireStamp),
+    increment: i64,
+    ctx: Vec<WireDot>,
+    kind: u8,
+    #[serde(borrow, serialize_with = "raw")]
+    body: &'a [u8],
+    #[serde(borrow)]
+    decisions: Option<DeltaDecisionsV1<'a>>,
+}
+
+/// Appends the replicas and the writes.
+pub(crate) fn encode_writes(
+    out: Vec<u8>,
+    writes: &[Arc<TentativeWrite>],
+) -> Result<Vec<u8>, EncodeError> {
+    let mut replicas = ReplicaTable::default();
+    let bodies =
+        collect_exact(writes.iter().map(|it| delta::encode(&it.delta.body, &mut replicas)))?;
+    let wire = writes.iter().zip(&bodies).map(|(write, (kind, body))| {
+        check_delta(&write.delta)?;
+        let decisions = write.delta.decisions.as_deref();
+        Ok(TentativeWriteV1 {
+            written: encode_write_id(write.written, &mut replicas)?,
+            increment: write.increment,
+            ctx: collect_exact(write.delta.ctx.iter().map(|dot| replicas.dot(*dot)))?,
+            kind: *kind,
+            body,
+            decisions: decisions.map(|it| encode_decisions(it, &mut replicas)).transpose()?,
+        })
+    });
+    let wire: Vec<_> = wire.collect::<Result<_, EncodeError>>()?;
+    append(WHAT, out, &(replicas.replicas(), wire))
+}
+
+fn decode_writes(bytes: &[u8]) -> Result<Vec<Arc<TentativeWrite>>, DecodeError> {
+    let (replicas, wire): (Vec<ReplicaId>, Vec<TentativeWriteV1<'_>>) = decode_exact(WHAT, bytes)?;
+    let replicas = ReplicaLookup::new(&replicas)?;
+    collect_exact(wire.iter().map(|wire| {
+        let decisions = wire.decisions.as_ref().map(|it| decode_decisions(it, replicas));
+        let delta = Delta {
+            ctx: replicas.dots(&wire.ctx)?,
+            body: delta::decode(wire.kind, wire.body, replicas)?,
+            decisions: decisions.transpose()?.map(Box::new),
+        };
+        check_delta(&delta)?;
+        let written = decode_write_id(wire.written, replicas)?;
+        Ok(Arc::new(TentativeWrite { written, delta, increment: wire.increment }))
+    }))
+}
+
+/// Gives `state` the undo log of `base` and the encoded `writes`.
+pub(crate) fn decode_undo_log(
+    mut state: ItemState,
+    base: ItemState,
+    writes: &[u8],
+) -> Result<ItemState, DecodeError> {
+    let writes = decode_writes(writes)?;
+    let mut types = writes.iter().map(|it| it.delta.body.data_type()).chain([base.data_type()]);
+    require(WHAT, !writes.is_empty() && types.all(|it| it == state.data_type()))?;
+    state.set_undo_log(UndoLog { base: Arc::new(base), writes });
+    Ok(state)
+}
+
+/// Encodes a void write for the state file.
+pub fn encode_void_write(VoidWrite { item, write }: &VoidWrite) -> Result<Vec<u8>, EncodeError> {
+    require(VOID, item.table.0.seq > 0)?;
+    let head = append(VOID, vec![VOID_VERSION], &(item.table.0, item.key.as_str()))?;
+    encode_writes(head, core::slice::from_ref(write))
+}
+
+/// The inverse of [`encode_void_write`].
+pub fn decode_void_write(bytes: &[u8]) -> Result<VoidWrite, DecodeError> {
+    let ((table, key), rest) =
+        take::<(Dot, &str)>(VOID, strip_version(VOID, VOID_VERSION, bytes)?)?;
+    require(VOID, table.seq > 0)?;
+    let key = Key::new(key).map_err(|_| DecodeError::Malformed { what: "key" })?;
+    let [write] =
+        decode_writes(rest)?.try_into().map_err(|_| DecodeError::Malformed { what: VOID })?;
+    Ok(VoidWrite { item: ItemKey { table: TableId(table), key }, write })
+}

@@ -1,0 +1,94 @@
+//! The leader of a later term rewrites the claim that it finds, and so outranks those that it does not find.
+
+use super::*;
+use crate::idempotency::LedgerLookup;
+
+fn claim(leader: &mut Leader, table: TableId, term: u32, operation: Operation) -> Decided {
+    let request =
+        IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
+    let (condition, request) = (Some(Condition::Absent), Some(request.into()));
+    let command = ItemCommand { claim: term, condition, request, ..command(table, "k", operation) };
+    leader.decide(u64::from(term) * 10_000, command, None).unwrap()
+}
+
+/// Returns three leaders that know one table.
+fn cluster(data_type: DataType, resolver: ResolverKind) -> ([Leader; 3], TableId) {
+    let mut leaders = ["x", "y", "z"].map(leader);
+    let (name, shape) = (TableName::new("t").unwrap(), TableShape { resolver, ..shape(data_type) });
+    let defined = leaders[0].define(1, &name, &shape).unwrap().unwrap();
+    for leader in &mut leaders {
+        leader.apply(&defined, no_state).unwrap();
+    }
+    (leaders, TableId(defined.dot))
+}
+
+fn joined(leader: &mut Leader, change: &Change, state: Option<&ItemState>) -> ItemState {
+    let state = |_: &_| Ok::<_, Infallible>(state.cloned().map(Arc::new));
+    leader.apply(change, state).unwrap().states.remove(0).1
+}
+
+#[test]
+fn a_rewritten_claim_beats_one_of_a_term_in_between() {
+    for resolver in [ResolverKind::LastWriteWins, ResolverKind::FirstWriteWins] {
+        let ([mut x, mut y, mut z], table) = cluster(DataType::Register, resolver);
+        let alice = claim(&mut x, table, 1, put(r#""alice""#));
+        let bob = claim(&mut y, table, 2, put(r#""bob""#));
+        let found = joined(&mut z, &alice.change, None);
+        let (_, rewritten) = z.rewrite_claim(30_000, (&alice.item, &found), 3).unwrap().unwrap();
+        assert_eq!(z.rewrite_claim(30_000, (&alice.item, &rewritten), 3), Ok(None));
+        let state = joined(&mut z, &bob.change, Some(&rewritten));
+        let VisibleItem::Value(value, written) = resolver.resolver().visible(&state) else {
+            panic!("no value");
+        };
+        assert_eq!(value.to_json().as_str(), r#""alice""#);
+        assert_eq!(
+            (written.stamp.time(), written.stamp.epoch().claim),
+            (alice.change.stamp.time(), 3)
+        );
+        let lost = resolver.resolver().open_conflicts(&state);
+        assert_eq!(lost.iter().map(|it| it.lost.written.dot).collect::<Vec<_>>(), [bob.change.dot]);
+    }
+}
+
+#[test]
+fn a_rewrite_changes_no_value() {
+    for (data_type, operation) in [
+        (DataType::Register, put("1")),
+        (DataType::Counter, Operation::Increment(5)),
+        (DataType::Set, put("[1,2]")),
+        (DataType::Flag, put("false")),
+    ] {
+        for resolver in ResolverKind::for_type(data_type) {
+            let ([mut x, mut y, _], table) = cluster(data_type, *resolver);
+            let first = claim(&mut x, table, 1, operation.clone());
+            let found = joined(&mut y, &first.change, None);
+            let (change, state) = y.rewrite_claim(1, (&first.item, &found), 2).unwrap().unwrap();
+            let value =
+                |state| resolver.resolver().visible(state).value().map(VisibleValue::to_json);
+            assert_eq!(value(&state), value(&found), "{resolver:?}");
+            assert_eq!(resolver.resolver().conflict_count(&state), 0, "{resolver:?}");
+            assert_eq!(joined(&mut x, &change, Some(&first.state)), state, "{resolver:?}");
+        }
+    }
+}
+
+#[test]
+fn a_claim_that_all_members_have_needs_no_rewrite() {
+    let ([mut x, ..], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
+    let granted = claim(&mut x, table, 1, put("1"));
+    x.decide_horizon(1, x.applied().clone()).unwrap();
+    assert_eq!(x.rewrite_claim(1, (&granted.item, &granted.state), 2), Ok(None));
+}
+
+#[test]
+fn of_two_attempts_at_one_claim_the_later_is_remembered() {
+    let ([mut x, mut y, _], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
+    let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
+    joined(&mut x, &later.change, Some(&earlier.state));
+    joined(&mut y, &earlier.change, Some(&later.state));
+    let request = later.change.idempotency.as_ref().unwrap().request.into();
+    for mut leader in [x, y] {
+        let LedgerLookup::Done(record) = leader.applier.recognize(&request) else { panic!("new") };
+        assert_eq!(record.dot, later.change.dot);
+    }
+}

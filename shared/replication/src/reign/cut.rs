@@ -1,0 +1,54 @@
+//! A cut voids the tentative writes that a former home made and its successor began without.
+//!
+//! A table keeps each cut until every member has applied all changes that it can void.
+
+use tombolo_causality::Dot;
+
+use super::{Reign, ReignEnd};
+use crate::AgreedHorizon;
+
+/// The progress of a cut towards being forgotten.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cut {
+    /// The former home may not know of the cut yet, and may go on writing.
+    Open,
+    /// This change follows all writes of the former reign. It announced a horizon that includes the fence.
+    Closed(Dot),
+}
+
+impl Reign {
+    /// The most cuts that a table keeps. With that many, a failover merges stranded writes.
+    pub const CUTS_MAX: usize = 1_024;
+
+    /// Returns true if a cut has voided the tentative write `dot` of `epoch`.
+    pub fn has_voided(&self, epoch: u32, dot: Dot) -> bool {
+        let is_cut = |end: &ReignEnd| end.cut.is_some() && end.epoch == epoch;
+        let end = self.ends.iter().find(|end| is_cut(end));
+        end.is_some_and(|end| end.replica == dot.replica && dot.seq > end.accepted)
+    }
+
+    /// Adds the end of a reign, and forgets old ends that have no cut.
+    pub(super) fn record_end(&mut self, mut end: ReignEnd) {
+        if self.ends.iter().filter(|end| end.cut.is_some()).count() >= Self::CUTS_MAX {
+            end.cut = None;
+        }
+        self.ends.push(end);
+        let old = self.ends.len().saturating_sub(Self::ENDS_MAX);
+        self.ends.extract_if(..old, |end| end.cut.is_none()).for_each(drop);
+    }
+
+    /// Advances the cuts to the collection horizon, and forgets the old ones that are no longer needed.
+    pub fn collect_cuts(&mut self, AgreedHorizon { horizon, by }: &AgreedHorizon) {
+        for end in &mut self.ends {
+            if end.cut == Some(Cut::Open) && end.fenced_by.is_some_and(|it| horizon.contains(&it)) {
+                end.cut = Some(Cut::Closed(*by));
+            }
+        }
+        let old = self.ends.len().saturating_sub(Self::ENDS_MAX);
+        let is_applied =
+            |end: &mut ReignEnd| matches!(end.cut, Some(Cut::Closed(by)) if horizon.contains(&by));
+        for end in self.ends.extract_if(..old, is_applied) {
+            self.forgotten = end.epoch;
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! A `sync` or `semi_sync` home writes tentatively, so that a failover can void what it never confirmed.
+//!
+//! ```text
+//!                 ┌─ enough followers hold it, or the next home has it ─▶ committed
+//! tentative write ┤
+//!                 └─ the next home began without it: a cut ─────────────▶ void
+//! ```
+//!
+//! Every region applies a tentative write at once, and keeps the item's earlier state in an undo log. A cut
+//! rolls the item back from that log, so no region needs another's help. Each write carries the home's commit
+//! point, as Raft's entries carry the commit index, and so undo logs stay short.
+//!
+//! The terms come from "Managing Update Conflicts in Bayou" (Terry et al., 1995).
+
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, VersionVector};
+use tombolo_datatypes::{Delta, ItemState, TentativeWrite, UndoLog, WriteId};
+use tombolo_resolvers::Resolver;
+
+use crate::{Catalog, ItemKey, TableDefinition};
+
+/// The mark of a tentative change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tentative {
+    /// The author's writes of this epoch are committed up to this sequence.
+    pub committed: u64,
+    /// See [`TentativeWrite::increment`].
+    pub increment: i64,
+}
+
+/// The point up to which enough followers hold a home's writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CommitPoint {
+    /// The epoch of the reign.
+    pub epoch: u32,
+    /// The last sequence of the home that they hold.
+    pub seq: u64,
+}
+
+/// The present status of a write that was made tentatively.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fate {
+    /// It stays for good.
+    Committed,
+    /// A failover may still void it.
+    Tentative,
+    /// It has no effect.
+    Void,
+    /// Its epoch's cut is forgotten. Only an old copy of a directory still holds it as tentative. The copy
+    /// discards it, and the state transfer that it needs anyway brings it back if it was committed.
+    Forgotten,
+}
+
+/// A write that a failover has voided.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VoidWrite {
+    /// Its item.
+    pub item: ItemKey,
+    /// The write.
+    pub write: Arc<TentativeWrite>,
+}
+
+/// An item takes no write while it has this many tentative ones.
+const ITEM_WRITES_MAX: usize = 1_024;
+/// An item takes no write while its tentative ones have this size.
+const ITEM_BYTES_MAX: usize = 8 << 20;
+
+impl CommitPoint {
+    /// Returns the fate of a tentative write, as far as this point tells it.
+    pub fn fate(self, written: WriteId) -> Fate {
+        let is_covered = written.stamp.epoch().reign == self.epoch && written.dot.seq <= self.seq;
+        if is_covered { Fate::Committed } else { Fate::Tentative }
+    }
+
+    /// Returns true if `state` has as many tentative writes beyond this point as an item may have.
+    pub fn is_full(self, state: &ItemState) -> bool {
+        let writes = state.undo_log().into_iter().flat_map(|undo| &undo.writes);
+        let writes = writes.filter(|write| self.fate(write.written) == Fate::Tentative);
+        writes.clone().count() >= ITEM_WRITES_MAX
+            || writes.map(|write| write.delta.bytes()).sum::<usize>() >= ITEM_BYTES_MAX
+    }
+}
+
+impl Catalog {
+    /// Returns the fate of the tentative write `dot` of `epoch` to `table`.
+    pub fn fate(&self, table: &TableDefinition, epoch: u32, dot: Dot) -> Fate {
+        let reign = &table.reign;
+        if reign.has_voided(epoch, dot) {
+            Fate::Void
+        } else if epoch <= reign.forgotten {
+            Fate::Forgotten
+        } else if epoch < reign.holder.map_or(reign.epoch, |holder| holder.epoch) {
+            Fate::Committed
+        } else if epoch == reign.epoch && self.horizon().contains(&dot) {
+            // Every member had it before any takeover began.
+            Fate::Committed
+        } else {
+            Fate::Tentative
+        }
+    }
+
+    /// Returns [`Self::fate`] for the writes of an undo log.
+    pub fn fates<'a>(&'a self, table: &'a TableDefinition) -> impl Fn(WriteId) -> Fate + 'a {
+        move |written| self.fate(table, written.stamp.epoch().reign, written.dot)
+    }
+}
+
+/// Joins a delta into `state` and keeps its undo log current. Returns true if the delta was new.
+pub(crate) fn join(
+    resolver: &dyn Resolver,
+    state: &mut ItemState,
+    (written, delta): (WriteId, &Delta),
+    tentative: Option<Tentative>,
+    horizon: &VersionVector,
+) -> bool {
+    if tentative.is_none() && state.undo_log().is_none() || state.context().contains(&written.dot) {
+        return resolver.join(state, written, delta);
+    }
+    let epoch = written.stamp.epoch().reign;
+    let point = CommitPoint { epoch, seq: tentative.map_or(0, |it| it.committed) };
+    let is_committed = |write: &Arc<TentativeWrite>| point.fate(write.written) == Fate::Committed;
+    let undo = state.take_undo_log().filter(|undo| !undo.writes.iter().all(is_committed));
+    let (mut base, mut writes) = match undo {
+        Some(UndoLog { base, writes }) => (Arc::unwrap_or_clone(base), writes),
+        None => (state.clone(), Vec::new()),
+    };
+    for write in writes.extract_if(.., |write| is_committed(write)) {
+        resolver.join(&mut base, write.written, &write.delta);
+    }
+    base.collect_tombstones(horizon);
+    if let Some(Tentative { increment, .. }) = tentative {
+        writes.push(Arc::new(TentativeWrite { written, delta: delta.clone(), increment }));
+    } else {
+        resolver.join(&mut base, written, delta);
+    }
+    state.set_undo_log(UndoLog { base: Arc::new(base), writes });
+    resolver.join(state, written, delta)
+}
+
+/// Commits or undoes the tentative writes of `state` according to `fate`. Returns the new state and the void
+/// writes.
+pub fn resolve(
+    resolver: &dyn Resolver,
+    state: &ItemState,
+    fate: impl Fn(WriteId) -> Fate,
+) -> (ItemState, Vec<Arc<TentativeWrite>>) {
+    let mut base = state.committed().clone();
+    let (mut tentative, mut void) = (Vec::new(), Vec::new());
+    for write in state.undo_log().into_iter().flat_map(|undo| &undo.writes) {
+        match fate(write.written) {
+            Fate::Committed => drop(resolver.join(&mut base, write.written, &write.delta)),
+            Fate::Tentative => tentative.push(Arc::clone(write)),
+            Fate::Void => void.push(Arc::clone(write)),
+            Fate::Forgotten => {}
+        }
+    }
+    (replay(resolver, base, tentative), void)
+}
+
+/// Applies tentative `writes` to a committed state. Skips those that it has seen, and repetitions.
+pub(crate) fn replay(
+    resolver: &dyn Resolver,
+    base: ItemState,
+    mut writes: Vec<Arc<TentativeWrite>>,
+) -> ItemState {
+    if writes.is_empty() {
+        return base;
+    }
+    let mut state = base.clone();
+    writes.sort_by_key(|write| (write.written.stamp.epoch().reign, write.written.dot.seq));
+    writes.retain(|write| resolver.join(&mut state, write.written, &write.delta));
+    state.set_undo_log(UndoLog { base: Arc::new(base), writes });
+    state
+}
+
+/// Returns the tentative writes of `state`.
+pub(crate) fn writes_of(state: &ItemState) -> impl Iterator<Item = Arc<TentativeWrite>> {
+    state.undo_log().into_iter().flat_map(|undo| &undo.writes).cloned()
+}
