@@ -36,7 +36,11 @@ pub struct Witness {
 impl Witness {
     /// Opens its directory and listens. It runs until its actix system ends, and needs no orderly stop.
     pub async fn start(settings: Settings) -> Result<Self, StartError> {
-        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&settings.region.data_dir)?);
+        Self::start_on(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings).await
+    }
+
+    /// Starts like [`Self::start`], on `disk` instead of the settings' directory.
+    pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
         let own = identify(&*disk, &settings)?;
         let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
         let links = Arc::new(Links::new(own.region));

@@ -8,6 +8,7 @@ use crate::coverage::{Coverage, FaultKind};
 use crate::invariant::{Invariant, Violation};
 use crate::mutant::Mutant;
 use crate::plan::WorldPlan;
+use crate::scenario::Scenario;
 use crate::world::{WorldOutcome, run};
 
 /// A world that violated an invariant.
@@ -93,6 +94,24 @@ pub fn campaign(
     summary.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// The most worlds in which a scenario may miss its goal.
+const SCENARIO_WORLDS_MAX: u64 = 30;
+
+/// Runs the worlds of `scenario` from the seed `first` on, until one reaches its goal or breaks an invariant.
+/// Also returns what the last world missed.
+pub fn direct(scenario: &'static Scenario, first: u64) -> (CampaignSummary, Option<String>) {
+    let (mut summary, mut missed) = (CampaignSummary::default(), None);
+    for seed in (0..SCENARIO_WORLDS_MAX).map(|nth| first.wrapping_add(nth)) {
+        let outcome = run(&scenario.plan(seed));
+        missed.clone_from(&outcome.missed);
+        summary.add(seed, outcome);
+        if missed.is_none() || !summary.failed.is_empty() {
+            break;
+        }
+    }
+    (summary, missed)
+}
+
 /// The result of a hunt for a planted bug.
 #[derive(Clone, Debug)]
 pub struct HuntResult {
@@ -102,10 +121,13 @@ pub struct HuntResult {
     pub worlds: u64,
 }
 
-/// Searches swarm worlds for a bug planted outside the region.
+/// Searches the worlds of its scenario for a bug planted outside the region.
 pub fn hunt_mutant(mutant: Mutant, seeds: impl Iterator<Item = u64>) -> HuntResult {
+    let Some(scenario) = Scenario::named(mutant.scenario()) else {
+        return HuntResult { by: None, worlds: 0 };
+    };
     let planted = |plan: &WorldPlan| run(&WorldPlan { mutant: Some(mutant), ..plan.clone() });
-    hunt(seeds, |seed| world_for(mutant, seed), planted)
+    hunt(seeds, |seed| scenario.plan(seed), planted)
 }
 
 /// Runs worlds with a bug until one violates an invariant (other than `Alive`) and passes without the bug.
@@ -129,17 +151,6 @@ pub fn hunt(
     HuntResult { by: None, worlds }
 }
 
-/// Returns the swarm plan in which to plant `mutant`.
-fn world_for(mutant: Mutant, seed: u64) -> WorldPlan {
-    let mut plan = WorldPlan::swarm(seed);
-    if mutant == Mutant::UnknownPassedOver {
-        // A region requests missed data as soon as more arrives. Damage many frames, so that some are the
-        // last on their link.
-        plan.network.truncate_one_in = 20;
-    }
-    plan
-}
-
 /// The most candidate plans tried while shrinking.
 const ATTEMPTS_MAX: usize = 60;
 
@@ -160,7 +171,7 @@ pub fn shrink(plan: &WorldPlan, violation: &Violation) -> (WorldPlan, WorldOutco
             }
         }
     }
-    while smallest.run_ms > 2_000 {
+    while smallest.scenario.is_none() && smallest.run_ms > 2_000 {
         let shorter = WorldPlan { run_ms: smallest.run_ms / 2, ..smallest.clone() };
         if !fails(&shorter) {
             break;

@@ -35,6 +35,15 @@ const ELEMENTS: [&str; 4] = ["1", "\"x\"", "\"y\"", "1.0"];
 /// Returns the command that defines the `nth` table.
 pub(crate) fn definition(nth: usize) -> Option<ClusterCommand> {
     let (name, data_type, resolver) = *TABLES.get(nth)?;
+    multi_leader_table(name, data_type, resolver)
+}
+
+/// Returns the command that defines such a table.
+pub(crate) fn multi_leader_table(
+    name: &str,
+    data_type: DataType,
+    resolver: ResolverKind,
+) -> Option<ClusterCommand> {
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
     let operation =
         TableOperation::Define(TableShape { data_type, resolver, strategy, consistency });

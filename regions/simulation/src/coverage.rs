@@ -77,6 +77,11 @@ counted! {
         DiskHung => "disk hangs",
         DialsOutBarred => "region cannot dial",
         DialsInBarred => "region cannot be dialled",
+        WitnessKilled => "witness killed",
+        WitnessCutOff => "link to the witness cut",
+        WitnessLost => "directory of the witness lost",
+        PeersDown => "all other regions down",
+        OthersDown => "all other regions and the witness down",
     }
 }
 
@@ -142,6 +147,8 @@ counted! {
         ForkRecovered => "forked history recovered",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
+        Promoted => "survivor promoted",
+        PromotionNeedless => "promotion left out beside a majority",
         StrategyChanged => "strategy or acks changed online",
         StrongRead => "strong read answered",
         QuorumRead => "quorum read answered",
@@ -152,16 +159,16 @@ counted! {
 }
 
 impl FaultKind {
-    /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] have this fault.
+    /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] meet this fault.
     pub fn is_strategies_only(self) -> bool {
-        matches!(self, Self::DiskHung | Self::DialsOutBarred | Self::DialsInBarred)
+        self > Self::HistoryForked
     }
 }
 
 impl PathKind {
     /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] take this path.
     pub fn is_strategies_only(self) -> bool {
-        (Self::HomeMoved..=Self::ClaimGranted).contains(&self)
+        self >= Self::HomeMoved
     }
 }
 
@@ -185,6 +192,14 @@ impl Coverage {
 
     pub(crate) fn path(&mut self, path: PathKind) {
         self.paths[path as usize] += 1;
+    }
+
+    pub(crate) fn has_fault(&self, fault: FaultKind) -> bool {
+        self.faults[fault as usize] > 0
+    }
+
+    pub(crate) fn has_path(&self, path: PathKind) -> bool {
+        self.paths[path as usize] > 0
     }
 
     /// Adds another world's counts.

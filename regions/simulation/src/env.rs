@@ -21,6 +21,7 @@ pub(crate) struct WorldEnv {
     pub(crate) now_us: u64,
     pub(crate) plan: WorldPlan,
     pub(crate) names: Vec<RegionId>,
+    pub(crate) witness: Option<RegionId>,
     pub(crate) founding: Arc<Membership>,
     /// The members in each region's settings, if they differ from the founding ones.
     pub(crate) settings: BTreeMap<RegionId, Arc<Membership>>,

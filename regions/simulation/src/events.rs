@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, oneshot};
-use tombolo_actors::{ForkRecoveryError, PeerVerification, Rewritten, StartError, VerifyError};
-use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_actors::{
+    ForkRecoveryError, MemberError, PeerVerification, Rewritten, StartError, VerifyError, Witness,
+};
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_replication::ItemKey;
 
 use crate::coverage::PathKind;
@@ -53,6 +55,12 @@ pub(crate) enum ObservedEvent {
     Rewritten(ProcessId, Result<Rewritten, ForkRecoveryError>, SimulatedDisk),
     /// A region has compared itself with its peers.
     Compared(ProcessId, Result<Vec<PeerVerification>, VerifyError>),
+    /// The witness opened or failed to start.
+    WitnessStarted(ProcessId, Result<Witness, StartError>),
+    /// The witness failed.
+    WitnessFailed(ProcessId),
+    /// A promotion ended, and left out these regions.
+    Promoted(Result<Vec<RegionId>, MemberError>),
     /// A region took a coverage path.
     PathTaken(RegionIndex, PathKind),
     /// A region logged an error, or any line if the event log is enabled.

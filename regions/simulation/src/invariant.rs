@@ -37,6 +37,8 @@ pub enum Invariant {
     ClaimedOnce,
     /// After healing every table serves in every region.
     Available,
+    /// A majority agrees, and so does a promoted survivor. The others follow when they return.
+    Majority,
     /// A region keeps running as long as its disk works.
     Alive,
 }
@@ -61,6 +63,7 @@ impl Invariant {
             Self::Overlap => "no acknowledged write is missed",
             Self::ClaimedOnce => "at most one global claim is granted, and it stands",
             Self::Available => "after healing every table serves",
+            Self::Majority => "a majority agrees, and so does a promoted survivor",
             Self::Alive => "a region goes on as long as its disk does",
         }
     }

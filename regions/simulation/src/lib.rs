@@ -35,6 +35,7 @@ mod random;
 mod recovery;
 mod region;
 mod request;
+mod scenario;
 mod seeds;
 mod strategies;
 pub mod timeline;
@@ -43,12 +44,15 @@ mod versions;
 mod wire;
 mod world;
 
-pub use campaign::{CampaignSummary, FailedWorld, HuntResult, campaign, hunt, hunt_mutant, shrink};
+pub use campaign::{
+    CampaignSummary, FailedWorld, HuntResult, campaign, direct, hunt, hunt_mutant, shrink,
+};
 pub use coverage::{Coverage, FaultKind, PathKind};
 pub use invariant::{Invariant, Violation};
 pub use mutant::Mutant;
 pub use plan::{Tuning, WorldPlan};
 pub use random::Random;
+pub use scenario::Scenario;
 pub use seeds::known_seeds;
 pub use strategies::Weakening;
 pub use trace::Trace;

@@ -24,6 +24,16 @@ impl Mutant {
     pub const ALL: &'static [Self] =
         &[Self::DroppedSync, Self::RetryDoneTwice, Self::UnknownPassedOver, Self::SessionIgnored];
 
+    /// Returns the name of the scenario that shows it.
+    pub fn scenario(self) -> &'static str {
+        match self {
+            Self::DroppedSync => "crashes under load",
+            Self::RetryDoneTwice => "lost answers",
+            Self::UnknownPassedOver => "a damaged last batch",
+            Self::SessionIgnored => "a conflict",
+        }
+    }
+
     /// Returns the name used in `FINDINGS.md`.
     pub fn name(self) -> &'static str {
         match self {

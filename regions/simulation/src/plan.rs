@@ -6,6 +6,7 @@ use crate::Random;
 use crate::coverage::FaultKind;
 use crate::mutant::Mutant;
 use crate::network::NetworkConditions;
+use crate::scenario::Scenario;
 use crate::strategies::Weakening;
 
 /// The settings of a world's regions.
@@ -64,6 +65,13 @@ pub struct WorldPlan {
     pub(crate) has_strategies: bool,
     /// The one lasting fault of a world that has no others.
     pub(crate) outage: Option<Outage>,
+    /// True if a witness votes beside the regions. Such a world changes no members.
+    pub(crate) has_witness: bool,
+    /// The scenario whose steps replace the random faults, if any.
+    pub(crate) scenario: Option<&'static Scenario>,
+    /// The longest time before an ended process starts again, in simulated ms.
+    pub(crate) down_ms_max: u64,
+    pub(crate) answer_lost_one_in: u64,
     pub(crate) network: NetworkConditions,
     /// The resolution of the wall clocks, in ms.
     pub(crate) clock_tick_ms: u64,
@@ -146,6 +154,10 @@ impl WorldPlan {
             weakening: None,
             has_strategies: false,
             outage: None,
+            has_witness: false,
+            scenario: None,
+            down_ms_max: 10_000,
+            answer_lost_one_in: 40,
             clock_tick_ms: 1,
             network: NetworkConditions {
                 duplicate_one_in: 2_000,

@@ -4,6 +4,7 @@ mod backups;
 mod checks;
 mod convergence;
 mod copies;
+mod director;
 mod duplicates;
 mod faults;
 mod forks;
@@ -13,9 +14,11 @@ mod observations;
 mod operators;
 mod outages;
 mod processes;
+mod promotion;
 mod recorder;
 mod requests;
 mod verification;
+mod witness;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +63,7 @@ pub(crate) enum ScheduledEvent {
     Client { client: usize },
     /// A client's request times out.
     Timeout { client: usize, number: u64 },
-    /// A fault is injected.
+    /// A fault is injected, or a scenario goes on.
     Fault,
     /// A fault ends or takes its next step.
     FollowUp(FaultFollowUp),
@@ -74,6 +77,10 @@ pub(crate) enum ScheduledEvent {
     Kill(ProcessId),
     /// An operator ends a duplicate process.
     EndDuplicate { number: u64 },
+    /// The witness starts, unless it runs.
+    StartWitness,
+    /// A promotion goes on.
+    Promotion,
 }
 
 /// The result of running a world.
@@ -81,6 +88,8 @@ pub(crate) enum ScheduledEvent {
 pub struct WorldOutcome {
     /// The first violation, if any.
     pub violation: Option<Violation>,
+    /// The step or the goal that the world of a scenario has missed, if any.
+    pub missed: Option<String>,
     /// A hash of everything that happened.
     pub trace: Trace,
     /// The counts of faults and paths.
@@ -102,6 +111,13 @@ pub(crate) struct World {
     env: WorldEnv,
     handles: WorldHandles,
     regions: Vec<SimulatedRegion>,
+    witness: Option<witness::SimulatedWitness>,
+    /// The sites whose process must not start.
+    kept_down: BTreeSet<RegionIndex>,
+    /// True once a region has started on a disk that may have lost data.
+    has_lost_data: bool,
+    promotion: Option<promotion::Promotion>,
+    director: director::Director,
     clients: Vec<SessionClient>,
     /// The strategies workload, while it runs.
     workload: Option<workload::WorkloadReplies>,
@@ -159,6 +175,7 @@ pub fn run(plan: &WorldPlan) -> WorldOutcome {
     };
     WorldOutcome {
         violation: Some(Invariant::Alive.violated(detail)),
+        missed: None,
         trace: Trace::default(),
         coverage: Coverage::default(),
         simulated_ms: 0,
@@ -215,13 +232,17 @@ impl World {
         let clients =
             (0..count).map(|index| SessionClient::new(index, index % plan.regions)).collect();
         let network = Network::new(delays, plan.network);
-        let wire = Rc::new(Wire::new(network, names.clone(), random.next_u64(), plan.mutant));
+        let witness = spare_regions.first().filter(|_| plan.has_witness);
+        let witness = witness.and_then(|place| RegionId::new(place.name).ok());
+        let sites = names.iter().copied().chain(witness).collect();
+        let wire = Rc::new(Wire::new(network, sites, random.next_u64(), plan.mutant));
         tasks.spawn_local(Rc::clone(&wire).run());
         let (tasks, forwards) = (Rc::clone(tasks), ForwardTable::default());
         let env = WorldEnv {
             now_us: 0,
             oracle: Oracle::new(names.clone(), Arc::clone(&founding)),
             founding,
+            witness,
             settings: BTreeMap::new(),
             joined_regions: BTreeSet::new(),
             plan,
@@ -235,6 +256,11 @@ impl World {
         };
         let mut world = Self {
             images: vec![None; env.plan.regions],
+            witness: witness.map(|name| witness::SimulatedWitness::new(name, &env.plan)),
+            kept_down: BTreeSet::new(),
+            has_lost_data: false,
+            promotion: None,
+            director: director::Director::default(),
             backups: BTreeMap::new(),
             duplicates: duplicates::DuplicateProcesses::default(),
             forks: BTreeMap::new(),
@@ -275,6 +301,7 @@ impl World {
         for region in &self.regions {
             self.env.queue.schedule(0, ScheduledEvent::Restart(region.process()));
         }
+        self.start_witness();
         if self.env.plan.has_strategies {
             self.begin_workload();
         }
@@ -283,7 +310,8 @@ impl World {
             self.env.queue.schedule(at_us, ScheduledEvent::Client { client });
         }
         let calm_us = if self.workload.is_some() { workload::SETUP_US } else { 0 };
-        let first_us = calm_us + self.next_fault_in_us();
+        let is_directed = self.env.plan.scenario.is_some();
+        let first_us = if is_directed { 0 } else { calm_us + self.next_fault_in_us() };
         self.env.queue.schedule(first_us, ScheduledEvent::Fault);
         self.env.queue.schedule(self.env.plan.run_ms * 1_000, ScheduledEvent::Heal);
     }
@@ -324,9 +352,13 @@ impl World {
         match event {
             ScheduledEvent::Client { client } => self.client(client),
             ScheduledEvent::Timeout { client, number } => self.timeout(client, number),
+            ScheduledEvent::Fault if self.env.plan.scenario.is_some() => self.direct(),
             ScheduledEvent::Fault => self.inject_random_fault(),
             ScheduledEvent::FollowUp(follow_up) => self.follow_up(follow_up),
+            ScheduledEvent::Heal if self.healed => {}
             ScheduledEvent::Heal => self.heal(),
+            ScheduledEvent::StartWitness => self.start_witness(),
+            ScheduledEvent::Promotion => self.advance_promotion(),
             ScheduledEvent::MemberCommand { number } => self.send_member_command(number),
             ScheduledEvent::Restart(process) => {
                 if self.is_current(process) {
@@ -357,6 +389,8 @@ impl World {
             self.regions[region].disk.process_end();
             self.end_process(region, false);
         }
+        self.end_witness(false);
+        let (scenario, step) = (self.env.plan.scenario, self.next_step());
         let WorldEnv { now_us, violations, mut trace, mut coverage, oracle, event_log, .. } =
             self.env;
         self.handles.wire.with(|state| {
@@ -366,8 +400,10 @@ impl World {
         for region in &self.regions {
             trace.word(region.disk.calls().total());
         }
+        let goal = || Some(scenario?.missing_from(&coverage)?.to_owned());
         WorldOutcome {
             violation: violations.into_iter().next(),
+            missed: step.map(|step| format!("{step:?}")).or_else(goal),
             trace,
             coverage,
             simulated_ms: now_us / 1_000,

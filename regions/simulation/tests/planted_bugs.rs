@@ -1,73 +1,81 @@
-//! The invariants find each known bug planted inside the region. `tombolo simulate --mutants` plants those
-//! outside it.
+//! The invariants find each known bug in the worlds of a scenario, so that no particular seed matters.
 
 #![expect(clippy::print_stdout, reason = "`--no-capture` shows which world found a bug")]
+#![expect(clippy::unwrap_used, reason = "an unknown scenario ends the test")]
 
 use tombolo_actors::planted::{Bug, plant};
-use tombolo_simulation::{WorldPlan, hunt, run};
+use tombolo_simulation::{Mutant, Scenario, hunt, hunt_mutant, run};
 
-/// The most worlds allowed for finding a bug.
-const WORLDS: usize = 500;
+/// The most worlds allowed for finding a bug. Its scenario shows it in a third of them at least.
+const WORLDS: u64 = 50;
 
-/// Returns true if the world takes seconds rather than minutes in a debug build.
-fn is_small(seed: u64) -> bool {
-    let plan = WorldPlan::swarm(seed);
-    plan.regions <= 4 && plan.run_ms <= 120_000
-}
-
-/// Searches for a bug from the seed `first` on. Starting at a known failing seed only saves time: if worlds
-/// change, the search continues.
-fn assert_found(bug: Bug, first: u64) {
-    let seeds = (first..).filter(|seed| is_small(*seed)).take(WORLDS);
-    let caught = hunt(seeds, WorldPlan::swarm, |plan| {
-        let _planted = plant(bug);
-        run(plan)
-    });
+fn assert_found(bug: Bug, scenario: &str) {
+    let scenario = Scenario::named(scenario).unwrap();
+    let caught = hunt(
+        0..WORLDS,
+        |seed| scenario.plan(seed),
+        |plan| {
+            let _planted = plant(bug);
+            run(plan)
+        },
+    );
     println!("{}, after {} worlds: {:?}", bug.name(), caught.worlds, caught.by);
     assert!(caught.by.is_some(), "{} was not found in {WORLDS} worlds", bug.name());
 }
 
 #[test]
+fn every_bug_outside_the_region_is_found() {
+    for mutant in Mutant::ALL {
+        assert!(hunt_mutant(*mutant, 0..WORLDS).by.is_some(), "{mutant} was not found");
+    }
+}
+
+#[test]
 fn a_write_that_is_acknowledged_before_the_sync_is_found() {
-    assert_found(Bug::AcknowledgedEarly, 88);
+    assert_found(Bug::AcknowledgedEarly, "crashes under load");
 }
 
 #[test]
 fn a_tie_that_the_latecomer_wins_is_found() {
-    assert_found(Bug::TieToTheLatecomer, 101);
+    assert_found(Bug::TieToTheLatecomer, "a conflict");
 }
 
 #[test]
 fn an_incarnation_that_is_reused_is_found() {
-    assert_found(Bug::IncarnationReused, 2);
+    assert_found(Bug::IncarnationReused, "an old copy");
 }
 
 #[test]
 fn a_change_that_is_not_held_back_is_found() {
-    assert_found(Bug::NotHeldBack, 10);
+    assert_found(Bug::NotHeldBack, "an answer before its question");
 }
 
 #[test]
 fn a_deletion_that_has_lost_what_it_removes_is_found() {
-    assert_found(Bug::RemovalForgotten, 7);
+    assert_found(Bug::RemovalForgotten, "a deleted item");
 }
 
 #[test]
 fn a_removal_that_is_collected_early_is_found() {
-    assert_found(Bug::CollectedEarly, 1_557);
+    assert_found(Bug::CollectedEarly, "a write beside a deletion");
 }
 
 #[test]
 fn a_list_of_members_whose_epoch_is_skipped_is_found() {
-    assert_found(Bug::EpochSkipped, 72);
+    assert_found(Bug::EpochSkipped, "an added region");
 }
 
 #[test]
 fn a_difference_that_an_xor_hides_is_found() {
-    assert_found(Bug::XorDigests, 71);
+    assert_found(Bug::XorDigests, "lost rows");
 }
 
 #[test]
 fn a_second_process_that_is_admitted_is_found() {
-    assert_found(Bug::DuplicateAdmitted, 20);
+    assert_found(Bug::DuplicateAdmitted, "a second process");
+}
+
+#[test]
+fn a_void_write_that_shows_is_found() {
+    assert_found(Bug::VoidWriteShown, "a home that is cut off");
 }

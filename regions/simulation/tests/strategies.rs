@@ -1,16 +1,17 @@
 //! Worlds with homes, quorums and claims keep their promises, and their checks notice a weaker store.
 
-use tombolo_actors::planted::{Bug, plant};
-use tombolo_simulation::{FaultKind, Invariant, PathKind, Weakening, WorldPlan, run};
+#![expect(clippy::unwrap_used, reason = "an unknown scenario ends the test")]
 
-/// Asserts that the first world which breaks under `weakening` breaks `invariant`.
-fn assert_noticed(weakening: Weakening, faults: &[FaultKind], invariant: Invariant) {
-    // Start near a seed that is known to fail.
-    let first = if weakening == Weakening::AsyncFailover { 9 } else { 2 };
-    let violation = (first..60).find_map(|seed| {
-        let mut plan = WorldPlan::strategies(seed);
-        (plan.regions, plan.run_ms) = (3, 20_000);
-        (plan.weakening, plan.faults) = (Some(weakening), faults.to_vec());
+use tombolo_simulation::{Invariant, PathKind, Scenario, Weakening, WorldPlan, run};
+
+const CUTS: &str = "each region cut off in turn";
+
+/// Asserts that the first world of `scenario` which breaks under `weakening` breaks `invariant`.
+fn assert_noticed(weakening: Weakening, scenario: &str, invariant: Invariant) {
+    let scenario = Scenario::named(scenario).unwrap();
+    let violation = (1..50).find_map(|seed| {
+        let mut plan = scenario.plan(seed);
+        plan.weakening = Some(weakening);
         run(&plan).violation
     });
     assert_eq!(violation.as_ref().map(|found| found.invariant), Some(invariant), "{violation:?}");
@@ -40,38 +41,30 @@ fn the_tables_of_a_home_that_is_heard_but_cannot_write_serve_elsewhere() {
 }
 
 #[test]
-fn a_void_write_that_shows_is_found() {
-    // The home takes writes that it cannot ship, and its tables fail over.
-    let world = |seed| WorldPlan::outage(seed, FaultKind::DialsOutBarred);
-    let found = (0..20).find(|seed| {
-        let _planted = plant(Bug::VoidWriteShown);
-        run(&world(*seed)).violation.is_some()
-    });
-    assert_eq!(run(&world(found.expect("no world finds the bug"))).violation, None);
-}
-
-#[test]
 fn eventual_reads_are_not_linearizable() {
-    assert_noticed(Weakening::EventualReads, &[FaultKind::RegionCutOff], Invariant::Linearizable);
+    assert_noticed(Weakening::EventualReads, CUTS, Invariant::Linearizable);
 }
 
 #[test]
 fn an_async_table_is_not_linearizable_through_a_failover() {
-    assert_noticed(Weakening::AsyncFailover, &[FaultKind::RegionCutOff], Invariant::Linearizable);
+    assert_noticed(Weakening::AsyncFailover, "a home that is cut off", Invariant::Linearizable);
 }
 
 #[test]
 fn quorums_that_do_not_overlap_miss_an_acknowledged_write() {
-    assert_noticed(Weakening::SmallQuorums, &[FaultKind::RegionCutOff], Invariant::Overlap);
+    assert_noticed(Weakening::SmallQuorums, CUTS, Invariant::Overlap);
 }
 
 #[test]
 fn an_unordered_quorum_write_can_lose_to_an_earlier_one() {
-    let faults = [FaultKind::ClockJumpedAhead, FaultKind::LinkSlow];
-    assert_noticed(Weakening::UnorderedWrites, &faults, Invariant::Overlap);
+    assert_noticed(
+        Weakening::UnorderedWrites,
+        "a clock ahead behind slow links",
+        Invariant::Overlap,
+    );
 }
 
 #[test]
 fn claims_without_global_scope_are_granted_twice() {
-    assert_noticed(Weakening::LocalClaims, &[FaultKind::RegionCutOff], Invariant::ClaimedOnce);
+    assert_noticed(Weakening::LocalClaims, CUTS, Invariant::ClaimedOnce);
 }

@@ -1,6 +1,8 @@
 //! These tests run a few worlds as `tombolo simulate` does. `ops/check` runs thousands.
 
-use tombolo_simulation::{FaultKind, Mutant, WorldPlan, known_seeds, run, shrink};
+use tombolo_simulation::{
+    FaultKind, Mutant, Scenario, WorldPlan, direct, known_seeds, run, shrink,
+};
 
 #[test]
 fn one_seed_gives_one_world() {
@@ -36,6 +38,15 @@ fn every_invariant_holds_under_all_faults() {
     let outcome = run(&WorldPlan::single(1, 5));
     assert_eq!(outcome.violation, None);
     assert!(outcome.changes > 100, "{} changes", outcome.changes);
+}
+
+#[test]
+fn every_scenario_reaches_its_goal_and_breaks_nothing() {
+    for scenario in Scenario::all() {
+        let (summary, missed) = direct(scenario, 1);
+        assert!(summary.failed.is_empty(), "{}: {:?}", scenario.name, summary.failed);
+        assert_eq!(missed, None, "{}", scenario.name);
+    }
 }
 
 #[test]

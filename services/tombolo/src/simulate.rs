@@ -3,18 +3,20 @@
 //! It exits with 0 if every guarantee held or every planted bug was found, with 2 on wrong usage, and with 1
 //! otherwise.
 
+mod directed;
+
 use std::io::{self, Write as _};
 use std::ops::Range;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use tombolo_simulation::{
-    CampaignSummary, FailedWorld, FaultKind, HuntResult, Mutant, PathKind, WorldPlan, campaign,
-    hunt_mutant, known_seeds, run as run_world, shrink,
+    CampaignSummary, FailedWorld, FaultKind, PathKind, Scenario, WorldPlan, campaign, known_seeds,
+    run as run_world, shrink,
 };
 
 use crate::cli::Simulate;
@@ -27,10 +29,10 @@ const FAILURES_REPORTED_MAX: usize = 3;
 /// The number of lines printed from the end of a failing world's history.
 const HISTORY_LINES: usize = 60;
 
-/// A swarm of at least this many worlds must cover every fault and path.
+/// A swarm of at least this many worlds must cover every fault and path. It includes the scenarios.
 const COMPLETE_FROM: u64 = 1_000;
 
-/// A run of at least this many worlds must cover every path of the strategies.
+/// A run of at least this many worlds must cover those of the strategies. It includes their scenarios.
 const STRATEGIES_COMPLETE_FROM: u64 = 100;
 
 /// A planted bug must be found within this many worlds.
@@ -51,8 +53,17 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             return ExitCode::from(2);
         }
     };
+    let scenario = arguments.scenario.as_deref().and_then(Scenario::named);
+    if let (Some(unknown), None) = (&arguments.scenario, scenario) {
+        let names: Vec<_> = Scenario::all().map(|scenario| scenario.name).collect();
+        let names = names.join(", ");
+        logging::print_error(&anyhow::anyhow!("unknown scenario {unknown:?}; use one of: {names}"));
+        return ExitCode::from(2);
+    }
     let plan = |seed| {
-        let mut plan = if arguments.swarm {
+        let mut plan = if let Some(scenario) = scenario {
+            scenario.plan(seed)
+        } else if arguments.swarm {
             WorldPlan::swarm(seed)
         } else if arguments.strategies {
             WorldPlan::strategies(seed)
@@ -73,7 +84,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     };
     let seeds = arguments.seed..end;
     let report = if arguments.mutants {
-        mutants(arguments, &seeds)
+        directed::mutants(arguments, &seeds)
     } else if arguments.seeds.is_some() {
         many(arguments, seeds, &plan)
     } else {
@@ -117,6 +128,9 @@ fn one(arguments: &Simulate, plan: &WorldPlan) -> io::Result<bool> {
         None => writeln!(out, "every promise held")?,
         Some(violation) => writeln!(out, "broken: {violation}")?,
     }
+    if let (Some(goal), None) = (&outcome.missed, &outcome.violation) {
+        writeln!(out, "this seed does not reach {goal}")?;
+    }
     writeln!(out, "trace {}", outcome.trace)?;
     Ok(outcome.violation.is_none())
 }
@@ -154,8 +168,11 @@ fn many(
     };
     summary.merge(campaign(seeds, jobs, plan, &stop, &report));
     bar.finish_and_clear();
+    let must_cover = arguments.swarm && count >= COMPLETE_FROM
+        || arguments.strategies && count >= STRATEGIES_COMPLETE_FROM;
+    let scenarios_hold = !must_cover || directed::scenarios(arguments, &mut summary.coverage)?;
     print_summary(&summary, began.elapsed())?;
-    let missing = missing(arguments, &summary, count);
+    let missing = if must_cover { missing(arguments, &summary) } else { Vec::new() };
     let complete = missing.is_empty();
     if !complete {
         writeln!(Report, "never in {count} worlds: {}", missing.join(", "))?;
@@ -163,7 +180,7 @@ fn many(
     for failed in summary.failed.iter().take(FAILURES_REPORTED_MAX) {
         explain(arguments, &plan(failed.seed), failed)?;
     }
-    Ok(summary.failed.is_empty() && complete)
+    Ok(summary.failed.is_empty() && scenarios_hold && complete)
 }
 
 /// Creates a progress bar up to `count` on standard error, if that is a terminal.
@@ -176,18 +193,13 @@ fn cores() -> usize {
     available_parallelism().map_or(1, usize::from)
 }
 
-/// The faults and paths that `count` worlds should have met, and did not.
-fn missing(arguments: &Simulate, summary: &CampaignSummary, count: u64) -> Vec<&'static str> {
-    let faults = summary.coverage.faults().filter(|(_, count)| *count == 0).map(|(fault, _)| fault);
-    let faults = faults.filter(|fault| !fault.is_strategies_only()).map(FaultKind::name);
+/// The faults and paths of the chosen workload that no world has met.
+fn missing(arguments: &Simulate, summary: &CampaignSummary) -> Vec<&'static str> {
+    let faults = summary.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f);
+    let faults = faults.filter(|fault| fault.is_strategies_only() == arguments.strategies);
     let paths = summary.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
-    let paths =
-        paths.filter(|path| path.is_strategies_only() == arguments.strategies).map(PathKind::name);
-    match count {
-        COMPLETE_FROM.. if arguments.swarm => faults.chain(paths).collect(),
-        STRATEGIES_COMPLETE_FROM.. if arguments.strategies => paths.collect(),
-        _ => Vec::new(),
-    }
+    let paths = paths.filter(|path| path.is_strategies_only() == arguments.strategies);
+    faults.map(FaultKind::name).chain(paths.map(PathKind::name)).collect()
 }
 
 fn print_summary(summary: &CampaignSummary, took: Duration) -> io::Result<()> {
@@ -233,7 +245,9 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
     let left_out = FaultKind::ALL.iter().filter(|f| plan.has(**f) && !smallest.has(**f));
     let mut without: Vec<_> = left_out.map(|fault| fault.name().to_owned()).collect();
     without.extend(arguments.without.iter().cloned());
-    let kind = if arguments.swarm {
+    let kind = if let Some(name) = &arguments.scenario {
+        format!("--scenario {name:?}")
+    } else if arguments.swarm {
         format!("--swarm --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
@@ -245,46 +259,6 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         without => format!(" --without \"{}\"", without.join(",")),
     };
     writeln!(out, "again: tombolo simulate --seed {} {kind}{without} --tell", failed.seed)
-}
-
-fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
-    let mut grid = Grid::new(["PLANTED", "WORLDS", "FOUND BY", "HOW"]);
-    let mut all = true;
-    for (mutant, caught) in &find_mutants(arguments, seeds) {
-        let (by, how) = if let Some(failed) = &caught.by {
-            (format!("{:?}", failed.violation.invariant), brief(&failed.violation.detail))
-        } else {
-            all = false;
-            ("nothing".to_owned(), String::new())
-        };
-        grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
-    }
-    let mut out = Report;
-    grid.write(&mut out)?;
-    writeln!(out, "{}", if all { "every one was found" } else { "not every one was found" })?;
-    Ok(all)
-}
-
-/// Searches for all planted bugs in parallel.
-fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntResult)> {
-    let bar = count_bar(Mutant::ALL.len() as u64, "planted bugs found");
-    let next = AtomicUsize::new(0);
-    let caught = Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for _ in 0..arguments.jobs.map_or_else(cores, usize::from) {
-            scope.spawn(|| {
-                while let Some(mutant) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let found = (*mutant, hunt_mutant(*mutant, seeds.clone()));
-                    caught.lock().unwrap_or_else(PoisonError::into_inner).push(found);
-                    bar.inc(1);
-                }
-            });
-        }
-    });
-    bar.finish_and_clear();
-    let mut caught = caught.into_inner().unwrap_or_else(PoisonError::into_inner);
-    caught.sort_by_key(|(mutant, _)| *mutant);
-    caught
 }
 
 fn brief(text: &str) -> String {

@@ -29,6 +29,13 @@ const FAULTS: [FaultKind; 20] = [
     FaultKind::DialsInBarred,
 ];
 
+const WITNESS_FAULTS: [FaultKind; 4] = [
+    FaultKind::WitnessKilled,
+    FaultKind::WitnessCutOff,
+    FaultKind::WitnessLost,
+    FaultKind::PeersDown,
+];
+
 impl WorldPlan {
     /// The faults under which a home is heard, but cannot get writes confirmed.
     pub const OUTAGES: [FaultKind; 4] = [
@@ -42,11 +49,17 @@ impl WorldPlan {
     /// other regions must serve the tables meanwhile. With an even seed the home also leads the agreement.
     pub fn outage(seed: u64, fault: FaultKind) -> Self {
         let outage = Some(Outage { fault, region: usize::from(!seed.is_multiple_of(2)) });
-        Self { outage, run_ms: 45_000, faults: vec![fault], ..Self::strategies(seed) }
+        Self { outage, run_ms: 45_000, faults: vec![fault], ..Self::three_or_five(seed) }
     }
 
-    /// Plans three or five regions whose tables have homes, quorums and global claims.
+    /// Plans two, three or five regions whose tables have homes, quorums and global claims.
     pub fn strategies(seed: u64) -> Self {
+        let mut plan = Self::three_or_five(seed);
+        plan.draw_voters();
+        plan
+    }
+
+    fn three_or_five(seed: u64) -> Self {
         let mut random = Random::new(seed ^ 0x40e5_0f7a);
         let mut plan = Self::single(seed, 1);
         plan.has_strategies = true;
@@ -67,5 +80,23 @@ impl WorldPlan {
         tuning.segment_bytes = random.pick([4_096, 65_536]);
         tuning.journal_bytes_max = tuning.segment_bytes * random.pick([2, 10_000]);
         plan
+    }
+
+    /// Gives some worlds two regions, most of them with a witness, and some a promotion.
+    fn draw_voters(&mut self) {
+        let mut random = Random::new(self.seed ^ 0x717e_550f);
+        if random.one_in(3) {
+            (self.regions, self.has_witness) = (2, !random.one_in(3));
+        }
+        if self.has_witness {
+            self.faults.extend(WITNESS_FAULTS.into_iter().filter(|_| random.one_in(2)));
+        }
+        if random.one_in(4) {
+            self.faults.push(FaultKind::OthersDown);
+        }
+        // A region that serves alone holds the only copy of its writes.
+        if self.regions == 2 || self.allows(FaultKind::OthersDown) {
+            self.faults.retain(|fault| *fault != FaultKind::DirectoryLost);
+        }
     }
 }

@@ -31,6 +31,10 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
         Some(MemberSettings { name: member.region, replication })
     });
     settings.cluster.regions = members.collect();
+    let witness = env.witness.and_then(|name| {
+        Some(MemberSettings { name, replication: format!("{name}:1").parse().ok()? })
+    });
+    settings.cluster.witnesses = witness.into_iter().collect();
     settings.cluster.joins = env.joined_regions.contains(&region);
     settings.leader.clock_skew_max = ms(tuning.clock_skew_ms_max);
     settings.items.removals_forgotten_every = ms(COLLECTED_EVERY_HEARTBEATS * tuning.heartbeat_ms);

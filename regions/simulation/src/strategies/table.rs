@@ -135,8 +135,12 @@ impl WorkloadTable {
         random: &mut Random,
     ) -> Strategy {
         let semi_sync = |followers| Acks::SemiSync(SemiSync { followers });
-        let durable =
-            random.pick([semi_sync(1), semi_sync(plan.regions / 2), semi_sync(2), Acks::Sync]);
+        let durable = random.pick([
+            semi_sync(1),
+            semi_sync(plan.regions / 2),
+            semi_sync(2.min(plan.regions - 1)),
+            Acks::Sync,
+        ]);
         let any = random.pick([durable, Acks::Async]);
         let after_ms = random.pick([None, Some(500), Some(1_500), Some(1_500)]);
         let after_ms = after_ms.or(plan.outage.map(|_| 1_500));

@@ -11,7 +11,6 @@ use crate::network::{NetworkConditions, RegionIndex};
 use crate::region::SimulatedRegion;
 use crate::versions::{BOTH, OLDER};
 use crate::world::ScheduledEvent;
-use crate::world::faults::FaultFollowUp;
 
 /// The baseline of the idle check, taken once all regions are equal.
 #[derive(Clone, Debug)]
@@ -36,9 +35,11 @@ impl World {
         self.end_duplicates(None);
         let calm = NetworkConditions { jitter_us_max: 1_000, ..NetworkConditions::default() };
         self.handles.wire.with(|state| state.network.conditions = calm);
+        self.mend();
+        if self.promotion.is_none() {
+            self.kept_down.clear();
+        }
         for from in 0..self.regions.len() {
-            self.follow_up(FaultFollowUp::Disk { region: from });
-            self.follow_up(FaultFollowUp::Clock { region: from });
             let region = &mut self.regions[from];
             if !region.disk_is_excused {
                 region.disk.heal();
@@ -46,12 +47,6 @@ impl World {
             if region.disk.has_crashed() {
                 // The region may not notice the crash until it writes.
                 self.end_process(from, false);
-            }
-            for to in 0..self.regions.len() {
-                if from != to {
-                    self.follow_up(FaultFollowUp::Link { from, to });
-                    self.follow_up(FaultFollowUp::Resume { region: from, peer: to });
-                }
             }
             if self.env.plan.allows(FaultKind::ProcessUpgraded)
                 && self.regions[from].protocols == OLDER
@@ -150,16 +145,25 @@ impl World {
     }
 
     pub(super) fn are_equal(&self) -> bool {
-        let mut vectors = self.members().map(|region| Some(region.view()?.vector().clone()));
-        let waits = self.clients.iter().any(|client| client.pending.is_some());
-        let Some(Some(first)) = vectors.next() else { return false };
-        let is_stopped = |region: &SimulatedRegion| region.hardware.stopped_until().is_some();
-        !waits
-            && !self.regions.iter().any(is_stopped)
-            && !self.members().any(SimulatedRegion::is_verifying)
+        self.clients.iter().all(|client| client.pending.is_none())
+            && self.promotion.is_none()
             && self.arrived_us <= self.env.now_us
+            && !self.members().any(SimulatedRegion::is_verifying)
+            && self.have_equal_vectors()
+            && self.is_whole()
+    }
+
+    pub(super) fn have_equal_vectors(&self) -> bool {
+        let mut vectors = self.members().map(|region| Some(region.view()?.vector().clone()));
+        let Some(Some(first)) = vectors.next() else { return false };
+        vectors.all(|vector| vector.as_ref() == Some(&first))
+    }
+
+    /// Returns true if all members run, serve, hear each other and follow one leader.
+    pub(super) fn is_whole(&self) -> bool {
+        let is_stopped = |region: &SimulatedRegion| region.hardware.stopped_until().is_some();
+        !self.regions.iter().any(is_stopped)
             && self.have_one_leader()
-            && vectors.all(|vector| vector.as_ref() == Some(&first))
             && self.members().all(|region| {
                 region.is_serving()
                     && region.links_are_up(self.env.oracle.members())
@@ -167,18 +171,25 @@ impl World {
             })
     }
 
-    /// Returns true if all members follow one leader and all vote. With fewer than three, only the first
-    /// votes.
+    /// Returns true if all members and the witness vote and follow one leader, which is a member. With fewer
+    /// than three, only the first votes.
     fn have_one_leader(&self) -> bool {
-        let members = self.env.oracle.members().members();
-        let voters = &members[..if members.len() < 3 { 1 } else { members.len() }];
-        let mut voters: Vec<_> = voters.iter().map(|member| member.region).collect();
+        let members = self.env.oracle.members().members().iter().map(|member| member.region);
+        let mut voters: Vec<_> = members.chain(self.env.witness).collect();
+        if voters.len() < 3 {
+            voters.truncate(1);
+        }
         voters.sort_unstable();
         let all =
             self.members().filter_map(SimulatedRegion::open).map(tombolo_actors::Region::agreement);
-        let all: Vec<_> = all.collect();
+        let mut all: Vec<_> = all.collect();
+        if let Some(witness) = &self.witness {
+            let Some(agreement) = witness.agreement() else { return false };
+            all.push(agreement);
+        }
         all.iter().all(|it| {
             it.leader.is_some()
+                && it.leader != self.env.witness
                 && it.leader == all[0].leader
                 && it.voters == voters
                 && it.silent.is_empty()
@@ -189,7 +200,8 @@ impl World {
         let regions = self.regions.iter().map(SimulatedRegion::describe);
         let waits = self.clients.iter().filter(|client| client.pending.is_some()).count();
         let waits = (waits > 0).then(|| format!("{waits} clients wait"));
-        waits.into_iter().chain(regions).collect::<Vec<_>>().join("; ")
+        let witness = self.witness.as_ref().map(|it| format!("the witness: {:?}", it.agreement()));
+        waits.into_iter().chain(regions).chain(witness).collect::<Vec<_>>().join("; ")
     }
 
     fn lag_ms_max(&self) -> u64 {

@@ -42,7 +42,7 @@ pub(super) struct Duplicate {
 /// The running duplicate processes, by number.
 #[derive(Default)]
 pub(super) struct DuplicateProcesses {
-    started: u64,
+    pub(super) started: u64,
     running: BTreeMap<u64, Duplicate>,
 }
 

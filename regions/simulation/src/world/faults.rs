@@ -55,6 +55,10 @@ impl World {
         ms_max: u64,
         follow_up: FaultFollowUp,
     ) {
+        // A scenario ends its faults itself.
+        if self.env.plan.scenario.is_some() {
+            return;
+        }
         let in_ms = ms_min + self.env.random.below(ms_max - ms_min + 1);
         self.env
             .queue
@@ -70,11 +74,27 @@ impl World {
         self.env.queue.schedule(self.env.now_us + in_us, ScheduledEvent::Fault);
         self.repair_joining_regions();
         let faults = self.env.plan.faults.clone();
-        if faults.is_empty() {
+        if faults.is_empty() || self.promotion.is_some() {
             return;
         }
         let fault: FaultKind = self.env.random.pick(faults);
         let region = self.any_region();
+        // Two copies survive the loss of only one disk, and a promotion keeps all other faults away.
+        let is_single = matches!(
+            fault,
+            FaultKind::DirectoryLost | FaultKind::PeersDown | FaultKind::OthersDown
+        );
+        if self.inject_and_count(fault, region) && self.env.plan.has_strategies && is_single {
+            self.env.plan.faults.retain(|other| *other != fault);
+        }
+        if self.env.plan.allows(FaultKind::RowSetBack) && self.env.random.one_in(3) {
+            let initiator = self.any_region();
+            self.compare(initiator);
+        }
+    }
+
+    /// Injects `fault` if possible. Returns true if it counts.
+    pub(super) fn inject_and_count(&mut self, fault: FaultKind, region: RegionIndex) -> bool {
         let is_counted = self.inject(fault, region);
         if fault != FaultKind::StartedTwice {
             self.disturb();
@@ -83,15 +103,8 @@ impl World {
             let name = self.regions[region].name;
             self.env.log(|| format!("{name}: {fault}"));
             self.env.coverage.fault(fault);
-            if self.env.plan.has_strategies && fault == FaultKind::DirectoryLost {
-                // Two copies survive the loss of only one disk.
-                self.env.plan.faults.retain(|other| *other != fault);
-            }
         }
-        if self.env.plan.allows(FaultKind::RowSetBack) && self.env.random.one_in(3) {
-            let initiator = self.any_region();
-            self.compare(initiator);
-        }
+        is_counted
     }
 
     /// Injects `fault` if possible. Returns true if the caller should count it.
@@ -171,12 +184,25 @@ impl World {
                 self.save_rows(region);
                 return false;
             }
-            _ if alone => return false,
+            _ => return !alone && self.inject_among_peers(fault, region),
+        }
+        true
+    }
+
+    /// Injects a fault of the members or their links, like [`Self::inject`].
+    fn inject_among_peers(&mut self, fault: FaultKind, region: RegionIndex) -> bool {
+        match fault {
             FaultKind::RegionRemoved => return self.request_removal(region),
             FaultKind::OrdererRemoved => {
                 let sequencer = self.env.oracle.members().sequencer();
                 let sequencer = sequencer.and_then(|name| self.env.index_of(name));
                 return sequencer.is_some_and(|sequencer| self.request_removal(sequencer));
+            }
+            FaultKind::WitnessKilled | FaultKind::WitnessCutOff | FaultKind::WitnessLost => {
+                return self.inject_witness_fault(fault, region);
+            }
+            FaultKind::PeersDown | FaultKind::OthersDown => {
+                return self.begin_promotion(region, fault == FaultKind::OthersDown);
             }
             FaultKind::RegionAdded => return self.add_new_region(),
             FaultKind::RegionReturned => return self.add_removed_region(),
@@ -190,7 +216,7 @@ impl World {
                 self.impair(fault, region, for_ms);
             }
             FaultKind::ConnectionReset => return self.handles.wire.reset_any(),
-            FaultKind::LinkPaused if is_up => {
+            FaultKind::LinkPaused if self.regions[region].open().is_some() => {
                 let peer = self.any_other(region);
                 self.set_paused(region, peer, true);
                 self.schedule_follow_up(1_000, 20_000, FaultFollowUp::Resume { region, peer });
@@ -254,7 +280,7 @@ impl World {
                 self.schedule_follow_up(2_000, 20_000, forward);
             }
             _ => {
-                for other in (0..self.regions.len()).filter(|other| *other != region) {
+                for other in (0..self.sites()).filter(|other| *other != region) {
                     self.cut_both_ways(region, other);
                     self.schedule_follow_up(
                         2_000,
@@ -299,6 +325,22 @@ impl World {
                 open.resume_link(peer).await.ok();
             }
         });
+    }
+
+    /// Ends the faults of all links and clocks, and restores the space and the speed of all disks.
+    pub(super) fn mend(&mut self) {
+        let (regions, sites) = (self.regions.len(), self.sites());
+        for region in 0..regions {
+            self.follow_up(FaultFollowUp::Disk { region });
+            self.follow_up(FaultFollowUp::Clock { region });
+        }
+        let links = (0..sites).flat_map(|from| (0..sites).map(move |to| (from, to)));
+        for (from, to) in links.filter(|(from, to)| from != to) {
+            self.follow_up(FaultFollowUp::Link { from, to });
+            if from.max(to) < regions {
+                self.follow_up(FaultFollowUp::Resume { region: from, peer: to });
+            }
+        }
     }
 
     pub(super) fn follow_up(&mut self, follow_up: FaultFollowUp) {

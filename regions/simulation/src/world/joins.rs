@@ -45,9 +45,15 @@ impl World {
         let removed = removed.filter(|name| !self.has_member_command(*name)).collect::<Vec<_>>();
         let name = removed.get(self.env.random.index(removed.len())).copied();
         let Some(name) = name else { return false };
+        let keeps_directory = self.env.random.one_in(4);
+        self.add_back(name, keeps_directory)
+    }
+
+    /// Starts adding back a removed region.
+    pub(super) fn add_back(&mut self, name: RegionId, keeps_directory: bool) -> bool {
         let Some(index) = self.env.index_of(name) else { return false };
         self.set_up(name);
-        if self.env.random.one_in(4) {
+        if keeps_directory {
             // The operator starts it on its old directory by mistake.
             self.restart_gracefully(index);
         } else {

@@ -49,8 +49,16 @@ impl World {
             ObservedEvent::DuplicateStarted { number, result } => {
                 self.on_duplicate_started(number, result);
             }
+            ObservedEvent::WitnessStarted(process, result) => {
+                self.on_witness_started(process, result);
+            }
+            ObservedEvent::WitnessFailed(process) => self.on_witness_failed(process),
+            ObservedEvent::Promoted(result) => self.on_promoted(result),
+            ObservedEvent::Logged(site, line) if self.is_witness(site) => {
+                self.env.log(|| format!("the witness says: {line}"));
+            }
             // The log lines of a duplicate process trigger no checks.
-            ObservedEvent::PathTaken(machine, path) if site_of(machine) != machine => {
+            ObservedEvent::PathTaken(machine, path) if machine >= self.regions.len() => {
                 self.env.record_path(path);
             }
             ObservedEvent::Logged(machine, line) if site_of(machine) != machine => {

@@ -94,14 +94,49 @@ impl World {
         ending.hardware.disk_is_full.set(false);
     }
 
+    /// Draws the time for which an ended process stays down.
+    pub(super) fn down_us(&mut self) -> u64 {
+        100_000 + self.env.random.below(self.env.plan.down_ms_max * 1_000)
+    }
+
+    /// Ends the process of a region or the witness, and starts none until [`Self::let_start`].
+    pub(super) fn keep_down(&mut self, site: RegionIndex, is_power_cut: bool) {
+        self.kept_down.insert(site);
+        if self.is_witness(site) {
+            self.end_witness(is_power_cut);
+        } else {
+            self.end_process(site, is_power_cut);
+        }
+    }
+
+    pub(super) fn let_start(&mut self, site: RegionIndex) {
+        if !self.kept_down.remove(&site) {
+            return;
+        }
+        if self.is_witness(site) {
+            self.start_witness();
+        } else {
+            self.restart(site);
+        }
+    }
+
+    /// Makes the disk of a region that is down crash at that call of its next process.
+    pub(super) fn crash_in_recovery(&mut self, region: RegionIndex, call: u64) {
+        self.regions[region].disk.inject(DiskFault::CrashAtCall(call));
+        self.regions[region].disk_is_bad = true;
+        self.env.coverage.fault(FaultKind::CrashInRecovery);
+    }
+
     pub(super) fn restart_later(&mut self, region: RegionIndex) {
-        let in_us = 100_000 + self.env.random.below(10_000_000);
+        let in_us = self.down_us();
         let process = self.regions[region].process();
         self.env.queue.schedule(self.env.now_us + in_us, ScheduledEvent::Restart(process));
     }
 
     pub(super) fn restart(&mut self, region: RegionIndex) {
-        if !matches!(self.regions[region].state, ProcessState::Down) {
+        if !matches!(self.regions[region].state, ProcessState::Down)
+            || self.kept_down.contains(&region)
+        {
             return;
         }
         if self.is_decommissioned(region) {
@@ -112,19 +147,18 @@ impl World {
         if self.regions[region].disk_is_excused {
             self.recorder.record_data_loss(self.regions[region].name);
             self.record_data_loss(region);
+            self.has_lost_data = true;
+        }
+        if !self.healed
+            && self.env.plan.allows(FaultKind::CrashInRecovery)
+            && self.regions[region].generation > 0
+            && self.env.random.one_in(4)
+        {
+            let call = 1 + self.env.random.below(120);
+            self.crash_in_recovery(region, call);
         }
         let Self { regions, env, handles, .. } = self;
         let starting = &mut regions[region];
-        if !self.healed
-            && env.plan.allows(FaultKind::CrashInRecovery)
-            && starting.generation > 0
-            && env.random.one_in(4)
-        {
-            let calls = 1 + env.random.below(120);
-            starting.disk.inject(DiskFault::CrashAtCall(calls));
-            starting.disk_is_bad = true;
-            env.coverage.fault(FaultKind::CrashInRecovery);
-        }
         let (name, vector) = (starting.name, env.oracle.promised(region).clone());
         env.log(|| format!("{name} starts with {vector:?}"));
         starting.start(env, handles);
@@ -236,6 +270,16 @@ impl World {
     /// seeing tombstones that all others have collected.
     pub(super) fn reset_outdated_region(&mut self, sender: RegionId) {
         let Some(region) = self.env.index_of(sender) else { return };
+        // The horizon waits for every member. Only lost data, another process or other members get around it.
+        let has_cause = self.has_lost_data
+            || self.duplicates.started > 0
+            || self.env.oracle.forged() > 0
+            || self.member_command_count > 0;
+        if !has_cause {
+            let detail =
+                format!("the writes of {sender} are refused, although it has lost nothing");
+            return self.env.violations.push(Invariant::I1.violated(detail));
+        }
         // In a healed world, all others may be in state transfers from each other and wait for this region.
         let has_others = self.members().any(|other| other.index != region);
         let may_begin = self.has_serving_peer(region) || self.healed && has_others;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_replication::Consistency;
+use tombolo_replication::leader::WriteRefusal;
 
 use super::operators::OPERATOR;
 use super::{ScheduledEvent, World};
@@ -29,6 +30,8 @@ impl World {
             let (kind, consistency) =
                 (ClientOperation::ClusterCommand(command), Consistency::Eventual);
             self.clients[0].request(PendingRequest { number: 0, kind, consistency, retries: 0 })
+        } else if self.director.is_quiet {
+            return;
         } else {
             self.clients[index].next(&mut self.env)
         };
@@ -82,6 +85,7 @@ impl World {
 
     pub(super) fn on_reply(&mut self, client: usize, number: u64, reply: SimulatedReply) {
         match client {
+            super::promotion::PROMOTER => {}
             OPERATOR => self.on_operator_reply(number, &reply),
             crate::strategies::CLIENT => self.on_workload_reply(number, reply),
             client => self.on_client_reply(client, number, reply),
@@ -119,7 +123,9 @@ impl World {
             SimulatedReply::Stale => self.env.record_path(PathKind::RefusedStale),
             SimulatedReply::CatchingUp => self.env.record_path(PathKind::RefusedSilent),
             SimulatedReply::Overloaded => self.env.record_path(PathKind::Overloaded),
-            SimulatedReply::NotAMember => self.env.record_path(PathKind::WriteOfRemovedRefused),
+            SimulatedReply::NotAMember | SimulatedReply::Refused(WriteRefusal::NotAMember) => {
+                self.env.record_path(PathKind::WriteOfRemovedRefused);
+            }
             _ => {}
         }
         let refused = matches!(
@@ -140,7 +146,9 @@ impl World {
         let Some(pending) = pending.filter(|pending| pending.number == number).cloned() else {
             return;
         };
-        if self.env.plan.allows(FaultKind::AnswerLost) && self.env.random.one_in(40) {
+        if self.env.plan.allows(FaultKind::AnswerLost)
+            && self.env.random.one_in(self.env.plan.answer_lost_one_in)
+        {
             self.env.coverage.fault(FaultKind::AnswerLost);
             return;
         }
@@ -186,7 +194,7 @@ impl World {
                 client.reset_session(&mut self.env);
                 self.recorder.end_session(index);
             }
-            SimulatedReply::Refused(tombolo_replication::leader::WriteRefusal::VersionMismatch) => {
+            SimulatedReply::Refused(WriteRefusal::VersionMismatch) => {
                 self.env.coverage.path(PathKind::ConditionUnmet);
             }
             _ => {}

@@ -7,7 +7,7 @@ use tokio::sync::oneshot::Sender;
 
 use super::World;
 use crate::network::RegionIndex;
-use crate::request::{Request, SimulatedReply};
+use crate::request::{ClientOperation, Request, SimulatedReply};
 use crate::strategies::{CLIENT, StrategiesWorkload};
 
 /// The time that the workload gets to define its tables before the first fault.
@@ -39,6 +39,9 @@ impl World {
         let (name, number) = (self.regions[region].name, request.number);
         self.env.log(|| format!("request {number} asks {name}: {:?}", request.kind));
         self.workload.get_or_insert_default().insert(number, client);
+        if self.is_promotion_near() && matches!(request.kind, ClientOperation::ClusterCommand(_)) {
+            return self.on_workload_reply(number, SimulatedReply::Unreachable);
+        }
         self.dispatch(region, request);
     }
 

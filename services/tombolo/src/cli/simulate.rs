@@ -22,6 +22,9 @@ pub(crate) struct Simulate {
     /// Random worlds with homes, failovers, quorums and global claims, checked for linearizability.
     #[arg(long, group = "drawn")]
     pub(crate) strategies: bool,
+    /// A directed world, such as "a fork". Its steps lead to a state that random worlds seldom reach.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
+    pub(crate) scenario: Option<String>,
     /// The duration of faults in a world, in simulated minutes. With --swarm the seed decides.
     #[arg(long, default_value_t = 10, value_name = "M", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(crate) minutes: u64,

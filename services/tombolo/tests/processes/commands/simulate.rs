@@ -19,3 +19,11 @@ fn a_seed_range_that_overflows_is_refused() {
         CliRun::standalone(&["simulate", "--swarm", "--seed", &last, "--seeds", "3"]).expect(2);
     assert!(run.errors.contains("there are no 3 seeds from"), "{run:?}");
 }
+
+#[test]
+fn a_scenario_runs_by_its_name_and_an_unknown_one_is_refused() {
+    let shown = CliRun::standalone(&["simulate", "--scenario", "a fork", "--tell"]).expect(0);
+    assert!(shown.out.contains("step done: Ready") && shown.out.contains("every promise held"));
+    let run = CliRun::standalone(&["simulate", "--scenario", "a spoon"]).expect(2);
+    assert!(run.errors.contains("\"a spoon\"") && run.errors.contains("a fork"), "{run:?}");
+}

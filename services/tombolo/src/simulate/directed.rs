@@ -1,0 +1,71 @@
+//! Directed worlds reach the states that random ones seldom do, and show the planted bugs.
+
+use std::io::{self, Write as _};
+use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use tombolo_simulation::{Coverage, HuntResult, Mutant, Scenario, direct, hunt_mutant};
+
+use super::{brief, cores, count_bar};
+use crate::cli::Simulate;
+use crate::output::{Grid, Report};
+
+/// Runs the scenarios of the chosen workload, and adds their counts to `coverage`. Returns true if each has
+/// reached its goal and broken nothing.
+pub(super) fn scenarios(arguments: &Simulate, coverage: &mut Coverage) -> io::Result<bool> {
+    let mut all = true;
+    for scenario in Scenario::all().filter(|it| it.has_strategies() == arguments.strategies) {
+        let (summary, missed) = direct(scenario, arguments.seed);
+        coverage.add(&summary.coverage);
+        let broken = summary.failed.first().map(|it| (it.seed, it.violation.to_string()));
+        let missed = missed.map(|goal| (arguments.seed, format!("no world reaches {goal}")));
+        if let Some((seed, why)) = broken.or(missed) {
+            all = false;
+            let name = scenario.name;
+            writeln!(Report, "{name}: {why}")?;
+            writeln!(Report, "again: tombolo simulate --seed {seed} --scenario {name:?} --tell")?;
+        }
+    }
+    Ok(all)
+}
+
+pub(super) fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
+    let mut grid = Grid::new(["PLANTED", "WORLDS", "FOUND BY", "HOW"]);
+    let mut all = true;
+    for (mutant, caught) in &find_mutants(arguments, seeds) {
+        let (by, how) = if let Some(failed) = &caught.by {
+            (format!("{:?}", failed.violation.invariant), brief(&failed.violation.detail))
+        } else {
+            all = false;
+            ("nothing".to_owned(), String::new())
+        };
+        grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
+    }
+    let mut out = Report;
+    grid.write(&mut out)?;
+    writeln!(out, "{}", if all { "every one was found" } else { "not every one was found" })?;
+    Ok(all)
+}
+
+/// Searches for all planted bugs in parallel.
+fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntResult)> {
+    let bar = count_bar(Mutant::ALL.len() as u64, "planted bugs found");
+    let next = AtomicUsize::new(0);
+    let caught = Mutex::new(Vec::new());
+    std::thread::scope(|scope| {
+        for _ in 0..arguments.jobs.map_or_else(cores, usize::from) {
+            scope.spawn(|| {
+                while let Some(mutant) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    let found = (*mutant, hunt_mutant(*mutant, seeds.clone()));
+                    caught.lock().unwrap_or_else(PoisonError::into_inner).push(found);
+                    bar.inc(1);
+                }
+            });
+        }
+    });
+    bar.finish_and_clear();
+    let mut caught = caught.into_inner().unwrap_or_else(PoisonError::into_inner);
+    caught.sort_by_key(|(mutant, _)| *mutant);
+    caught
+}
