@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::calls;
 use tombolo_replication::acknowledgements::PeerContact;
-use tombolo_replication::{MemberCommand, Prerequisite};
+use tombolo_replication::{Member, MemberCommand, Prerequisite};
 use tombolo_storage::View;
 
 pub use self::majority::NoMajority;
@@ -189,7 +189,7 @@ impl CatalogOrder {
     ) -> Result<(), OrderError> {
         let lacking = || {
             let removal = self.membership.members().removal_before(command)?;
-            let lacking = self.missing(&removal, ConfirmationScope::Everywhere);
+            let lacking = self.membership.members().lacking(&removal, |it, dot| self.has(it, dot));
             (!lacking.is_empty()).then_some(Prerequisite::RemovalAgreed(lacking))
         };
         Ok(self.until_none(lacking, self.wait).await?)
@@ -293,11 +293,23 @@ impl CatalogOrder {
 
     /// Returns the required regions that are not known to hold the change `dot`.
     pub(crate) fn missing(&self, dot: &Dot, scope: ConfirmationScope) -> Vec<RegionId> {
-        let own = self.links.own();
-        let has = |region, dot: &Dot| {
-            (scope == ConfirmationScope::Here && region != own) || self.has(region, dot)
+        let (own, members) = (self.links.own(), self.membership.members());
+        let is_exempt = |region| {
+            let mut absent = members.joining().iter().filter(|it| !self.follows_log(it));
+            scope == ConfirmationScope::Here || absent.any(|it| it.region == region)
         };
-        self.membership.members().lacking(dot, has)
+        members.lacking(dot, |region, dot| {
+            (region != own && is_exempt(region)) || self.has(region, dot)
+        })
+    }
+
+    /// Returns true if a joining region has its data and is reachable, so that it may serve clients.
+    fn follows_log(&self, joining: &Member) -> bool {
+        self.links.get(&joining.region).is_some_and(|link| {
+            let facts = link.facts();
+            facts.contact() == PeerContact::Direct
+                && joining.since.is_some_and(|since| facts.known.contains(&since))
+        })
     }
 
     fn has(&self, region: RegionId, dot: &Dot) -> bool {

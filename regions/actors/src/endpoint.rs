@@ -81,6 +81,11 @@ impl Endpoint {
         Self { host: host.into(), port, resolver: Some(resolver), state: watch::Sender::default() }
     }
 
+    /// Returns true if it was made from this host and port.
+    pub(crate) fn is_at(&self, (host, port): &(String, u16)) -> bool {
+        *self.host == **host && self.port == *port
+    }
+
     /// Opens a connection. The first look-up may take `wait`, and the connection as long again.
     pub(crate) async fn connect(
         &self,

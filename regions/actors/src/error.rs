@@ -213,6 +213,15 @@ pub enum MemberError {
         /// The regions that have not confirmed the removal.
         regions: Vec<RegionId>,
     },
+    /// A removal could leave acknowledged writes with too few copies. Nothing was done.
+    #[error(
+        "the writes of `balanced` tables must reach a majority first, and {regions:?} do not confirm them; \
+         remove a region that is gone for good as `lost`"
+    )]
+    TooFewCopies {
+        /// The members that have not answered.
+        regions: Vec<RegionId>,
+    },
     /// The region was asked to remove itself, but only a remaining member can confirm that. Nothing was done.
     #[error("the region that is asked is the one that is to be removed")]
     SelfRemoval,

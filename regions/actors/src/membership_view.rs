@@ -21,8 +21,8 @@ pub(crate) struct MembershipView {
     founding: Arc<Membership>,
     configured: BTreeMap<RegionId, (String, u16)>,
     views: Arc<ArcSwap<View>>,
-    /// Publishes the epoch of the visible list.
-    epoch: watch::Sender<u64>,
+    /// Publishes the version of the visible list.
+    version: watch::Sender<(u64, u64)>,
     /// Publishes the visible catalog.
     catalog: watch::Sender<Arc<Catalog>>,
 }
@@ -42,14 +42,14 @@ impl MembershipView {
             configured: configured.collect(),
             catalog: watch::Sender::new(Arc::clone(views.load().catalog())),
             views,
-            epoch: watch::Sender::default(),
+            version: watch::Sender::default(),
         }
     }
 
     /// Notifies the watchers if the list or the catalog has changed. Runs after every group.
     pub(crate) fn notify_watchers(&self) {
-        let epoch = self.views.load().catalog().members().map_or(0, |members| members.epoch());
-        self.epoch.send_if_modified(|current| core::mem::replace(current, epoch) != epoch);
+        let version = self.members().version();
+        self.version.send_if_modified(|current| core::mem::replace(current, version) != version);
         let view = self.views.load();
         if !Arc::ptr_eq(&self.catalog.borrow(), view.catalog()) {
             self.catalog.send_replace(Arc::clone(view.catalog()));
@@ -70,9 +70,9 @@ impl MembershipView {
         self.catalog.subscribe()
     }
 
-    /// Watches the epoch of the visible list.
-    pub(crate) fn watch(&self) -> watch::Receiver<u64> {
-        self.epoch.subscribe()
+    /// Watches the version of the visible list.
+    pub(crate) fn watch(&self) -> watch::Receiver<(u64, u64)> {
+        self.version.subscribe()
     }
 
     pub(crate) fn founding(&self) -> &Arc<Membership> {

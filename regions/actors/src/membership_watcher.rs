@@ -9,7 +9,7 @@ use tombolo_replication::{LinkChanges, Member, Membership};
 use tombolo_storage::disk::Disk;
 
 use crate::connector::LinkConnector;
-use crate::links::Links;
+use crate::links::{Link, Links};
 use crate::membership_view::MembershipView;
 
 #[derive(Debug)]
@@ -23,15 +23,15 @@ pub(crate) struct MembershipWatcher {
 impl MembershipWatcher {
     /// Runs until its thread ends, starting from the members whose links are already open.
     pub(crate) async fn run(self, mut linked: Arc<Membership>) {
-        let mut epochs = self.membership.watch();
+        let mut versions = self.membership.watch();
         loop {
             let members = self.membership.members();
-            if members.epoch() != linked.epoch() {
+            if members.version() != linked.version() {
                 self.update_links(&members).await;
                 linked = members;
             }
             // The sender lives as long as the membership view.
-            if epochs.changed().await.is_err() {
+            if versions.changed().await.is_err() {
                 return;
             }
         }
@@ -50,6 +50,30 @@ impl MembershipWatcher {
         for member in &to_open {
             self.add_link(member, members.epoch());
         }
+        for member in members.listed() {
+            self.redial_if_moved(member).await;
+        }
+    }
+
+    /// Replaces the link to a member whose address was corrected.
+    async fn redial_if_moved(&self, member: &Member) {
+        let (peer, address) = (member.region, self.membership.address(member));
+        let Some((link, address)) = self.links.get(&peer).zip(address) else { return };
+        if link.endpoint.is_at(&address) || link.since != member.since {
+            return;
+        }
+        tracing::info!(%peer, address = member.address.as_str(), "a member's address was corrected");
+        let was_paused = link.is_paused();
+        self.close(&link).await;
+        self.connector.open(&self.links.add(peer, address, member.since, was_paused));
+    }
+
+    async fn close(&self, link: &Link) {
+        self.links.remove(link.peer);
+        if let Some(replication) = link.replication() {
+            // An actor that has stopped needs no notice.
+            replication.pause_changed().await.ok();
+        }
     }
 
     fn add_link(&self, member: &Member, epoch: u64) {
@@ -67,11 +91,7 @@ impl MembershipWatcher {
         tracing::info!(%peer, epoch, "a member was removed");
         let Some(link) = self.links.get(&peer) else { return };
         let was_paused = link.is_paused();
-        self.links.remove(peer);
-        if let Some(replication) = link.replication() {
-            // An actor that has stopped needs no notice.
-            replication.pause_changed().await.ok();
-        }
+        self.close(&link).await;
         if was_paused && let Err(error) = self.links.store_pause(&link, false, &*self.disk) {
             tracing::warn!(%peer, %error, "its pause is remembered, and is without effect");
         }

@@ -1,6 +1,7 @@
 //! The API and the binary control a running region through this handle.
 
 mod agreement;
+mod definitions;
 mod members;
 mod staleness;
 mod waits;
@@ -104,6 +105,7 @@ impl Region {
         self.0.leader.connected()
             && !self.0.supervisor.has_failed()
             && !self.is_catching_up()
+            && !self.0.replicas.is_about_to_count()
             && self.is_member()
             && self.impairment().is_none()
     }

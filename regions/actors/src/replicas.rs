@@ -5,10 +5,11 @@
 
 mod amnesia;
 mod fitness;
+mod joining;
 mod probes;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use arc_swap::ArcSwap;
 use tokio::time::{Instant, timeout_at};
@@ -34,6 +35,8 @@ pub(crate) struct Replicas {
     pub(crate) health: Arc<Health>,
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) amnesia: AtomicBool,
+    /// The last time that a region with amnesia was copying a peer's state, in monotonic ms.
+    pub(crate) copied_ms: AtomicU64,
     /// The start of the region, in monotonic ms.
     pub(crate) started_ms: u64,
     pub(crate) silence_ms_max: u64,
@@ -77,7 +80,11 @@ impl Replicas {
 
     /// Waits until every member holds all that any member holds now.
     pub(crate) async fn synchronize(&self, deadline: Instant) -> Result<(), Shortfall> {
-        let members = self.membership.members().members().len();
+        self.spread(self.membership.members().members().len(), deadline).await
+    }
+
+    /// Waits until that many `members` hold all that as many hold between them now.
+    pub(crate) async fn spread(&self, members: usize, deadline: Instant) -> Result<(), Shortfall> {
         self.read_quorum(None, members, deadline, deadline).await?;
         let applied = self.views.load().vector().clone();
         let is_everywhere =

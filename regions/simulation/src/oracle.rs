@@ -338,7 +338,7 @@ impl Oracle {
     pub(crate) fn members_without(&self, region: RegionIndex) -> &Arc<Membership> {
         let others = self.promised.iter().enumerate().filter(|(other, _)| *other != region);
         let memberships = others.map(|(_, promised)| self.memberships.known_to(&promised.vector));
-        memberships.max_by_key(|list| list.epoch()).unwrap_or_else(|| self.memberships.latest())
+        memberships.max_by_key(|list| list.version()).unwrap_or_else(|| self.memberships.latest())
     }
 
     /// Returns whether `region` has the latest membership change, or `None` if there was none.

@@ -72,6 +72,8 @@ pub struct WorldPlan {
     /// The longest time before an ended process starts again, in simulated ms.
     pub(crate) down_ms_max: u64,
     pub(crate) answer_lost_one_in: u64,
+    /// The name of a region that the operator of the strategies workload adds, and that never starts.
+    pub(crate) absent_region: Option<&'static str>,
     pub(crate) network: NetworkConditions,
     /// The resolution of the wall clocks, in ms.
     pub(crate) clock_tick_ms: u64,
@@ -158,6 +160,7 @@ impl WorldPlan {
             scenario: None,
             down_ms_max: 10_000,
             answer_lost_one_in: 40,
+            absent_region: None,
             clock_tick_ms: 1,
             network: NetworkConditions {
                 duplicate_one_in: 2_000,
@@ -262,6 +265,17 @@ impl WorldPlan {
         let mut network = self.network;
         let is_frame_fault = network.one_in(fault).is_some_and(|one_in| *one_in > 0);
         is_frame_fault || self.allows(fault)
+    }
+
+    /// Returns true if the regions begin with the previous release. Only its peers see a process as that, so
+    /// the world must never shrink to one region.
+    pub(crate) fn begins_before_protocol_4(&self) -> bool {
+        let may_shrink =
+            [FaultKind::RegionRemoved, FaultKind::OrdererRemoved].map(|it| self.allows(it));
+        self.allows(FaultKind::ProcessUpgraded)
+            && self.scenario.is_none()
+            && self.regions > 1
+            && may_shrink == [false; 2]
     }
 
     pub(crate) fn allows(&self, fault: FaultKind) -> bool {

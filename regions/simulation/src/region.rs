@@ -253,7 +253,7 @@ impl SimulatedRegion {
     /// Returns true if the region is connected with all other `members` both ways.
     pub(crate) fn links_are_up(&self, members: &Membership) -> bool {
         let links = self.links();
-        let others = members.members().iter().filter(|member| member.region != self.name);
+        let others = members.listed().iter().filter(|member| member.region != self.name);
         // An idle link may be reported as lagging between two heartbeats.
         let is_up = |link: &LinkStatus| {
             members.contains(link.peer) && matches!(link.state, LinkState::Up | LinkState::Lagging)

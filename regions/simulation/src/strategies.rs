@@ -93,6 +93,7 @@ impl StrategiesWorkload {
         for table in &tables {
             operator.define(*table).await?;
         }
+        operator.set_absent_region(true).await?;
         let count = self.plan.regions * self.plan.clients_per_region;
         let client = |nth| TimelineClient::new(self, nth % self.plan.regions, random.next_u64());
         let mut clients: Vec<_> = (0..count).map(client).collect();
@@ -106,7 +107,8 @@ impl StrategiesWorkload {
         for ((table, key), timeline) in self.timelines.borrow().iter() {
             table.check(*key, timeline)?;
         }
-        served.into_iter().collect()
+        served.into_iter().collect::<Result<(), _>>()?;
+        operator.set_absent_region(false).await
     }
 
     fn is_healed(&self) -> bool {

@@ -3,6 +3,9 @@
 //! All regions run the same code, so the newer version exists only on the wire. Hellos between newer
 //! processes negotiate another protocol, and some batches get a kind that the older version does not know.
 //! The wire translates both back for newer processes. Older ones receive them unchanged and refuse them.
+//!
+//! The previous release exists only in its handshakes, which offer protocol 3. No process of it may meet a
+//! catalog that records protocol 4.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +14,8 @@ use tombolo_protocol::{
     FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Welcome, decode_frame, encode_frame,
 };
 
+/// The protocols of the previous release.
+pub(crate) const PREVIOUS: Protocols = Protocols { min: 1, max: Protocols::WITH_AGREEMENT };
 /// The protocols of the older version.
 pub(crate) const OLDER: Protocols = Protocols::SUPPORTED;
 /// The protocols of the newer version during the upgrade and, below, after it.
@@ -28,6 +33,11 @@ const KIND: usize = VERSION + 1;
 
 /// The longest frame that a region of the simulation sends, in bytes.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 10;
+
+/// Returns true if a process with `protocols` runs the newer version.
+pub(crate) fn is_newer(protocols: Protocols) -> bool {
+    protocols.max == NEWER
+}
 
 /// Returns true if the frame carries an agreement packet.
 pub(crate) fn is_agreement_frame(frame: &[u8]) -> bool {
@@ -52,6 +62,7 @@ pub(crate) fn translate_outgoing(
         return unchanged();
     }
     let handshake = match decode(frame) {
+        Some(Frame::Batch(_)) if protocols == PREVIOUS => return unchanged(),
         Some(Frame::Hello(hello)) => {
             let Protocols { min, max } = protocols;
             Frame::Hello(Hello { protocol_min: min, protocol_max: max, ..hello })
@@ -93,7 +104,7 @@ pub(crate) fn translate_incoming(
         return (frame, None);
     }
     let (is_newer, has_newer) = (frame[VERSION] == NEWER, has_newer_content(&frame));
-    if is_newer || has_newer {
+    if protocols != PREVIOUS && (is_newer || has_newer) {
         frame[VERSION] = 1;
         frame[KIND] -= if has_newer { NEWER_KIND_OFFSET } else { 0 };
         seal(&mut frame);
@@ -105,7 +116,7 @@ pub(crate) fn translate_incoming(
             // Make the region respond as if it supported these protocols.
             let read = match agreed {
                 Some(NEWER) => OLDER,
-                Some(_) => theirs,
+                Some(max) => Protocols { max, ..theirs },
                 None => NEWER_ONLY,
             };
             let hello = Hello { protocol_min: read.min, protocol_max: read.max, ..hello };

@@ -298,7 +298,11 @@ impl World {
     }
 
     fn begin(&mut self) {
-        for region in &self.regions {
+        let begins_before_protocol_4 = self.env.plan.begins_before_protocol_4();
+        for region in &mut self.regions {
+            if begins_before_protocol_4 {
+                region.protocols = crate::versions::PREVIOUS;
+            }
             self.env.queue.schedule(0, ScheduledEvent::Restart(region.process()));
         }
         self.start_witness();

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "an unknown scenario ends the test")]
 
-use tombolo_simulation::{Invariant, PathKind, Scenario, Weakening, WorldPlan, run};
+use tombolo_simulation::{FaultKind, Invariant, PathKind, Scenario, Weakening, WorldPlan, run};
 
 const CUTS: &str = "each region cut off in turn";
 
@@ -67,4 +67,11 @@ fn an_unordered_quorum_write_can_lose_to_an_earlier_one() {
 #[test]
 fn claims_without_global_scope_are_granted_twice() {
     assert_noticed(Weakening::LocalClaims, CUTS, Invariant::ClaimedOnce);
+}
+
+#[test]
+fn tables_serve_beside_an_added_region_that_never_starts() {
+    let mut plan = WorldPlan::with_absent_region(7);
+    (plan.regions, plan.run_ms, plan.faults) = (3, 15_000, vec![FaultKind::ProcessKilled]);
+    assert_eq!(run(&plan).violation, None);
 }

@@ -67,3 +67,11 @@ fn a_failing_world_is_made_smaller_and_still_fails() {
     assert!(count(&smallest) <= count(&plan) && smallest.run_ms <= plan.run_ms);
     assert!(!outcome.history.is_empty());
 }
+
+#[test]
+fn regions_of_the_previous_release_are_upgraded_one_by_one() {
+    let mut plan = WorldPlan::single(1, 1);
+    (plan.regions, plan.run_ms, plan.fault_every_ms) = (3, 15_000, 2_000);
+    plan.faults = vec![FaultKind::ProcessUpgraded];
+    assert_eq!(run(&plan).violation, None);
+}

@@ -47,7 +47,7 @@ impl ApiContext {
         }
     }
 
-    /// Returns the cluster's members in their order.
+    /// Returns the members that count, in their order.
     pub(crate) fn regions(&self) -> Vec<RegionId> {
         self.region.members().members().iter().map(|member| member.region).collect()
     }

@@ -3,6 +3,7 @@
 //! It checks syntax and vocabulary (400), then fit (422), then support (422 `not_supported_yet`).
 
 pub(crate) mod alteration;
+pub(crate) mod original;
 pub(crate) mod strategy;
 
 use serde_json::{Map, Value};

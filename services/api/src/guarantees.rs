@@ -12,7 +12,7 @@ use crate::query::Query;
 use crate::reply::widen_scope;
 use crate::vocabulary::CONSISTENCIES;
 
-static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
+pub(crate) static WARNING: HeaderName = HeaderName::from_static("tombolo-warning");
 
 /// The longest waits that a request can ask for.
 #[derive(Clone, Copy, Debug)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderValue;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tombolo_actors::{MemberAnswer, MembershipReport};
@@ -14,8 +15,12 @@ use utoipa::ToSchema;
 
 use crate::agreement::{Agreement, names};
 use crate::context::ApiContext;
+use crate::guarantees::WARNING;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
+
+/// The most tables that a warning names. It must fit a header.
+const NAMED_TABLES_MAX: usize = 50;
 
 /// The members, in their order.
 #[derive(Serialize, ToSchema)]
@@ -29,6 +34,9 @@ pub(crate) struct MembersBody {
     /// Regions that were members, and were not added again.
     removed: Vec<RemovedMember>,
     agreement: Agreement,
+    /// Names the tables whose fixed numbers do not survive the loss of one region.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 /// A member of the cluster.
@@ -39,6 +47,11 @@ pub(crate) struct Member {
     replication: String,
     /// Members that have not confirmed that it was added.
     unconfirmed_by: Vec<String>,
+    /// True until it has caught up. It counts for no acknowledgement, quorum, bound or failover meanwhile.
+    joining: bool,
+    /// After an addition: nobody answers at the address, or tables do not survive the loss of one region.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 /// A former member.
@@ -67,10 +80,12 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
                 behind: names(&convergence.behind),
             }
         });
-    let listed = members.members().iter().zip(&unconfirmed).map(|(member, unconfirmed)| Member {
+    let listed = members.listed().iter().zip(&unconfirmed).map(|(member, unconfirmed)| Member {
         region: member.region.to_string(),
         replication: member.address.as_str().to_owned(),
         unconfirmed_by: names(unconfirmed),
+        joining: members.is_joining(member.region),
+        warnings: Vec::new(),
     });
     let body = MembersBody {
         epoch: members.epoch(),
@@ -78,25 +93,36 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
         members: listed.collect(),
         removed: removed.collect(),
         agreement: cx.region.agreement().into(),
+        warnings: fragile_tables(cx).into_iter().collect(),
     };
     cx.responses.serialize(StatusCode::OK, &body)
 }
 
-/// Answers `POST /v1/members`. Adding an existing member changes nothing.
+/// Answers `POST /v1/members`. Adding a member again changes nothing but a joining region's address.
 pub(crate) async fn add(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let (region, address) = parse(request.json(cx).await?.as_str())?;
     let replication = address.as_str().to_owned();
-    let command = MemberCommand::Add { region, address };
-    let status = match cx.region.call_members(command).await? {
-        MemberAnswer::Changed => StatusCode::CREATED,
-        MemberAnswer::Unchanged => StatusCode::OK,
+    let was_joining = cx.region.members().is_joining(region);
+    let status = match cx.region.call_members(MemberCommand::Add { region, address }).await? {
+        MemberAnswer::Changed if !was_joining => StatusCode::CREATED,
+        MemberAnswer::Changed | MemberAnswer::Unchanged => StatusCode::OK,
     };
+    let unanswered = match replication.parse() {
+        Ok(address) if region != cx.region.name() => {
+            cx.region.check_address(region, &address).await
+        }
+        _ => None,
+    };
+    let joining = cx.region.members().is_joining(region);
+    let remedy = if joining { "repeat the call with the right address" } else { "remove it" };
+    let unanswered = unanswered.map(|cause| format!("{cause}; start {region} there, or {remedy}"));
+    let warnings: Vec<_> = unanswered.into_iter().chain(fragile_tables(cx)).collect();
     let region = region.to_string();
-    let member = Member { region, replication, unconfirmed_by: Vec::new() };
-    Ok(cx.responses.serialize(status, &member))
+    let member = Member { region, replication, unconfirmed_by: Vec::new(), joining, warnings };
+    Ok(with_warnings(cx.responses.serialize(status, &member), &member.warnings))
 }
 
 /// Answers `DELETE /v1/members/{region}`. Removing a region again changes nothing.
@@ -109,7 +135,35 @@ pub(crate) async fn remove(
     let region = region.ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
     let command = MemberCommand::Remove { region, is_lost: request.query().flag("lost")? };
     cx.region.call_members(command).await?;
-    Ok(cx.responses.no_content())
+    Ok(with_warnings(cx.responses.no_content(), fragile_tables(cx).as_slice()))
+}
+
+/// Warns of the tables whose fixed numbers need every member, once the joining ones count.
+fn fragile_tables(cx: &ApiContext) -> Option<String> {
+    let (view, members) = (cx.region.view(), cx.region.members().listed().len());
+    let tables = view.catalog().iter();
+    let fragile = tables.filter(|table| table.shape.strategy.has_fixed_need_of_all(members));
+    describe_fragile(&fragile.map(|table| table.name.as_str()).collect::<Vec<_>>(), members)
+}
+
+fn describe_fragile(tables: &[&str], members: usize) -> Option<String> {
+    let (named, more) = tables.split_at(tables.len().min(NAMED_TABLES_MAX));
+    let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+    (!named.is_empty()).then(|| {
+        format!(
+            "these tables have fixed numbers that need all {members} members, and do not survive the loss \
+             of one: {}{more}; give them a preset or lower numbers",
+            named.join(", ")
+        )
+    })
+}
+
+/// Adds each warning as a header, unless a peer's text in it does not fit one.
+fn with_warnings(mut response: HttpResponse, warnings: &[String]) -> HttpResponse {
+    for value in warnings.iter().filter_map(|text| HeaderValue::try_from(text).ok()) {
+        response.headers_mut().append(WARNING.clone(), value);
+    }
+    response
 }
 
 /// Parses a new member's name and address. Refuses other fields.
@@ -141,6 +195,14 @@ mod tests {
         let (region, address) =
             parse(r#"{"region":"ap-south","replication":"[::1]:7403"}"#).unwrap();
         assert_eq!((region.as_str(), address.as_str()), ("ap-south", "[::1]:7403"));
+    }
+
+    #[test]
+    fn a_warning_names_a_bounded_number_of_tables() {
+        assert_eq!(describe_fragile(&[], 3), None);
+        let warning = describe_fragile(&["t1"; NAMED_TABLES_MAX + 2], 3).unwrap();
+        assert_eq!(warning.matches("t1").count(), NAMED_TABLES_MAX);
+        assert!(warning.contains("t1 and 2 more;"), "{warning}");
     }
 
     #[test]

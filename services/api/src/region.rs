@@ -96,7 +96,7 @@ pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
     let body = RegionBody {
         region: name.as_str(),
         is_member: region.is_member(),
-        members: members.members().iter().map(|member| member.region.to_string()).collect(),
+        members: members.listed().iter().map(|member| member.region.to_string()).collect(),
         membership_epoch: members.epoch(),
         incarnation: format!("{:016x}", region.replica().incarnation.0),
         pid: std::process::id(),

@@ -69,11 +69,11 @@ impl<'a> ApiRequest<'a> {
     }
 
     pub(crate) fn read_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
-        guarantees::parse_read(self.query(), cx.wait_limits, || cx.regions().len())
+        guarantees::parse_read(self.query(), cx.wait_limits, || cx.region.members().listed().len())
     }
 
     pub(crate) fn write_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {
-        guarantees::parse_write(self.query(), cx.wait_limits, || cx.regions().len())
+        guarantees::parse_write(self.query(), cx.wait_limits, || cx.region.members().listed().len())
     }
 
     /// Identifies the request, if it has an idempotency key.

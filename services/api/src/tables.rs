@@ -15,7 +15,7 @@ use tombolo_actors::{
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
-use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName};
+use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName, Takeover};
 use tombolo_storage::View;
 use utoipa::ToSchema;
 
@@ -156,31 +156,57 @@ pub(crate) async fn write(
     if guarantees.consistency == Some(Consistency::Strong) {
         return Err(Problem::StrongNeedsHome);
     }
-    let (command, alteration) = read_command(cx, request).await?;
+    let (command, kind) = read_command(cx, request).await?;
     let is_conditional = command.condition.is_some();
     let reply = if command.operation == TableOperation::Drop {
         drop_table(cx, command, guarantees, &mut request.client.session).await?
     } else {
         // Every region confirms the change, so any write concern is met.
-        let done = match alteration {
-            Some(body) => update::alter(cx, command, &body).await?,
-            None => cx.region.call_table(command, ConfirmationScope::Everywhere).await?,
+        let done = match &kind {
+            CallKind::Alteration(body) => update::alter(cx, command, body).await?,
+            CallKind::Repetition => cx.region.repeat_definition(command).await?,
+            CallKind::Complete => {
+                cx.region.call_table(command, ConfirmationScope::Everywhere).await?
+            }
         };
         request.client.session.record_write(done.dot);
         let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
         let table = done.table.ok_or(TableError::Gone)?;
         let mut reply = respond(cx, status, &table)?;
-        set_acks(&mut reply, &cx.regions());
+        let is_repetition = matches!(kind, CallKind::Repetition);
+        set_acks(
+            &mut reply,
+            &if is_repetition { cx.region.holders(&table.id.0) } else { cx.regions() },
+        );
         reply
     };
     Ok(if is_conditional { with_global_scope(reply) } else { reply })
 }
 
-/// Reads the command. A PATCH's body is returned beside it, because its meaning depends on the table.
+/// What a call needs besides its command.
+enum CallKind {
+    /// Nothing.
+    Complete,
+    /// The body of a PATCH, whose meaning depends on the table.
+    Alteration(JsonText),
+    /// The call repeats the definition that created the table.
+    Repetition,
+}
+
+/// Returns true if `text` created the table `name`, and the table or the members have changed since.
+fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool {
+    let (view, members) = (cx.region.view(), cx.region.members());
+    view.catalog().by_name(name.as_str()).is_some_and(|table| {
+        table.reign.takeover != Some(Takeover::First)
+            && (table.altered.is_some() || members.epoch() > 0)
+            && definition::original::is_given_by(text, &table.original(), &members)
+    })
+}
+
 async fn read_command(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
-) -> Result<(TableCommand, Option<JsonText>), Problem> {
+) -> Result<(TableCommand, CallKind), Problem> {
     let ApiRequest { method, headers, .. } = *request;
     let regions = cx.regions();
     let regions = RegionsTag::new(&names(&regions));
@@ -193,14 +219,17 @@ async fn read_command(
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
     let identity = request.identity(body)?;
-    let (operation, alteration) = match (method, sent) {
-        (&Method::PUT, Some(text)) => {
-            (TableOperation::Define(definition::parse(&text, &cx.regions())?), None)
+    let (operation, kind) = match (method, sent) {
+        (&Method::PUT, Some(text)) if repeats_original(cx, &name, &text) => {
+            (TableOperation::Alter(None), CallKind::Repetition)
         }
-        (&Method::PATCH, Some(text)) => (TableOperation::Alter(None), Some(text)),
-        _ => (TableOperation::Drop, None),
+        (&Method::PUT, Some(text)) => {
+            (TableOperation::Define(definition::parse(&text, &cx.regions())?), CallKind::Complete)
+        }
+        (&Method::PATCH, Some(text)) => (TableOperation::Alter(None), CallKind::Alteration(text)),
+        _ => (TableOperation::Drop, CallKind::Complete),
     };
-    Ok((TableCommand { name, operation, condition, request: identity }, alteration))
+    Ok((TableCommand { name, operation, condition, request: identity }, kind))
 }
 
 /// Drops a table and waits for `w` regions. If `w` is 1, it waits a while for all, but needs only this one.

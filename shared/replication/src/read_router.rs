@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 
 pub use self::lost::RoutingContext;
-use crate::Consistency;
+use crate::{Consistency, TableId};
 
 /// Returns the changes that a region must have applied to serve a request of `session`.
 pub fn required(consistency: Consistency, session: &Session) -> VersionVector {
@@ -81,6 +81,8 @@ pub enum RoutingDecision {
 pub struct ReadRouter {
     required: VersionVector,
     staleness_ms_max: Option<u64>,
+    /// The table that the bound concerns, if it is a single one.
+    table: Option<TableId>,
     /// The last surviving sequence of each stream with lost required changes.
     last_seqs: BTreeMap<ReplicaId, u64>,
     until_ms: u64,
@@ -93,13 +95,29 @@ impl ReadRouter {
     /// Creates a router that waits locally for `required` until `until_ms`.
     pub fn new(required: VersionVector, until_ms: u64, hop: Hop) -> Self {
         let (staleness_ms_max, last_seqs, tried) = (None, BTreeMap::new(), Vec::new());
-        Self { required, staleness_ms_max, last_seqs, until_ms, hop, tried }
+        Self { required, staleness_ms_max, table: None, last_seqs, until_ms, hop, tried }
     }
 
     /// Requires a staleness of `staleness_ms_max` or less as well.
     #[must_use]
     pub fn no_staler_than(self, staleness_ms_max: u64) -> Self {
         Self { staleness_ms_max: Some(staleness_ms_max), ..self }
+    }
+
+    /// Confines the staleness bound to one table.
+    #[must_use]
+    pub fn of_table(self, table: Option<TableId>) -> Self {
+        Self { table, ..self }
+    }
+
+    /// Returns the table that the staleness bound concerns, if it is a single one.
+    pub fn table(&self) -> Option<TableId> {
+        self.table
+    }
+
+    /// Returns the end of the local wait, in monotonic ms.
+    pub fn until_ms(&self) -> u64 {
+        self.until_ms
     }
 
     /// Returns true if the request has a staleness bound.
@@ -109,8 +127,12 @@ impl ReadRouter {
 
     /// Returns true if this view may serve the request.
     pub fn is_met_by(&self, view: LocalView<'_>) -> bool {
-        self.has_required(view.vector)
-            && self.staleness_ms_max.is_none_or(|max| view.staleness_ms <= max)
+        self.has_required(view.vector) && self.allows(view.staleness_ms)
+    }
+
+    /// Returns true if this staleness is within the bound.
+    pub fn allows(&self, staleness_ms: u64) -> bool {
+        self.staleness_ms_max.is_none_or(|max| staleness_ms <= max)
     }
 
     /// Returns true if `vector` contains all required changes, regardless of staleness.

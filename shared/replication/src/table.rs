@@ -4,7 +4,7 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
-use crate::{Consistency, Reign, Strategy, TableId, TableName};
+use crate::{Consistency, LeaderFollower, Reign, Strategy, TableId, TableName};
 
 /// The settings that a client requests for a table. Repeating a definition with an equal shape changes
 /// nothing.
@@ -24,6 +24,12 @@ impl TableShape {
     /// Returns true if regions on protocol 2 or lower cannot decode this shape.
     pub fn needs_upgrade(&self) -> bool {
         self.strategy != Strategy::MultiLeader || self.consistency.needs_upgrade()
+    }
+
+    /// Returns true if both are equal, whether a preset or the client gave the numbers of a quorum.
+    pub fn is_like(&self, other: &Self) -> bool {
+        let plain = |it: &Self| Self { strategy: it.strategy.without_preset(), ..it.clone() };
+        plain(self) == plain(other)
     }
 }
 
@@ -51,9 +57,46 @@ impl TableDefinition {
         Self { id, name, shape, altered: None, reign, created_with: None }
     }
 
+    /// Returns the shape that the table was created with.
+    ///
+    /// Changes before protocol 4 left no record. Of those, the oldest known reign still tells the home.
+    pub fn original(&self) -> TableShape {
+        let oldest = self.reign.ends.first().map(|end| end.replica);
+        let oldest = oldest.or(self.reign.holder.map(|holder| holder.replica));
+        let strategy = match (self.shape.strategy, oldest) {
+            (Strategy::LeaderFollower(settings), Some(oldest)) => {
+                Strategy::LeaderFollower(LeaderFollower { home: oldest.region, ..settings })
+            }
+            (strategy, _) => strategy.without_preset(),
+        };
+        let (strategy, consistency) =
+            self.created_with.unwrap_or((strategy, self.shape.consistency));
+        TableShape { strategy, consistency, ..self.shape.clone() }
+    }
+
+    /// Returns true if a definition with `shape` is a repetition: of the table as it is, or as it was created.
+    pub fn is_repeated_by(&self, shape: &TableShape) -> bool {
+        let mut present = self.shape.clone();
+        if let (Strategy::Quorum(ours), Strategy::Quorum(theirs)) =
+            (present.strategy, shape.strategy)
+        {
+            present.strategy = Strategy::Quorum(ours.among(theirs.n));
+        }
+        present.is_like(shape) || self.original().is_like(shape)
+    }
+
     /// Returns true if `replica` may write its items. With a home, only the holder of the open reign may.
     pub fn is_writable_by(&self, replica: ReplicaId) -> bool {
         self.shape.strategy.home().is_none() || self.reign.is_held_by(replica)
+    }
+
+    /// Returns the one replica whose writes a region with `applied` can lack: the serving home. Returns `None`
+    /// without one, or while writes of the former home are missing.
+    pub fn sole_writer(&self, applied: &VersionVector) -> Option<ReplicaId> {
+        let has_former =
+            self.reign.ends.last().is_none_or(|end| applied.get(&end.replica) >= end.accepted);
+        let holder = self.reign.holder?.replica;
+        (has_former && self.reign.is_held_by(holder)).then_some(holder)
     }
 
     /// Returns true if the table's tombstones are garbage collected.

@@ -35,9 +35,11 @@ impl CatalogOrder {
         })
     }
 
-    /// Gives a new cluster a moment to record its protocol, so that its first call follows the newest rules.
+    /// Waits a moment for a record that is due, or that a new cluster expects. A call then follows the newest
+    /// rules.
     pub(super) async fn await_first_record(&self) {
-        if !self.membership.has_agreed() && self.views.load().catalog().is_empty() {
+        let is_new = !self.membership.has_agreed() && self.views.load().catalog().is_empty();
+        if is_new || self.all_read_newest() {
             self.await_record(self.wait / 2).await;
         }
     }
@@ -49,10 +51,7 @@ impl CatalogOrder {
 
     /// Proposes the record when it is due, and returns once the catalog has it.
     pub(crate) async fn record_protocol(self) {
-        let is_due = || {
-            self.agreement.status().stream.is_some()
-                && self.speaking(|protocol| protocol < Some(NEWEST)).is_empty()
-        };
+        let is_due = || self.agreement.status().stream.is_some() && self.all_read_newest();
         loop {
             let waits = || (!self.is_recorded() && !is_due()).then_some(());
             match self.until_none(waits, RETRY).await {
@@ -75,13 +74,19 @@ impl CatalogOrder {
         self.speaking(|protocol| protocol.is_some_and(|protocol| protocol < NEWEST))
     }
 
+    fn all_read_newest(&self) -> bool {
+        self.speaking(|protocol| protocol < Some(NEWEST)).is_empty()
+    }
+
     fn is_recorded(&self) -> bool {
         self.views.load().catalog().protocol() >= NEWEST
     }
 
     /// Returns the peers and witnesses whose protocol passes `test`. It is `None` before a handshake.
     fn speaking(&self, test: impl Fn(Option<u8>) -> bool) -> Vec<RegionId> {
-        let peers = self.links.all().into_iter().map(|link| (link.peer, link.facts().protocol));
+        let protocol_of = |peer| self.links.get(&peer)?.facts().protocol;
+        let peers =
+            self.membership.peers().into_iter().map(|it| (it.region, protocol_of(it.region)));
         let all = peers.chain(self.agreement.transport.witness_protocols());
         all.filter(|(_, protocol)| test(*protocol)).map(|(region, _)| region).collect()
     }

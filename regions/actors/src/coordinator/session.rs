@@ -89,7 +89,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let hop = if demand.is_pinned { Hop::Forwarded } else { self.client.hop };
         let mut router = self.region.router(required, wait, hop);
         if let Some(max) = demand.staleness_ms_max {
-            router = router.no_staler_than(max);
+            router = router.no_staler_than(max).of_table(demand.table.map(|table| table.id));
         }
         let is_local =
             demand.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)

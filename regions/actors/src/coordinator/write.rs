@@ -119,7 +119,23 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             self.read_quorum(Some(command.item.clone()), quorum.read_before_write(w), deadline)
                 .await?;
         }
-        self.write_here(command, w, deadline - Instant::now()).await.map_err(leaderless)
+        let is_idempotent = command.request.is_some();
+        let written =
+            self.write_here(command, w, deadline - Instant::now()).await.map_err(leaderless)?;
+        // W may have risen with the members meanwhile, and a joining region's own copy does not count.
+        let members = self.region.members();
+        let needed = self.guarantees.w.unwrap_or(quorum.among(members.members().len()).w);
+        if needed <= w && !members.is_joining(self.region.name()) {
+            return Ok(written);
+        }
+        // The write is made, so a refusal for lack of a permit would be untrue.
+        let (dot, timeout) = (written.answer.dot, deadline - Instant::now());
+        match Box::pin(self.region.wait_for_holders(dot, needed, timeout)).await {
+            Ok(holders) => Ok(ConfirmedWrite { holders: Some(holders), ..written }),
+            Err(shortfall) => {
+                Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent })
+            }
+        }
     }
 
     /// Writes in this region and waits until `w` regions hold it.

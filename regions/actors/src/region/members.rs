@@ -1,14 +1,26 @@
 //! Operators inspect and change the membership.
 
+use core::time::Duration;
 use std::sync::Arc;
 
+use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
-use tombolo_replication::{MemberCommand, Membership, RemovalConvergence};
+use tombolo_protocol::{Purpose, RefusalCode};
+use tombolo_replication::{
+    MemberCommand, Membership, Preset, RemovalConvergence, Strategy, majority,
+};
+use tombolo_topology::settings::PeerAddress;
 
 use super::Region;
 use crate::catalog_order::ConfirmationScope;
+use crate::connection::ConnectionError;
+use crate::endpoint::Endpoint;
 use crate::error::MemberError;
+use crate::handshake::{dial, hello};
 use crate::members::MemberAnswer;
+
+/// The time that a region which was just started gets to listen.
+const START_WAIT: Duration = Duration::from_secs(1);
 
 /// The members at one moment, as far as this region knows.
 #[derive(Clone, Debug)]
@@ -38,10 +50,10 @@ impl Region {
         let members = self.members();
         let missing =
             |dot| self.0.members.catalog_order.missing(&dot, ConfirmationScope::Everywhere);
-        let since = members.members().iter().map(|member| member.since);
+        let since = members.listed().iter().map(|member| member.since);
         let unconfirmed = since.map(|since| since.map(missing).unwrap_or_default()).collect();
         let own = self.name();
-        let vectors = members.members().iter().filter_map(|member| {
+        let vectors = members.listed().iter().filter_map(|member| {
             if member.region == own {
                 return Some((own, (**self.view().vector()).clone()));
             }
@@ -60,6 +72,60 @@ impl Region {
 
     /// Adds or removes a member, and waits until all regions concerned confirm it.
     pub async fn call_members(&self, command: MemberCommand) -> Result<MemberAnswer, MemberError> {
+        if let MemberCommand::Remove { region, is_lost } = command {
+            self.spread_before_removal(region)
+                .await
+                .or_else(|error| if is_lost { Ok(()) } else { Err(error) })?;
+        }
         self.0.members.call(command).await
+    }
+
+    /// Gives every acknowledged write a majority of the present members, if a `balanced` table relies on it.
+    /// Otherwise two removals could leave a write with fewer copies than the lower R is sure to find.
+    async fn spread_before_removal(&self, region: RegionId) -> Result<(), MemberError> {
+        let members = self.members();
+        let is_balanced = |strategy| matches!(strategy, Strategy::Quorum(it) if it.preset == Some(Preset::Balanced));
+        // A read of two members or fewer asks them all.
+        let is_needed = members.members().len() > 3
+            && members.members().iter().any(|member| member.region == region)
+            && self.view().catalog().iter().any(|table| is_balanced(table.shape.strategy));
+        if !is_needed {
+            return Ok(());
+        }
+        let deadline = Instant::now() + self.0.members.catalog_order.wait;
+        let spread = self.0.replicas.spread(majority(members.members().len()), deadline).await;
+        spread.map_err(|shortfall| MemberError::TooFewCopies {
+            regions: shortfall.causes.into_keys().collect(),
+        })
+    }
+
+    /// Dials `address`. Returns the reason why `region` does not seem to answer there, if there is one.
+    pub async fn check_address(&self, region: RegionId, address: &PeerAddress) -> Option<String> {
+        let (members, text) = (self.members(), address.to_string());
+        let mut others = members.listed().iter().filter(|member| member.region != region);
+        if let Some(other) = others.find(|member| member.address.as_str() == text) {
+            return Some(format!("{text} is the address of {}", other.region));
+        }
+        let settings = self.settings();
+        let vector = (**self.view().vector()).clone();
+        let hello = hello(settings.cluster.id.as_str(), self.replica(), vector, Purpose::History);
+        let endpoint = Endpoint::new(address.host(), address.port());
+        let retry_until = Instant::now() + START_WAIT;
+        loop {
+            match dial(&endpoint, hello.clone(), region, settings.replication.dial_timeout).await {
+                // A joining region knows only the members in its settings.
+                Ok(_) | Err(ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) => {
+                    return None;
+                }
+                Err(
+                    ConnectionError::Refused { detail, .. }
+                    | ConnectionError::Refusing { detail, .. },
+                ) => {
+                    return Some(format!("{region} does not answer at {text}: {detail}"));
+                }
+                Err(_) if Instant::now() < retry_until => sleep(START_WAIT / 10).await,
+                Err(error) => return Some(format!("nobody answers at {text}: {error}")),
+            }
+        }
     }
 }

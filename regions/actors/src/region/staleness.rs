@@ -3,20 +3,36 @@
 //! Each link measures it. A peer answers a heartbeat with its version vector. Once this region has applied
 //! that vector, it has every write that the peer had acknowledged before the heartbeat was sent. Wall clocks
 //! play no part.
+//!
+//! A table with a home concerns the home alone. A majority must also show that no other region has become the
+//! home unnoticed, except for an `async` table without automatic failover: its home works alone.
+
+use core::time::Duration;
 
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_replication::read_router::ReadRouter;
+use tombolo_replication::{Acks, majority};
+use tombolo_storage::View;
 
 use super::Region;
 use crate::clock::monotonic_ms;
 
-/// The highest staleness against any member.
+/// The highest staleness against the members that a read concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Staleness {
-    /// The member with that staleness, or `None` without peers.
+    /// The member with that staleness, or `None` if there is no other.
     pub(super) behind: Option<RegionId>,
     /// The age of the oldest write that may be missing, in ms; `u64::MAX` before the member's first answer.
     pub(super) ms: u64,
+}
+
+/// The evidence that a table's home in this region's catalog is still its home.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HomeEvidence {
+    /// The members' answers to heartbeats.
+    Heartbeats,
+    /// The voters have confirmed the catalog since the request began.
+    Confirmed,
 }
 
 impl Staleness {
@@ -24,23 +40,76 @@ impl Staleness {
 }
 
 impl Region {
-    /// Returns the staleness of a view with the given vector, if the request bounds it.
-    pub(super) fn staleness(&self, router: &ReadRouter, applied: &VersionVector) -> Staleness {
+    /// Returns the staleness of `view`, if the request bounds it.
+    pub(super) fn staleness(
+        &self,
+        router: &ReadRouter,
+        view: &View,
+        evidence: HomeEvidence,
+    ) -> Staleness {
         if !router.is_bounded() {
             return Staleness::NONE;
         }
-        let (own, now_ms) = (self.name(), monotonic_ms());
+        let Some((home, needs_majority)) = self.home_of(router, view) else {
+            return self.ranked(view.vector()).pop().unwrap_or(Staleness::NONE);
+        };
+        let of_home = self.against(home, view.vector());
+        if !needs_majority || evidence == HomeEvidence::Confirmed {
+            return of_home;
+        }
+        core::cmp::max_by_key(self.against_majority(view.vector()), of_home, |it| it.ms)
+    }
+
+    /// Asks the voters to confirm the table's home, if too few members have answered heartbeats in time.
+    /// Witnesses count here too.
+    pub(super) async fn confirm_home(&self, router: &ReadRouter) -> HomeEvidence {
+        let is_doubtful = {
+            let view = self.view();
+            self.home_of(router, &view).is_some_and(|(_, needs_majority)| needs_majority)
+                && !router.allows(self.against_majority(view.vector()).ms)
+        };
+        let wait = Duration::from_millis(router.until_ms().saturating_sub(monotonic_ms()));
+        if is_doubtful && self.0.tables.catalog_order.read_index(wait).await.is_ok() {
+            return HomeEvidence::Confirmed;
+        }
+        HomeEvidence::Heartbeats
+    }
+
+    /// Returns the home if the bound concerns it alone, and whether a majority must vouch for it.
+    fn home_of(&self, router: &ReadRouter, view: &View) -> Option<(RegionId, bool)> {
+        let table = view.catalog().by_id(&router.table()?)?;
+        let settings = table.shape.strategy.leader_follower()?;
+        let needs_majority = settings.failover_after_ms.is_some() || settings.acks != Acks::Async;
+        let home = table.sole_writer(view.vector())?;
+        // This incarnation may lack writes that the one before acknowledged.
+        (home.region != self.name() || home == self.replica())
+            .then_some((home.region, needs_majority))
+    }
+
+    fn against_majority(&self, applied: &VersionVector) -> Staleness {
+        let ranked = self.ranked(applied);
+        ranked.get(majority(ranked.len()) - 1).copied().unwrap_or(Staleness::NONE)
+    }
+
+    /// Returns the staleness against each member that counts, the lowest first.
+    fn ranked(&self, applied: &VersionVector) -> Vec<Staleness> {
         let members = self.members();
-        let others = members.members().iter().map(|member| member.region);
-        let of_others = others.filter(|region| *region != own).map(|region| {
-            let ms = self.0.links.get(&region).map_or(u64::MAX, |link| {
-                let mut facts = link.facts();
-                facts.staleness.record_visible(applied);
-                // Add one, because times are truncated to whole ms.
-                facts.staleness.at(now_ms).saturating_add(1)
-            });
-            Staleness { behind: Some(region), ms }
+        let mut all: Vec<_> =
+            members.members().iter().map(|it| self.against(it.region, applied)).collect();
+        all.sort_by_key(|staleness| staleness.ms);
+        all
+    }
+
+    fn against(&self, region: RegionId, applied: &VersionVector) -> Staleness {
+        if region == self.name() {
+            return Staleness::NONE;
+        }
+        let ms = self.0.links.get(&region).map_or(u64::MAX, |link| {
+            let mut facts = link.facts();
+            facts.staleness.record_visible(applied);
+            // Add one, because times are truncated to whole ms.
+            facts.staleness.at(monotonic_ms()).saturating_add(1)
         });
-        of_others.max_by_key(|staleness| staleness.ms).unwrap_or(Staleness::NONE)
+        Staleness { behind: Some(region), ms }
     }
 }

@@ -15,6 +15,7 @@ use tombolo_replication::read_router::{
 };
 
 use super::Region;
+use super::staleness::HomeEvidence;
 use crate::clock::{instant, monotonic_ms, ms};
 use crate::error::{RouteError, Shortfall};
 use crate::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
@@ -44,7 +45,7 @@ impl Region {
     pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         {
             let view = self.view();
-            let staleness_ms = self.staleness(router, view.vector()).ms;
+            let staleness_ms = self.staleness(router, &view, HomeEvidence::Heartbeats).ms;
             if router.is_met_by(LocalView { vector: view.vector(), staleness_ms }) {
                 return Ok(Routed::Here);
             }
@@ -59,11 +60,12 @@ impl Region {
     async fn wait_for_route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         let mut published = self.0.published.clone();
         let mut answered = self.0.links.watch_acknowledged();
+        let evidence = self.confirm_home(router).await;
         loop {
             published.mark_seen();
             answered.mark_seen();
             let view = self.view();
-            let staleness = self.staleness(router, view.vector());
+            let staleness = self.staleness(router, &view, evidence);
             let local = LocalView { vector: view.vector(), staleness_ms: staleness.ms };
             match router.route(monotonic_ms(), local, self.peers()) {
                 RoutingDecision::Serve => return Ok(Routed::Here),
@@ -161,7 +163,7 @@ impl Region {
         held
     }
 
-    async fn wait_for_holders(
+    pub(crate) async fn wait_for_holders(
         &self,
         dot: Dot,
         regions_min: usize,

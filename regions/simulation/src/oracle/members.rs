@@ -1,6 +1,6 @@
 //! The oracle tracks every membership list that became durable anywhere.
 //!
-//! Each list has an epoch. A majority or the first member sequences the next list, once. A region must not
+//! Each list has a version. A majority or the first member sequences the next list, once. A region must not
 //! write unless it is on the list that it knows. A region that knows of a removal accepts only those changes
 //! of the removed region that another region already had.
 
@@ -16,21 +16,21 @@ use crate::invariant::{Invariant, Violation};
 #[derive(Debug)]
 pub(crate) struct MembershipLog {
     founding: Arc<Membership>,
-    by_epoch: BTreeMap<u64, (Dot, Arc<Membership>)>,
+    by_version: BTreeMap<(u64, u64), (Dot, Arc<Membership>)>,
 }
 
 impl MembershipLog {
     pub(crate) fn new(founding: Arc<Membership>) -> Self {
-        Self { founding, by_epoch: BTreeMap::new() }
+        Self { founding, by_version: BTreeMap::new() }
     }
 
     pub(crate) fn latest(&self) -> &Arc<Membership> {
-        self.by_epoch.values().next_back().map_or(&self.founding, |(_, list)| list)
+        self.by_version.values().next_back().map_or(&self.founding, |(_, list)| list)
     }
 
     /// Returns the dot of the latest membership change, or `None` for the founding list.
     pub(crate) fn latest_dot(&self) -> Option<Dot> {
-        self.by_epoch.values().next_back().map(|(dot, _)| *dot)
+        self.by_version.values().next_back().map(|(dot, _)| *dot)
     }
 
     /// Returns the list known to a region that has applied `seen`.
@@ -39,14 +39,14 @@ impl MembershipLog {
     }
 
     fn latest_of(&self, is_known: impl Fn(&Dot) -> bool) -> &Arc<Membership> {
-        let mut known = self.by_epoch.values().rev().filter(|(dot, _)| is_known(dot));
+        let mut known = self.by_version.values().rev().filter(|(dot, _)| is_known(dot));
         known.next().map_or(&self.founding, |(_, list)| list)
     }
 
     /// Checks and records a change that became durable for the first time.
     pub(crate) fn learn(&mut self, change: &Change) -> Result<(), Violation> {
         let is_of_items = matches!(change.body, Body::Items(_) | Body::Stub(_));
-        if is_of_items && self.by_epoch.is_empty() {
+        if is_of_items && self.by_version.is_empty() {
             return Ok(());
         }
         let (dot, author) = (change.dot, change.dot.replica.region);
@@ -64,21 +64,24 @@ impl MembershipLog {
             return broken(format!("{dot} was ordered by who does not order in epoch {epoch}"));
         }
         if let Body::Members(list) = &change.body {
-            let epoch = list.epoch();
-            if epoch != before.epoch() + 1 {
-                return broken(format!("{dot} orders epoch {epoch} after {}", before.epoch()));
+            let (version, (epoch, revision)) = (list.version(), before.version());
+            if version != (epoch + 1, 0) && version != (epoch, revision + 1) {
+                return broken(format!(
+                    "{dot} orders version {version:?} after {:?}",
+                    before.version()
+                ));
             }
-            if let Some((other, _)) = self.by_epoch.get(&epoch) {
-                return broken(format!("{other} and {dot} both order epoch {epoch}"));
+            if let Some((other, _)) = self.by_version.get(&version) {
+                return broken(format!("{other} and {dot} both order version {version:?}"));
             }
-            self.by_epoch.insert(epoch, (dot, Arc::new((**list).clone())));
+            self.by_version.insert(version, (dot, Arc::new((**list).clone())));
         }
         Ok(())
     }
 
     /// Drops the list of a change that was lost everywhere.
     pub(crate) fn forget(&mut self, dot: Dot) {
-        self.by_epoch.retain(|_, (by, _)| *by != dot);
+        self.by_version.retain(|_, (by, _)| *by != dot);
     }
 
     /// Returns true if a region that has applied `seen` may accept `change` from its author.

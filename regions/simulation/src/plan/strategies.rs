@@ -56,7 +56,16 @@ impl WorldPlan {
     pub fn strategies(seed: u64) -> Self {
         let mut plan = Self::three_or_five(seed);
         plan.draw_voters();
+        if plan.regions > 2 && !plan.allows(FaultKind::OthersDown) {
+            plan.absent_region = (seed % 4 == 3).then_some("absent");
+            plan.faults.extend(seed.is_multiple_of(4).then_some(FaultKind::RegionAdded));
+        }
         plan
+    }
+
+    /// Plans a world whose operator adds a region that never starts. The tables must serve as before.
+    pub fn with_absent_region(seed: u64) -> Self {
+        Self { absent_region: Some("absent"), ..Self::three_or_five(seed) }
     }
 
     fn three_or_five(seed: u64) -> Self {

@@ -111,8 +111,13 @@ impl<'a> TimelineClient<'a> {
     }
 
     async fn read(&mut self, item: Item) -> Option<(Value, VersionVector)> {
-        let (began_us, level) =
+        let (mut began_us, mut level) =
             (self.workload.wire.now_us(), item.0.read_level(&self.workload.plan));
+        if item.0 == WorkloadTable::FailoverCounter && self.random.one_in(4) {
+            // A bounded read promises as much as a read that began that much earlier.
+            level = Consistency::Bounded;
+            began_us = began_us.saturating_sub(level.level().staleness_ms_max()? * 1_000);
+        }
         let kind = ClientOperation::Read { table: item.0.name(), key: key_of(item) };
         let SimulatedReply::Read { shown, context, .. } = self.send(level, kind).await else {
             return None;
@@ -120,12 +125,11 @@ impl<'a> TimelineClient<'a> {
         // The world has checked that a client wrote this text.
         let value = shown.first().and_then(|text| text.parse().ok());
         self.record(item, KeyAction::Read(value), began_us, Some(self.workload.wire.now_us()));
-        let is_strong = level == Consistency::Strong;
-        self.workload.record_path(if is_strong {
-            PathKind::StrongRead
-        } else {
-            PathKind::QuorumRead
-        });
+        match level {
+            Consistency::Strong => self.workload.record_path(PathKind::StrongRead),
+            Consistency::Bounded => {}
+            _ => self.workload.record_path(PathKind::QuorumRead),
+        }
         Some((value, context))
     }
 

@@ -3,9 +3,11 @@
 use core::time::Duration;
 
 use tokio::time::sleep;
-use tombolo_causality::Session;
+use tombolo_causality::{RegionId, Session};
 use tombolo_replication::leader::{TableCommand, TableOperation};
-use tombolo_replication::{Consistency, Reconfiguration, TableName, TableShape};
+use tombolo_replication::{
+    Consistency, MemberAddress, MemberCommand, Reconfiguration, TableName, TableShape,
+};
 
 use super::StrategiesWorkload;
 use super::table::WorkloadTable;
@@ -35,9 +37,30 @@ impl<'a> Operator<'a> {
         loop {
             let region = self.random.index(names.len());
             match self.send(region, call(table, TableOperation::Define(shape.clone()))).await {
-                // A retry is refused if the home has moved meanwhile.
-                SimulatedReply::Ordered | SimulatedReply::Refused(_) => return Ok(()),
+                SimulatedReply::Ordered => return Ok(()),
                 _ => self.workload.wait_to_retry(table, region).await?,
+            }
+        }
+    }
+
+    /// Adds or removes a region that never starts, if the plan has one. Every table must serve in between.
+    pub(super) async fn set_absent_region(&mut self, is_listed: bool) -> Result<(), Violation> {
+        let Some(name) = self.workload.plan.absent_region else { return Ok(()) };
+        let (Ok(region), Ok(address)) =
+            (RegionId::new(name), MemberAddress::new(&format!("{name}:1")))
+        else {
+            unreachable!("a plain name")
+        };
+        let command = if is_listed {
+            MemberCommand::Add { region, address }
+        } else {
+            MemberCommand::Remove { region, is_lost: false }
+        };
+        loop {
+            let asked = self.random.index(self.workload.names.len());
+            match self.send(asked, ClusterCommand::Member(command.clone())).await {
+                SimulatedReply::Ordered => return Ok(()),
+                _ => self.workload.wait_to_retry(WorkloadTable::Changing, asked).await?,
             }
         }
     }

@@ -3,7 +3,7 @@
 use tombolo_causality::RegionId;
 use tombolo_datatypes::DataType;
 use tombolo_replication::{
-    Acks, Consistency, LeaderFollower, Quorum, SemiSync, Strategy, Takeover,
+    Acks, Consistency, LeaderFollower, Preset, Quorum, SemiSync, Strategy, Takeover,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -188,5 +188,8 @@ fn any_quorum(plan: &WorldPlan, random: &mut Random) -> Quorum {
     let w = random.pick([fewest, 2, n / 2 + 1, n]);
     let (w, r) =
         if plan.weakening == Some(Weakening::SmallQuorums) { (n - 1, 1) } else { (w, n - w + 1) };
-    Quorum { n, w, r, preset: None, is_ordered: plan.weakening != Some(Weakening::UnorderedWrites) }
+    let has_numbers =
+        |preset: &Preset| matches!(Quorum::preset(*preset, n), it if (it.w, it.r) == (w, r));
+    let preset = Preset::ALL.into_iter().find(has_numbers);
+    Quorum { n, w, r, preset, is_ordered: plan.weakening != Some(Weakening::UnorderedWrites) }
 }

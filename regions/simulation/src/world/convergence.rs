@@ -9,7 +9,7 @@ use crate::coverage::FaultKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::{NetworkConditions, RegionIndex};
 use crate::region::SimulatedRegion;
-use crate::versions::{BOTH, OLDER};
+use crate::versions::{BOTH, is_newer};
 use crate::world::ScheduledEvent;
 
 /// The baseline of the idle check, taken once all regions are equal.
@@ -49,7 +49,7 @@ impl World {
                 self.end_process(from, false);
             }
             if self.env.plan.allows(FaultKind::ProcessUpgraded)
-                && self.regions[from].protocols == OLDER
+                && !is_newer(self.regions[from].protocols)
             {
                 // Finish the rolling upgrade.
                 self.regions[from].protocols = BOTH;
@@ -171,9 +171,12 @@ impl World {
             })
     }
 
-    /// Returns true if all members and the witness vote and follow one leader, which is a member. With fewer
-    /// than three, only the first votes.
+    /// Returns true if all members count, and they and the witness vote and follow one leader, which is a
+    /// member. With fewer than three, only the first votes.
     fn have_one_leader(&self) -> bool {
+        if !self.env.oracle.members().joining().is_empty() {
+            return false;
+        }
         let members = self.env.oracle.members().members().iter().map(|member| member.region);
         let mut voters: Vec<_> = members.chain(self.env.witness).collect();
         if voters.len() < 3 {

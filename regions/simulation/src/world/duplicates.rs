@@ -20,7 +20,7 @@ use crate::invariant::Invariant;
 use crate::machine::{Hardware, Machine};
 use crate::network::{RegionIndex, secondary_of};
 use crate::region::{SimulatedRegion, settings};
-use crate::versions::OLDER;
+use crate::versions::is_newer;
 use crate::wire::WireState;
 
 /// The time after a disturbance in which a connection may still end, in µs.
@@ -124,7 +124,7 @@ impl World {
         let is_intact = |peer: &RegionIndex| {
             self.handles.wire.with(|state| {
                 // A frame of a newer kind drops the link of an older process.
-                let is_older = [region, *peer].iter().any(|end| state.protocols[*end] == OLDER);
+                let is_older = [region, *peer].iter().any(|end| !is_newer(state.protocols[*end]));
                 let is_read = !is_older || state.of_newer_kind.is_empty();
                 is_read && !state.network.is_damaged_since(region, *peer, since_us)
             })

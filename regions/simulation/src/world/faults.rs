@@ -8,7 +8,7 @@ use crate::disk::{DiskFault, Lie};
 use crate::network::RegionIndex;
 use crate::random::Random;
 use crate::region::ProcessState;
-use crate::versions::{BOTH, NEWER_ONLY, OLDER};
+use crate::versions::{BOTH, NEWER_ONLY, OLDER, PREVIOUS};
 
 /// The repair or next step of a fault.
 #[derive(Clone, Copy, Debug)]
@@ -229,6 +229,7 @@ impl World {
     /// Upgrades the region to the next version. Returns false if there is none.
     fn upgrade(&mut self, region: RegionIndex) -> bool {
         let protocols = match self.regions[region].protocols {
+            PREVIOUS => OLDER,
             OLDER => BOTH,
             BOTH => NEWER_ONLY,
             _ => return false,

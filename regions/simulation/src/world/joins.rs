@@ -12,7 +12,7 @@ use crate::coverage::PathKind;
 use crate::machine::Hardware;
 use crate::network::RegionIndex;
 use crate::region::SimulatedRegion;
-use crate::versions::{BOTH, OLDER};
+use crate::versions::{BOTH, is_newer};
 
 /// The most new regions that can join one world.
 pub(super) const NEW_REGIONS_MAX: usize = 3;
@@ -23,7 +23,7 @@ impl World {
         let Some(name) = self.spare_regions.pop() else { return false };
         let (index, seed) = (self.regions.len(), self.env.random.next_u64());
         let mut region = SimulatedRegion::new(index, name, Hardware::new(&self.env.plan), seed);
-        if self.regions.iter().any(|other| other.protocols != OLDER) {
+        if self.regions.iter().any(|other| is_newer(other.protocols)) {
             region.protocols = BOTH;
         }
         self.env.queue.schedule(self.env.now_us, ScheduledEvent::Restart(region.process()));
@@ -127,13 +127,16 @@ impl World {
         // Membership changes that only this region knew are lost with it.
         let members = Arc::clone(self.env.oracle.members_without(region));
         if members.epoch() > 0 && members.contains(name) {
-            self.write_settings(name, members.members().iter().map(|member| member.region));
+            self.write_settings(name, members.listed().iter().map(|member| member.region));
         }
     }
 
     /// Adds a client for a region whose addition all members have confirmed.
     pub(super) fn on_region_added(&mut self, region: RegionId) {
         let Some(region) = self.env.index_of(region) else { return };
+        if self.env.plan.has_strategies {
+            return;
+        }
         let client = self.clients.len();
         self.clients.push(SessionClient::new(client, region));
         self.schedule_client(client);
@@ -154,8 +157,8 @@ impl World {
                     && members.contains(region)
                     && known.is_some_and(|at| self.regions[at].is_serving())
             };
-            let is_known = known.members().iter().any(|member| is_active(member.region));
-            let is_any = members.members().iter().any(|member| is_active(member.region));
+            let is_known = known.listed().iter().any(|member| is_active(member.region));
+            let is_any = members.listed().iter().any(|member| is_active(member.region));
             // All its known peers were removed too, so none can report that its directory is outdated.
             let since = members.member(name).and_then(|member| member.since);
             let lacks_addition = since.is_some_and(|since| !open.view().vector().contains(&since));

@@ -8,7 +8,7 @@ use crate::events::ObservedEvent;
 use crate::invariant::Invariant;
 use crate::network::{RegionIndex, site_of};
 use crate::region::ProcessFailure;
-use crate::versions::OLDER;
+use crate::versions::{PREVIOUS, is_newer};
 
 impl World {
     pub(super) fn drain_events(&mut self) {
@@ -125,7 +125,11 @@ impl World {
         if !own.is_empty() && env.joined_regions.contains(&committing.name) {
             env.record_path(PathKind::NewcomerWrote);
         }
-        if committing.protocols != OLDER {
+        if committing.protocols == PREVIOUS && open.view().catalog().has_protocol_4() {
+            let detail = format!("{} cannot read the protocol that is recorded", committing.name);
+            env.check(Err(Invariant::I6.violated(detail)));
+        }
+        if is_newer(committing.protocols) {
             // A newer process sometimes uses the new frame kind.
             let newer: Vec<_> = own.into_iter().filter(|_| env.random.one_in(10)).collect();
             for dot in newer {

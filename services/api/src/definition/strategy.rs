@@ -32,6 +32,9 @@ pub(crate) enum StrategyBody {
         w: usize,
         r: usize,
         ordered: bool,
+        /// The preset that `w` and `r` follow. Without one they are fixed numbers.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        preset: Option<&'static str>,
     },
 }
 
@@ -49,8 +52,8 @@ impl StrategyBody {
                 }
             }
             Strategy::Quorum(quorum) => {
-                let Quorum { n, w, r, is_ordered, .. } = quorum.among(members);
-                Self::Quorum { n, w, r, ordered: is_ordered }
+                let Quorum { n, w, r, is_ordered, preset } = quorum.among(members);
+                Self::Quorum { n, w, r, ordered: is_ordered, preset: preset.map(Preset::name) }
             }
         }
     }
@@ -112,12 +115,11 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
         return Err(unfit(format!("`n` must be {n}, the number of regions that hold the table")));
     }
     let word = text_of(requested, "preset")?;
-    let base = match (word, current) {
+    let base = match (Preset::ALL.into_iter().find(|it| Some(it.name()) == word), current) {
         (None, Strategy::Quorum(current)) => current.among(n),
-        (Some("write_heavy"), _) => Quorum::preset(Preset::WriteHeavy, n),
-        (Some("read_heavy"), _) => Quorum::preset(Preset::ReadHeavy, n),
-        _ => Quorum::preset(Preset::Balanced, n),
+        (preset, _) => Quorum::preset(preset.unwrap_or(Preset::Balanced), n),
     };
+    let is_fixed = word.is_none() && ["w", "r"].iter().any(|name| requested.contains_key(*name));
     let w = number(requested, "w", 1..=n)?.unwrap_or(base.w);
     let r = number(requested, "r", 1..=n)?.unwrap_or(base.r);
     if word.is_some() && (w, r) != (base.w, base.r) {
@@ -128,7 +130,7 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
         n,
         w,
         r,
-        preset: None,
+        preset: base.preset.filter(|_| !is_fixed),
         is_ordered: is_ordered.ok_or_else(|| bad("`ordered` is neither true nor false"))?,
     })
 }
@@ -199,11 +201,15 @@ mod tests {
             ),
             (
                 json!({"mode": "quorum"}),
-                json!({"mode": "quorum", "n": 3, "w": 2, "r": 2, "ordered": true}),
+                json!({"mode": "quorum", "n": 3, "w": 2, "r": 2, "ordered": true, "preset": "balanced"}),
             ),
             (
                 json!({"mode": "quorum", "preset": "read_heavy"}),
-                json!({"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": true}),
+                json!({"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": true, "preset": "read_heavy"}),
+            ),
+            (
+                json!({"mode": "quorum", "ordered": true}),
+                json!({"mode": "quorum", "n": 3, "w": 3, "r": 1, "ordered": true, "preset": "read_heavy"}),
             ),
             (
                 json!({"mode": "quorum", "w": 1}),

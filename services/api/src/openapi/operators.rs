@@ -120,7 +120,11 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         parameters: &[],
         body: Some(json_body("The region to add.", "NewMember")),
         replies: &[
-            json(200, "The region is already a member.", "Member"),
+            json(
+                200,
+                "The region was a member already. If it is joining, it has this address now.",
+                "Member",
+            ),
             json(201, "All members have confirmed the addition.", "Member"),
         ],
         problems: &[JSON_BODY, ADD_MEMBER, MEMBERS],

@@ -203,7 +203,10 @@ pub(super) static ACCEPT_ENCODING: Param =
 pub(super) static ACCEPT_PATCH: Param =
     required_header("Accept-Patch", "The `Content-Type` to send with a PATCH.");
 pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
-    &header("Tombolo-Warning", "Warns that a read may be stale, because W + R <= N."),
+    &header(
+        "Tombolo-Warning",
+        "Warns that a read may be stale, because W + R <= N, or of the effects of a change of members.",
+    ),
     &required_header("Cache-Control", "Forbids caches to share the response between clients."),
     &required_header("Vary", "The request headers on which the response depends."),
     &required_header("Tombolo-Region", "The region that received the request."),

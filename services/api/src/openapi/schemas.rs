@@ -86,7 +86,8 @@ struct Strategy {
     /// `leader_follower`: the silence after which another region takes over; null for never.
     #[schema(required = false)]
     failover_after_ms: Option<u32>,
-    /// `quorum`: `balanced` (the default), `write_heavy` or `read_heavy`.
+    /// `quorum`: `balanced` (the default), `write_heavy` or `read_heavy`. A preset follows the members;
+    /// `w` or `r` without one are fixed numbers.
     #[schema(required = false)]
     preset: String,
     /// `quorum`: the regions that hold the table.

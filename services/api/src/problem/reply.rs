@@ -133,6 +133,7 @@ impl Problem {
             )
             | Self::Member(
                 MemberError::Pending { regions }
+                | MemberError::TooFewCopies { regions }
                 | MemberError::RemovalPending { regions }
                 | MemberError::Undecided { regions }
                 | MemberError::StillConnected { regions }

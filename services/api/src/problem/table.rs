@@ -384,6 +384,7 @@ fn member(error: &MemberError) -> ProblemEntry {
         MemberError::RemovalPending { .. }
         | MemberError::Unsettled { .. }
         | MemberError::StillConnected { .. }
+        | MemberError::TooFewCopies { .. }
         | MemberError::SequencerUnsettled { .. } => pending(ProblemOutcome::NotApplied),
         MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }

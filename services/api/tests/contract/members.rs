@@ -34,6 +34,7 @@ async fn membership_changes_match_the_document() {
     let address = reserved_address().to_string();
     let south = &*json!({"region": "ap-south", "replication": address}).to_string();
     let moved = json!({"region": "ap-south", "replication": reserved_address()}).to_string();
+    let founder = json!({"region": "us-east", "replication": address}).to_string();
     let unknown = json!({"region": "x", "replication": address, "y": 1}).to_string();
     let pending = send("POST", MEMBERS, south).await;
     check(&document, ("POST", MEMBERS), &pending);
@@ -51,7 +52,8 @@ async fn membership_changes_match_the_document() {
         ("DELETE", "/v1/members/ap-south", MEMBER, "", 204),
         ("POST", MEMBERS, MEMBERS, south, 201),
         ("POST", MEMBERS, MEMBERS, south, 200),
-        ("POST", MEMBERS, MEMBERS, &*moved, 409),
+        ("POST", MEMBERS, MEMBERS, &*moved, 200),
+        ("POST", MEMBERS, MEMBERS, &*founder, 409),
         ("POST", MEMBERS, MEMBERS, r#"{"region":"x"}"#, 400),
         ("POST", MEMBERS, MEMBERS, "{", 400),
         ("POST", MEMBERS, MEMBERS, &*unknown, 422),

@@ -118,9 +118,12 @@ async fn a_table_s_default_consistency_can_be_changed_and_its_items_stay() {
         before = after;
     }
     assert_eq!(running.get("/v1/tables/reg/items/k").await.json()["value"], 1);
-    // A PUT is compared with the altered definition, not the original.
+    // The first definition is still accepted, and changes nothing.
     let first = running.put("/v1/tables/reg", r#"{"type":"register"}"#).await;
-    assert_eq!(first.refusal(), refused(409, "table_exists"));
+    assert_eq!((first.status, first.json(), vector().await), (200, expected, before));
+    let other =
+        running.put("/v1/tables/reg", r#"{"type":"register","consistency":"quorum"}"#).await;
+    assert_eq!(other.refusal(), refused(409, "table_exists"));
     let equal = r#"{"type":"register","consistency":"session"}"#;
     assert_eq!(running.put("/v1/tables/reg", equal).await.status, 200);
     running.stop().await;

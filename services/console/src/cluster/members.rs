@@ -43,6 +43,13 @@ struct CommandFragment {
     command: Command,
 }
 
+/// The answer to `POST /v1/members`.
+#[derive(Deserialize)]
+struct Added {
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
 /// The answer to `POST /v1/promotion`.
 #[derive(Deserialize)]
 struct Promoted {
@@ -80,8 +87,10 @@ pub(super) async fn add(cx: &Context) -> PageResult {
     let attempt = async {
         let region = cx.required("region")?.trim();
         let body = json!({"region": region, "replication": cx.required("replication")?.trim()});
-        cx.send(AdminCall::new("POST", "/v1/members").json(&body)).await?;
-        Rendered::done("members", format!("{region} is a member."))
+        let Added { warnings } =
+            cx.send(AdminCall::new("POST", "/v1/members").json(&body)).await?.json()?;
+        let warning = warnings.first().map(|warning| format!(" Warning: {warning}."));
+        Rendered::done("members", format!("{region} is a member.{}", warning.unwrap_or_default()))
     };
     or_form(attempt.await, show(cx)).await
 }

@@ -77,6 +77,8 @@ pub(super) struct Membership {
     pub(super) epoch: u64,
     pub(super) members: Vec<Member>,
     pub(super) removed: Vec<RemovedMember>,
+    #[serde(default)]
+    pub(super) warnings: Vec<String>,
     pub(super) agreement: Agreement,
 }
 
@@ -85,6 +87,8 @@ pub(super) struct Member {
     pub(super) region: String,
     pub(super) replication: String,
     pub(super) unconfirmed_by: Vec<String>,
+    #[serde(default)]
+    pub(super) joining: bool,
 }
 
 #[derive(Debug, Deserialize)]

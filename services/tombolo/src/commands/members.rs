@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::CommandContext;
 use crate::cli::{Format, MembersArgs, MembersSubcommand};
-use crate::client::{Address, Resource, RestCall};
+use crate::client::{Address, Resource, RestCall, RestReply};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
 
@@ -18,6 +18,12 @@ struct List {
     removed: Vec<Removed>,
     /// Earlier releases have none.
     agreement: Option<Agreement>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Warnings {
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -40,6 +46,8 @@ struct Member {
     region: String,
     replication: String,
     unconfirmed_by: Vec<String>,
+    #[serde(default)]
+    joining: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -61,6 +69,7 @@ impl Member {
 
     fn row(&self, earlier: &[Self], orderer: &str) -> [String; 4] {
         let state = match (self.is_being_added(earlier), self.region == orderer) {
+            (false, _) if self.joining => "joining",
             (false, true) => "orders",
             (false, false) => "member",
             _ => "being added",
@@ -112,6 +121,15 @@ fn is_responsive(
     Ok(!links.iter().any(|link| link.peer == region && is_cut(link)))
 }
 
+/// Prints the warnings of an answer on standard error.
+fn warn(reply: &RestReply) -> Result<(), CliError> {
+    let Warnings { warnings } = reply.read()?;
+    for warning in warnings {
+        writeln!(io::stderr(), "tombolo: {}", plain(&warning)).ok();
+    }
+    Ok(())
+}
+
 fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError> {
     let reply = cx.client.send(RestCall::new("POST", admin, Resource::at("/v1/promotion")))?;
     if cx.printer.format == Format::Json {
@@ -132,6 +150,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
     match arguments.action.as_ref().unwrap_or(&MembersSubcommand::List) {
         MembersSubcommand::List => {
             let reply = cx.client.send(RestCall::new("GET", &admin, all))?;
+            warn(&reply)?;
             if cx.printer.format == Format::Json {
                 return Ok(cx.printer.line(&reply.body)?);
             }
@@ -153,6 +172,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
         MembersSubcommand::Add { region, replication } => {
             let body = json!({"region": region, "replication": replication}).to_string();
             let reply = cx.client.send(RestCall::new("POST", &admin, all).json(body))?;
+            warn(&reply)?;
             match cx.printer.format {
                 Format::Json => Ok(cx.printer.line(&reply.body)?),
                 Format::Table => Ok(cx.printer.line(&format!("{} is a member", plain(region)))?),
@@ -165,6 +185,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             }
             let is_heard = *lost || is_responsive(cx, &admin, region)?;
             cx.client.send(RestCall::new("DELETE", &admin, member))?;
+            warn(&cx.client.send(RestCall::new("GET", &admin, Resource::at("/v1/members")))?)?;
             if !is_heard {
                 let warning = "was not heard: what it has not shipped stays in its directory";
                 writeln!(io::stderr(), "tombolo: {} {warning}", plain(region)).ok();
@@ -189,6 +210,7 @@ mod tests {
         let member = |region: &str, unconfirmed_by: &[&str]| Member {
             region: region.to_owned(),
             replication: String::new(),
+            joining: false,
             unconfirmed_by: unconfirmed_by.iter().map(ToString::to_string).collect(),
         };
         // The new member is unreachable, or another member has not confirmed it.

@@ -73,3 +73,29 @@ fn a_cut_off_region_forwards_bounded_reads_or_refuses_them() {
     b.control_link("a", "resume");
     eventually("b answers again", || read(b, "max_staleness_ms=1000").status == 200);
 }
+
+#[test]
+fn the_bound_of_a_table_with_a_home_concerns_the_home_alone() {
+    let mut cluster = Cluster::start();
+    for (table, acks) in [("moving", "semi_sync"), ("staying", "async")] {
+        let strategy = json!({"mode": "leader_follower", "home": "a", "acks": acks});
+        let definition = json!({"type": "register", "strategy": strategy});
+        cluster.at("a").call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+        cluster.at("a").put(table, "k", 1);
+    }
+    cluster.at("a").define("notes", "register");
+    cluster.at_mut("c").kill();
+    let [a, b, _] = cluster.all();
+    let read = |region: &Region, table| {
+        region.call("GET", &item(table, "k?max_staleness_ms=1000&wait_ms=100"), None)
+    };
+    let is_refused = |region, table| read(region, table).body["code"] == "stale_replica";
+    eventually("c has been down for longer than the bound", || is_refused(a, "notes"));
+    for (region, table) in [(a, "moving"), (b, "moving"), (a, "staying"), (b, "staying")] {
+        eventually("it answers itself", || is_served_by(&read(region, table), &region.name));
+    }
+    // The home cannot tell whether the others have moved the first table.
+    a.control_link("b", "pause");
+    eventually("both doubt", || is_refused(a, "moving") && is_refused(b, "staying"));
+    assert_eq!(read(a, "staying").status, 200);
+}

@@ -2,6 +2,7 @@
 //! never enter the cluster.
 
 mod command;
+mod counting;
 mod join;
 mod lost;
 

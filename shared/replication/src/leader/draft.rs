@@ -19,6 +19,13 @@ pub enum CatalogCommand {
     Reigns(Vec<ReignStep>),
     /// A call on the members.
     Members(MemberCommand),
+    /// Lets a joining region count. It has no effect if the list has changed since `version`.
+    CaughtUp {
+        /// The joining region.
+        region: RegionId,
+        /// The version of the list whose members it has caught up with.
+        version: (u64, u64),
+    },
     /// Records a protocol. It has no effect if a member is missing from `readers`.
     Upgrade {
         /// The protocol.
@@ -74,6 +81,14 @@ impl Leader {
                     MemberDecision::Change(change) => change,
                     MemberDecision::Unchanged(by) => return Ok(Draft::Unchanged(by)),
                 }
+            }
+            CatalogCommand::CaughtUp { region, version } => {
+                let present = self.catalog().members().filter(|it| it.version() == version);
+                let Some(members) = present.and_then(|it| it.with_caught_up(region)) else {
+                    return Ok(Draft::Unchanged(None));
+                };
+                let written = scratch.allocate_dot(now_ms, None)?;
+                Box::new(scratch.change(written, Body::Members(Box::new(members))))
             }
             CatalogCommand::Upgrade { protocol, readers } => {
                 let members = self.catalog().members().map_or(founding, |members| &**members);

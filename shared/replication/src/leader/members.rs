@@ -46,7 +46,12 @@ impl Leader {
             MemberPlan::Change => {
                 let present = present.clone();
                 let written = self.allocate_dot(now_ms, None)?;
-                let members = present.after(command, written.dot);
+                let members = match command {
+                    MemberCommand::Add { region, address } if self.catalog().has_protocol_4() => {
+                        present.with_newcomer(region, address, written.dot)
+                    }
+                    command => present.after(command, written.dot),
+                };
                 self.applier.update_members(&members);
                 let change = self.change(written, Body::Members(Box::new(members)));
                 Ok(MemberDecision::Change(Box::new(change)))

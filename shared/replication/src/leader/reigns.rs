@@ -34,7 +34,8 @@ impl Leader {
             let present = self.catalog().by_id(&table)?;
             let is_current = version.is_none_or(|version| version == present.last_changed_by());
             // A table that has lost its home refuses the step.
-            present.reconfigured(change).ok().filter(|next| is_current && *next != **present)
+            let next = self.in_recorded_protocol(present.reconfigured(change).ok()?);
+            (is_current && next != **present).then_some(next)
         };
         let mut tables: Vec<_> = steps.into_iter().filter_map(take).collect();
         if tables.is_empty() {

@@ -31,7 +31,7 @@ pub struct TableCommand {
 /// An operation on a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TableOperation {
-    /// Define it, unless an equal table exists.
+    /// Define it, unless it exists with this shape or was created with it.
     Define(TableShape),
     /// Set its default consistency, if one is given.
     Alter(Option<Consistency>),
@@ -98,7 +98,7 @@ impl Leader {
         Ok(Some(change))
     }
 
-    /// Defines a table. Returns `Ok(None)` if an equal one exists.
+    /// Defines a table. Returns `Ok(None)` if the definition is a repetition.
     pub fn define(
         &mut self,
         now_ms: u64,
@@ -106,7 +106,7 @@ impl Leader {
         shape: &TableShape,
     ) -> Result<Option<Change>, WriteRefusal> {
         if let Some(existing) = self.catalog().by_name(name.as_str()) {
-            return if existing.shape == *shape {
+            return if existing.is_repeated_by(shape) {
                 Ok(None)
             } else {
                 Err(WriteRefusal::TableExists)
@@ -117,7 +117,7 @@ impl Leader {
         }
         let written = self.allocate_dot(now_ms, None)?;
         let (id, name, shape) = (TableId(written.dot), name.clone(), shape.clone());
-        let definition = TableDefinition::new(id, name, shape);
+        let definition = self.in_recorded_protocol(TableDefinition::new(id, name, shape));
         self.applier.define(definition.clone());
         Ok(Some(self.change(written, Body::Define(Box::new(definition)))))
     }
@@ -136,6 +136,11 @@ impl Leader {
         if !consistency.fits(definition.shape.strategy) {
             return Err(WriteRefusal::NoHome);
         }
+        if self.catalog().has_protocol_4() && definition.created_with.is_none() {
+            // Only a whole definition can record what the table was created with.
+            let change = Reconfiguration::Strategy(definition.shape.strategy, Some(consistency));
+            return self.reconfigure(now_ms, name, change);
+        }
         let table = definition.id;
         let written = self.allocate_dot(now_ms, None)?;
         self.applier.alter(&table, consistency, written.dot);
@@ -150,7 +155,7 @@ impl Leader {
         change: Reconfiguration,
     ) -> Result<Option<Change>, WriteRefusal> {
         let present = self.catalog().by_name(name).ok_or(WriteRefusal::NoSuchTable)?;
-        let mut next = present.reconfigured(change)?;
+        let mut next = self.in_recorded_protocol(present.reconfigured(change)?);
         if next == **present {
             return Ok(None);
         }
@@ -166,6 +171,20 @@ impl Leader {
             table.reign.collect_cuts(collected);
         }
         self.applier.redefine(table);
+    }
+
+    /// Fits the next version of a table to what all regions read. From protocol 4 on, a table keeps its preset
+    /// and remembers what it was created with.
+    pub(super) fn in_recorded_protocol(&self, mut next: TableDefinition) -> TableDefinition {
+        if !self.catalog().has_protocol_4() {
+            next.shape.strategy = next.shape.strategy.without_preset();
+        } else if let Some(present) = self.catalog().by_id(&next.id) {
+            let original = present.original();
+            if original != next.original() || !original.is_like(&next.shape) {
+                next.created_with = Some((original.strategy, original.consistency));
+            }
+        }
+        next
     }
 
     /// Drops a table.

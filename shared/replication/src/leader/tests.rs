@@ -1,6 +1,7 @@
 //! These tests check the exact outputs of the leader.
 
 mod claims;
+mod definitions;
 mod horizon;
 mod members;
 mod tables;
@@ -24,6 +25,15 @@ use crate::{
 fn leader(region: &str) -> Leader {
     let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
     Leader::resume(replica(region), nothing)
+}
+
+/// A leader whose catalog records protocol 4.
+fn upgraded(name: &str) -> Leader {
+    let mut catalog = Catalog::default();
+    catalog.upgrade(4);
+    let mut leader = leader(name);
+    leader.applier.replace_catalog(Arc::new(catalog));
+    leader
 }
 
 fn shape(data_type: DataType) -> TableShape {

@@ -1,4 +1,5 @@
-//! `bounded` misses no write that any region acknowledged longer ago than the bound.
+//! `bounded` misses no write that any region acknowledged longer ago than the bound. For a table with a
+//! home, only the home acknowledges writes.
 
 use super::ReadLevel;
 

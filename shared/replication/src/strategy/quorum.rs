@@ -33,6 +33,20 @@ pub enum Preset {
     ReadHeavy,
 }
 
+impl Preset {
+    /// All presets.
+    pub const ALL: [Self; 3] = [Self::Balanced, Self::WriteHeavy, Self::ReadHeavy];
+
+    /// Its name in a table's definition.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Balanced => "balanced",
+            Self::WriteHeavy => "write_heavy",
+            Self::ReadHeavy => "read_heavy",
+        }
+    }
+}
+
 impl Quorum {
     /// The quorums of `preset` among `n` regions.
     pub fn preset(preset: Preset, n: usize) -> Self {
@@ -41,15 +55,19 @@ impl Quorum {
             Preset::WriteHeavy => (1, n),
             Preset::ReadHeavy => (n, 1),
         };
-        Self { n, w, r, is_ordered: true, preset: None }
+        Self { n, w, r, is_ordered: true, preset: Some(preset) }
     }
 
     /// The quorums once the cluster has `members`.
     ///
-    /// R rises with each added member, because earlier writes gain no copies. It does not fall with a
-    /// removed one, because that may have held a copy.
+    /// A preset follows them: a region catches up before it counts, and earlier writes get their copies
+    /// before one is removed. A fixed R rises with each added member, so that it still overlaps the fixed W.
+    /// It does not fall with a removed one, because that may have held a copy.
     #[must_use]
     pub fn among(self, members: usize) -> Self {
+        if let Some(preset) = self.preset {
+            return Self { is_ordered: self.is_ordered, ..Self::preset(preset, members) };
+        }
         let r = self.r + members.saturating_sub(self.n);
         Self { n: members, w: self.w.min(members), r: r.min(members), ..self }
     }
@@ -70,11 +88,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn presets_overlap_however_the_members_change() {
+    fn a_preset_follows_the_members_and_fixed_numbers_do_not() {
+        let sizes = |quorum: Quorum| (quorum.n, quorum.w, quorum.r);
+        for (n, fixed) in [(1, (3, 1, 3)), (5, (3, 3, 3))] {
+            let balanced = Quorum { is_ordered: false, ..Quorum::preset(Preset::Balanced, n) };
+            assert_eq!(
+                (sizes(balanced.among(3)), balanced.among(3).is_ordered),
+                ((3, 2, 2), false)
+            );
+            assert_eq!(sizes(Quorum { preset: None, ..balanced }.among(3)), fixed);
+        }
+        assert_eq!(sizes(Quorum::preset(Preset::ReadHeavy, 3).among(4)), (4, 4, 1));
+        assert_eq!(sizes(Quorum::preset(Preset::WriteHeavy, 3).among(4)), (4, 1, 4));
+    }
+
+    #[test]
+    fn quorums_overlap_however_the_members_change() {
         for preset in [Preset::Balanced, Preset::WriteHeavy, Preset::ReadHeavy] {
             for (n, members) in (1..=9).flat_map(|n| (1..=9).map(move |members| (n, members))) {
-                let quorum = Quorum::preset(preset, n).among(members);
-                assert!(quorum.overlaps() && quorum.w.max(quorum.r) <= members, "{quorum:?}");
+                let defined = Quorum::preset(preset, n);
+                for quorum in
+                    [defined, Quorum { preset: None, ..defined }].map(|it| it.among(members))
+                {
+                    assert!(quorum.overlaps() && quorum.w.max(quorum.r) <= members, "{quorum:?}");
+                }
             }
         }
     }

@@ -32,6 +32,7 @@ impl Wiring<'_> {
             health: Arc::clone(self.health),
             published: open.published.clone(),
             amnesia: has_amnesia.into(),
+            copied_ms: monotonic_ms().into(),
             started_ms: monotonic_ms(),
             silence_ms_max: ms(self.settings.replication.silence_max),
         });
@@ -48,7 +49,8 @@ impl Wiring<'_> {
         });
         if has_amnesia {
             let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
-            threads.background.run(move || replicas.recover(disk));
+            let catalog_order = open.tables.catalog_order.clone();
+            threads.links.run(move || replicas.recover(disk, catalog_order));
         }
         (replicas, homes)
     }

@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::GAUGE;
 use super::super::{Metric, Samples};
 use super::metric;
 
-pub(super) static METRICS: [Metric; 16] = [
+pub(super) static METRICS: [Metric; 17] = [
     metric(
         "tombolo_build_info",
         GAUGE,
@@ -32,8 +32,14 @@ pub(super) static METRICS: [Metric; 16] = [
         |scrape, out| out.value(&[], scrape.region.is_catching_up()),
     ),
     metric("tombolo_members", GAUGE, "Cluster members that this region knows.", |scrape, out| {
-        out.value(&[], scrape.region.members().members().len());
+        out.value(&[], scrape.region.members().listed().len());
     }),
+    metric(
+        "tombolo_joining_members",
+        GAUGE,
+        "Added members that have not caught up, and do not count yet.",
+        |scrape, out| out.value(&[], scrape.region.members().joining().len()),
+    ),
     metric(
         "tombolo_membership_epoch",
         GAUGE,

@@ -40,6 +40,7 @@ pub(in crate::data) enum Strategy {
         w: u64,
         r: u64,
         ordered: bool,
+        preset: Option<String>,
     },
 }
 
@@ -121,7 +122,10 @@ impl Strategy {
             Self::LeaderFollower { acks, followers: Some(followers), .. } => {
                 format!("{acks}, {}", format::counted(*followers, "follower"))
             }
-            Self::Quorum { n, w, r, .. } => format!("N={n} W={w} R={r}"),
+            Self::Quorum { n, w, r, preset: None, .. } => format!("N={n} W={w} R={r}"),
+            Self::Quorum { n, w, r, preset: Some(preset), .. } => {
+                format!("N={n} W={w} R={r}, {preset}")
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use crate::error::Error;
 
 const DEFINITION: [&str; 3] = ["type", "resolver", "consistency"];
 const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after_ms"];
-const QUORUM: [&str; 3] = ["w", "r", "ordered"];
+const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
 
 /// The filled fields. `table` names a table to change, and `name` a new one.
 pub(super) struct Form(BTreeMap<&'static str, String>);
@@ -36,6 +36,11 @@ impl Form {
                 ("home", home.clone()),
                 ("acks", acks.clone()),
                 ("followers", followers.map(|count| count.to_string()).unwrap_or_default()),
+            ],
+            Strategy::Quorum { preset: Some(preset), ordered, .. } => vec![
+                ("mode", "quorum".to_owned()),
+                ("preset", preset.clone()),
+                ("ordered", ordered.to_string()),
             ],
             Strategy::Quorum { w, r, ordered, .. } => vec![
                 ("mode", "quorum".to_owned()),
@@ -61,6 +66,7 @@ impl Form {
         let words = match name {
             "type" => "register counter set flag",
             "acks" => "async semi_sync sync",
+            "preset" => "balanced write_heavy read_heavy",
             "ordered" => "true false",
             _ => "eventual read_your_writes monotonic_reads session bounded quorum strong",
         };
@@ -91,7 +97,7 @@ impl Form {
             let refused = |_| Error::Input(format!("“{name}” must be a whole number."));
             body["strategy"][name] = match (name, text) {
                 ("ordered", "true" | "false") => (text == "true").into(),
-                ("home" | "acks" | "ordered", _) => text.into(),
+                ("home" | "acks" | "ordered" | "preset", _) => text.into(),
                 ("failover_after_ms", "off") => Value::Null,
                 _ => text.parse::<u64>().map_err(refused)?.into(),
             };
@@ -125,6 +131,7 @@ impl Form {
         };
         self.filled(names)
             .filter(|(name, _)| *name != "followers" || self.get("acks") == "semi_sync")
+            .filter(|(name, _)| *name != "preset" || self.filled(&["w", "r"]).next().is_none())
     }
 
     fn filled(&self, names: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &str)> {
@@ -139,6 +146,19 @@ mod tests {
     fn form(fields: &'static str) -> Form {
         let pairs = fields.split(' ').filter_map(|pair| pair.split_once('='));
         Form(pairs.map(|(name, text)| (name, text.to_owned())).collect())
+    }
+
+    #[test]
+    fn numbers_take_the_place_of_a_preset() {
+        let strategy = |fields| form(fields).body().unwrap()["strategy"].take();
+        assert_eq!(
+            strategy("mode=quorum preset=read_heavy"),
+            json!({"mode": "quorum", "preset": "read_heavy"})
+        );
+        assert_eq!(
+            strategy("mode=quorum preset=read_heavy w=2"),
+            json!({"mode": "quorum", "w": 2})
+        );
     }
 
     #[test]

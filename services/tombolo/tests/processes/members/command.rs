@@ -11,13 +11,18 @@ fn the_command_lists_adds_and_removes_members() {
     let a = cluster.at("a");
     let d = joining_region(&cluster, "d");
     let address = d.replication.to_string();
-    let added = CliRun::at(a, &["members", "add", "d", &address]).expect(0);
-    assert_eq!(added.out, "d is a member\n");
+    let added = CliRun::at(a, &["members", "add", "d", &address]);
+    assert_eq!((added.code, added.out.as_str()), (0, "d is a member\n"));
+    assert!(
+        added.errors.starts_with(&format!("tombolo: nobody answers at {address}")),
+        "{}",
+        added.errors
+    );
     let listed = CliRun::at(a, &["members"]).expect(0).out;
     let rows: Vec<Vec<_>> = listed.lines().map(|row| row.split_whitespace().collect()).collect();
     assert_eq!(rows[0], ["REGION", "STATE", "REPLICATION", "NOT", "YET", "CONFIRMED", "BY"]);
     assert_eq!(rows[1][..2], ["a", "orders"]);
-    assert_eq!(rows[4], ["d", "member", &address]);
+    assert_eq!(rows[4], ["d", "joining", &address]);
     let removed = CliRun::at(a, &["members", "remove", "d", "-o", "json"]).expect(0).json();
     assert_eq!(removed, json!({"region": "d", "removed": true}));
     let listed = CliRun::at(a, &["members", "list", "-o", "json"]).expect(0).json();

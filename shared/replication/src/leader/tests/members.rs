@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::MemberCommand;
-use crate::fixtures::{add, founding, region};
+use crate::fixtures::{add, founding, region, remove};
 
 fn decide(leader: &mut Leader, command: MemberCommand) -> Change {
     match leader.decide_members(1_000, &founding(&["a", "b"]), command) {
@@ -83,4 +83,53 @@ fn a_protocol_is_recorded_once_and_only_if_every_member_reads_it() {
     a.apply(&change, no_state).unwrap();
     assert_eq!(a.catalog().protocol(), 4);
     assert_eq!(draft(&mut a, &["a", "b"]), Draft::Unchanged(None));
+}
+
+fn names(members: &[crate::Member]) -> String {
+    members.iter().map(|member| member.region.as_str()).collect()
+}
+
+#[test]
+fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
+    let mut a = upgraded("a");
+    decide(&mut a, add("c"));
+    decide(&mut a, add("d"));
+    let list = Arc::clone(a.catalog().members().unwrap());
+    assert_eq!([names(list.members()), names(list.joining())], ["ab", "cd"]);
+    let mut caught_up = |name, version| {
+        let command = CatalogCommand::CaughtUp { region: region(name), version };
+        a.draft(1_000, (replica("b"), &VersionVector::new()), &list, command).unwrap()
+    };
+    assert_eq!(caught_up("d", (1, 0)), Draft::Unchanged(None));
+    assert_eq!(caught_up("b", (2, 0)), Draft::Unchanged(None));
+    let Draft::Change(change) = caught_up("d", (2, 0)) else { panic!("no change") };
+    a.apply(&change, no_state).unwrap();
+    let list = a.catalog().members().unwrap();
+    assert_eq!([names(list.members()), names(list.joining())], ["abd", "c"]);
+    assert_eq!(list.version(), (2, 1));
+}
+
+#[test]
+fn only_the_address_of_a_joining_region_can_be_corrected() {
+    let mut a = upgraded("a");
+    let since = decide(&mut a, add("c")).dot;
+    let address = crate::MemberAddress::new("elsewhere:1").unwrap();
+    let moved = |name| MemberCommand::Add { region: region(name), address: address.clone() };
+    decide(&mut a, moved("c"));
+    let list = Arc::clone(a.catalog().members().unwrap());
+    let corrected =
+        crate::Member { region: region("c"), address: address.clone(), since: Some(since) };
+    assert_eq!((list.joining(), list.version()), (&[corrected][..], (1, 1)));
+    assert_eq!(list.plan(&moved("b")), Err(WriteRefusal::MemberExists));
+}
+
+#[test]
+fn a_joining_region_does_not_replace_the_last_member() {
+    let mut a = upgraded("a");
+    decide(&mut a, add("c"));
+    decide(&mut a, remove("b"));
+    assert_eq!(a.catalog().members().unwrap().plan(&remove("a")), Err(WriteRefusal::LastMember));
+    decide(&mut a, remove("c"));
+    let list = a.catalog().members().unwrap();
+    assert_eq!([names(list.members()), names(list.listed())], ["a", "a"]);
 }
