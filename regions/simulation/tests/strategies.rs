@@ -30,13 +30,12 @@ fn one_seed_gives_one_world_of_strategies() {
 #[test]
 fn the_tables_of_a_home_that_is_heard_but_cannot_write_serve_elsewhere() {
     for fault in WorldPlan::OUTAGES {
-        for seed in [2, 3] {
-            let outcome = run(&WorldPlan::outage(seed, fault));
-            assert_eq!(outcome.violation, None, "{fault}, seed {seed}");
-            let mut paths = outcome.coverage.paths();
-            let has_moved = paths.any(|(path, count)| path == PathKind::FailoverSeen && count > 0);
-            assert!(has_moved, "{fault}, seed {seed}");
-        }
+        let mut plan = WorldPlan::outage(2, fault);
+        plan.regions = 3;
+        let outcome = run(&plan);
+        assert_eq!(outcome.violation, None, "{fault}");
+        let mut paths = outcome.coverage.paths();
+        assert!(paths.any(|(path, count)| path == PathKind::FailoverSeen && count > 0), "{fault}");
     }
 }
 

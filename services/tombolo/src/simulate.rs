@@ -66,7 +66,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         } else if arguments.swarm {
             WorldPlan::swarm(seed)
         } else if arguments.strategies {
-            WorldPlan::strategies(seed)
+            WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
             WorldPlan::single(seed, arguments.minutes)
         };

@@ -102,6 +102,13 @@ impl Reign {
         self.takeover.is_none() && self.holder.is_some_and(|holder| holder.replica == replica)
     }
 
+    /// Returns true if a planned takeover waits for `replica`. That replica has every write, so it can take
+    /// the table back.
+    pub fn is_handed_over_by(&self, replica: ReplicaId) -> bool {
+        self.takeover == Some(Takeover::Planned)
+            && self.holder.is_some_and(|holder| holder.replica == replica)
+    }
+
     /// The copies that a write needs now.
     pub fn redundancy(&self, acks: Acks, members: &Membership) -> Redundancy {
         let members = members.members();

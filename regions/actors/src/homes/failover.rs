@@ -41,18 +41,17 @@ impl Homes {
         }
         let (mut steps, mut due) = (Vec::new(), Vec::new());
         for watched in tables {
-            let reign = &watched.table.reign;
+            let is_handed_over = watched.table.reign.is_handed_over_by(replicas.own);
             // A removed home never returns, so its tables move whatever their settings say.
-            let after_ms =
-                if members.contains(home) { watched.settings.failover_after_ms } else { Some(0) };
-            let is_handed_over = reign.takeover == Some(Takeover::Planned)
-                && reign.holder.is_some_and(|holder| holder.replica == replicas.own);
+            let after_ms = if members.contains(home) {
+                self.failover_after_ms(watched.settings)
+            } else {
+                Some(0)
+            };
             if is_handed_over && has_lasted(watched, self.patience_ms()) {
                 // The new home has failed before it served, so the former one goes on.
                 steps.push(watched.step(Reconfiguration::Home(own, Takeover::Planned)));
-            } else if let Some(after_ms) = after_ms.filter(|ms| has_lasted(watched, *ms))
-                && (!members.contains(home) || self.failover_after_ms(watched.settings).is_some())
-            {
+            } else if let Some(after_ms) = after_ms.filter(|ms| has_lasted(watched, *ms)) {
                 due.push((watched, after_ms));
             }
         }

@@ -37,6 +37,12 @@ const WITNESS_FAULTS: [FaultKind; 4] = [
 ];
 
 impl WorldPlan {
+    /// Plans the outage that takes the place of [`Self::strategies`] for one seed in 16.
+    pub fn occasional_outage(seed: u64) -> Option<Self> {
+        let fault = Self::OUTAGES[(seed / 32 % 4) as usize];
+        (seed % 32 >= 30).then(|| Self::outage(seed, fault))
+    }
+
     /// The faults under which a home is heard, but cannot get writes confirmed.
     pub const OUTAGES: [FaultKind; 4] = [
         FaultKind::DiskHung,

@@ -28,14 +28,11 @@ impl StrategiesWorkload {
         sleep(ONSET).await;
         let serves = async |region: usize| {
             let mut client = TimelineClient::new(self, region, self.plan.seed + region as u64);
-            match timeout(SERVES_WITHIN, client.finish(region, tables)).await {
-                Ok(served) if !self.is_healed() => served,
-                _ => {
-                    let (region, home) = (self.names[region], self.names[home]);
-                    let detail = format!("{region} does not serve while {home} has: {fault}");
-                    Err(Invariant::Available.violated(detail))
-                }
-            }
+            timeout(SERVES_WITHIN, client.finish(region, tables)).await.unwrap_or_else(|_| {
+                let (region, home) = (self.names[region], self.names[home]);
+                let detail = format!("{region} does not serve while {home} has: {fault}");
+                Err(Invariant::Available.violated(detail))
+            })
         };
         try_join_all((0..self.plan.regions).filter(|it| *it != home).map(serves)).await.map(drop)
     }

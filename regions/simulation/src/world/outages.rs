@@ -10,7 +10,9 @@ use crate::plan::Outage;
 impl World {
     /// Injects the plan's one fault, which lasts until the world heals.
     pub(super) fn begin_outage(&mut self) {
-        let Some(Outage { fault, region }) = self.env.plan.outage else { return };
+        let outage =
+            self.env.plan.outage.filter(|it| self.env.plan.allows(it.fault) && !self.healed);
+        let Some(Outage { fault, region }) = outage else { return };
         let name = self.regions[region].name;
         self.env.log(|| format!("{name}: {fault}"));
         self.env.coverage.fault(fault);

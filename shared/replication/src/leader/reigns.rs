@@ -52,3 +52,49 @@ impl Leader {
         Ok(Some(self.change(written, body)))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{HybridTimestamp, VersionVector};
+    use tombolo_datatypes::DataType;
+    use tombolo_resolvers::ResolverKind;
+
+    use super::*;
+    use crate::fixtures::{region, replica};
+    use crate::leader::Applier;
+    use crate::{
+        Acks, Catalog, Consistency, LeaderFollower, Strategy, TableName, TableShape, Takeover,
+    };
+
+    #[test]
+    fn the_steps_that_still_apply_share_one_change() {
+        let empty =
+            Applier::resume(VersionVector::new(), HybridTimestamp::default(), Catalog::default());
+        let mut leader = Leader::resume(replica("a"), empty);
+        let settings =
+            LeaderFollower { home: region("a"), acks: Acks::Sync, failover_after_ms: None };
+        let shape = TableShape {
+            data_type: DataType::Counter,
+            resolver: ResolverKind::Merge,
+            strategy: Strategy::LeaderFollower(settings),
+            consistency: Consistency::Eventual,
+        };
+        let steps = ["altered", "dropped", "one", "two"].map(|name| {
+            leader.define(1, &TableName::new(name).unwrap(), &shape).unwrap();
+            let moved = Reconfiguration::Home(region("b"), Takeover::Planned);
+            ReignStep::after(leader.catalog().by_name(name).unwrap(), moved)
+        });
+        leader.alter(1, "altered", Consistency::Session).unwrap();
+        leader.drop_table(1, "dropped").unwrap();
+        let mut follower = leader.applier.clone();
+
+        let change = leader.decide_reigns(1, steps.to_vec()).unwrap().unwrap();
+        follower.apply(&change, |_| Ok::<_, ()>(None)).unwrap();
+        assert_eq!(follower.catalog(), leader.catalog());
+        let tables = follower.catalog().iter();
+        let moved: Vec<_> =
+            tables.map(|it| (it.reign.epoch, it.altered == Some(change.dot))).collect();
+        assert_eq!(moved, [(1, false), (2, true), (2, true)]);
+        assert_eq!(leader.decide_reigns(1, steps.to_vec()), Ok(None));
+    }
+}

@@ -63,6 +63,18 @@ fn nobody_writes_between_two_reigns() {
 }
 
 #[test]
+fn only_the_holder_takes_back_a_table_and_only_after_a_planned_move() {
+    let takers =
+        |table: &TableDefinition| ["a", "c"].map(|it| table.reign.is_handed_over_by(replica(it)));
+    let table = served_by_a(Acks::Async);
+    let moving = table.reconfigured(Reconfiguration::Home(region("b"), Takeover::Planned)).unwrap();
+    assert_eq!(takers(&moving), [true, false]);
+    for other in [failed_over(&table), opened(&moving), table] {
+        assert_eq!(takers(&other), [false, false]);
+    }
+}
+
+#[test]
 fn a_takeover_asks_enough_regions_to_meet_every_acknowledged_write() {
     let needed = |takeover, members| {
         [Acks::Async, SEMI_SYNC, Acks::Sync]

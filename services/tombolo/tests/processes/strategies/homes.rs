@@ -55,7 +55,10 @@ fn a_stopping_home_hands_its_tables_over_and_no_request_fails() {
             rounds.load(Ordering::Relaxed) > 0 || client.is_finished()
         });
         a.stop();
+        // An election would still be waiting for the silence to last.
+        let leader = c.call_admin("GET", "/v1/members").expect(200)["agreement"]["leader"].clone();
         has_stopped.store(true, Ordering::Relaxed);
+        assert_ne!(leader, "a");
     });
     let moved = home(c, "sync");
     assert_eq!(
