@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 8] = [
+        const COUNTS: [&str; 9] = [
             "_members",
             "_epoch",
             "_term",
@@ -100,6 +100,7 @@ mod tests {
             "_connections",
             "_connections_max",
             "_layers",
+            "_tables",
         ];
         for Metric { name, kind, help, .. } in catalog::all() {
             let measured = name.trim_end_matches("_total");

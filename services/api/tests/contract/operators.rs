@@ -57,6 +57,7 @@ async fn a_link_is_shown_paused_and_resumed() {
         "state",
         "since",
         "reason",
+        "impairment",
         "breaker",
         "breakers",
         "inbound_lag_ms",
