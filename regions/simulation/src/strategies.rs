@@ -33,7 +33,7 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 use crate::plan::WorldPlan;
 use crate::request::{ClientOperation, Request, SimulatedReply};
-use crate::timeline::KeyTimeline;
+use crate::timeline::{Call, KeyTimeline};
 use crate::wire::Wire;
 
 /// The client id of all requests in this workload.
@@ -69,6 +69,8 @@ pub(crate) struct StrategiesWorkload {
     /// The source of request numbers and of values.
     numbers: Cell<u64>,
     timelines: RefCell<BTreeMap<(WorkloadTable, u64), KeyTimeline>>,
+    /// Bounded reads of counters, each as a read that began earlier by its bound.
+    bounded_reads: RefCell<Vec<((WorkloadTable, u64), Call)>>,
 }
 
 impl StrategiesWorkload {
@@ -78,7 +80,15 @@ impl StrategiesWorkload {
         wire: Rc<Wire>,
         events: Events,
     ) -> Self {
-        Self { plan, names, wire, events, numbers: Cell::new(0), timelines: RefCell::default() }
+        Self {
+            plan,
+            names,
+            wire,
+            events,
+            numbers: Cell::new(0),
+            timelines: RefCell::default(),
+            bounded_reads: RefCell::default(),
+        }
     }
 
     /// Runs to the end and reports the verdict to the world.
@@ -106,6 +116,12 @@ impl StrategiesWorkload {
         let served = join_all(last.map(|(client, region)| client.finish(region, &tables))).await;
         for ((table, key), timeline) in self.timelines.borrow().iter() {
             table.check(*key, timeline)?;
+            let reads = self.bounded_reads.borrow();
+            for (_, read) in reads.iter().filter(|(item, _)| *item == (*table, *key)) {
+                let stale =
+                    |anomaly| Invariant::I7.violated(format!("{}/{key}: {anomaly}", table.name()));
+                timeline.check_not_behind(read).map_err(stale)?;
+            }
         }
         served.into_iter().collect::<Result<(), _>>()?;
         operator.set_absent_region(false).await

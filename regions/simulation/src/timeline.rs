@@ -96,6 +96,17 @@ impl KeyTimeline {
         })
     }
 
+    /// Checks that `read`, which is not among the calls, counts all increments acknowledged before it.
+    pub fn check_not_behind(&self, read: &Call) -> Result<(), Anomaly> {
+        let counts =
+            |call: &&Call| matches!(call.action, KeyAction::Increment | KeyAction::Swap(..));
+        let min = self.0.iter().filter(counts).filter(|call| call.precedes(read)).count() as u64;
+        match read.action {
+            KeyAction::Read(value) if value.unwrap_or(0) < min => Err(Anomaly::Unexplained(*read)),
+            _ => Ok(()),
+        }
+    }
+
     /// Checks that at most one claim is granted, that it wins, and that only a claim refuses another.
     pub fn check_claimed_once(&self) -> Result<(), Anomaly> {
         let claims = || self.0.iter().filter(|call| call.action.written().is_some());

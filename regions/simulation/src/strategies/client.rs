@@ -111,13 +111,11 @@ impl<'a> TimelineClient<'a> {
     }
 
     async fn read(&mut self, item: Item) -> Option<(Value, VersionVector)> {
-        let (mut began_us, mut level) =
-            (self.workload.wire.now_us(), item.0.read_level(&self.workload.plan));
         if item.0 == WorkloadTable::FailoverCounter && self.random.one_in(4) {
-            // A bounded read promises as much as a read that began that much earlier.
-            level = Consistency::Bounded;
-            began_us = began_us.saturating_sub(level.level().staleness_ms_max()? * 1_000);
+            self.read_bounded(item).await;
         }
+        let (began_us, level) =
+            (self.workload.wire.now_us(), item.0.read_level(&self.workload.plan));
         let kind = ClientOperation::Read { table: item.0.name(), key: key_of(item) };
         let SimulatedReply::Read { shown, context, .. } = self.send(level, kind).await else {
             return None;
@@ -125,12 +123,27 @@ impl<'a> TimelineClient<'a> {
         // The world has checked that a client wrote this text.
         let value = shown.first().and_then(|text| text.parse().ok());
         self.record(item, KeyAction::Read(value), began_us, Some(self.workload.wire.now_us()));
-        match level {
-            Consistency::Strong => self.workload.record_path(PathKind::StrongRead),
-            Consistency::Bounded => {}
-            _ => self.workload.record_path(PathKind::QuorumRead),
-        }
+        let is_strong = level == Consistency::Strong;
+        self.workload.record_path(if is_strong {
+            PathKind::StrongRead
+        } else {
+            PathKind::QuorumRead
+        });
         Some((value, context))
+    }
+
+    /// A bounded read may show a write that becomes void, so it stays out of the timeline.
+    async fn read_bounded(&mut self, item: Item) {
+        let StrategiesWorkload { wire, bounded_reads, .. } = self.workload;
+        let bound_ms = Consistency::Bounded.level().staleness_ms_max().unwrap_or_default();
+        let began_us = wire.now_us().saturating_sub(bound_ms * 1_000);
+        let kind = ClientOperation::Read { table: item.0.name(), key: key_of(item) };
+        if let SimulatedReply::Read { shown, .. } = self.send(Consistency::Bounded, kind).await {
+            let action = KeyAction::Read(shown.first().and_then(|text| text.parse().ok()));
+            bounded_reads
+                .borrow_mut()
+                .push((item, Call { action, began_us, ended_us: Some(wire.now_us()) }));
+        }
     }
 
     /// Returns whether the write was decided.

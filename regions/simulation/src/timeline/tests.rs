@@ -142,3 +142,11 @@ fn a_granted_claim_excludes_others_and_wins() {
     assert_eq!([Read(B), Read(None), Swap(None, C)].map(may_follow), [false; 3]);
     assert!(timeline(&[(Mismatch(None), 0, 1)]).check_claimed_once().is_err());
 }
+
+#[test]
+fn a_bounded_read_may_be_ahead_but_not_behind() {
+    let call = |action, began_us| Call { action, began_us, ended_us: Some(began_us + 1) };
+    let timeline = KeyTimeline(vec![call(KeyAction::Increment, 0), call(KeyAction::Increment, 20)]);
+    let is_fresh = |value| timeline.check_not_behind(&call(KeyAction::Read(value), 10)).is_ok();
+    assert_eq!([None, Some(1), Some(3)].map(is_fresh), [false, true, true]);
+}
