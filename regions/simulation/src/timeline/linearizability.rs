@@ -77,6 +77,11 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
                 is_blocked = true;
             }
         }
+        // An increment passes the value that an unanswered swap needs, so that cannot wait.
+        let is_due_swap =
+            |call: &Call| matches!(call.action, KeyAction::Swap(from, _) if from >= state.value);
+        is_blocked |= state.open.iter().any(|call| answered[*call].action == KeyAction::Increment)
+            && unanswered.iter().any(is_due_swap);
         // An unanswered write can wait until a call needs it. Of equal ones the first will do.
         let mut tried = Vec::new();
         for (nth, call) in unanswered.iter().enumerate().filter(|_| is_blocked) {

@@ -146,7 +146,20 @@ fn a_granted_claim_excludes_others_and_wins() {
 #[test]
 fn a_bounded_read_may_be_ahead_but_not_behind() {
     let call = |action, began_us| Call { action, began_us, ended_us: Some(began_us + 1) };
-    let timeline = KeyTimeline(vec![call(KeyAction::Increment, 0), call(KeyAction::Increment, 20)]);
-    let is_fresh = |value| timeline.check_not_behind(&call(KeyAction::Read(value), 10)).is_ok();
+    let timeline = KeyTimeline(vec![call(Increment, 0), call(Increment, 20)]);
+    let is_fresh = |value| timeline.check_not_behind(&call(Read(value), 10)).is_ok();
     assert_eq!([None, Some(1), Some(3)].map(is_fresh), [false, true, true]);
+}
+
+#[test]
+fn an_unanswered_swap_of_a_counter_may_come_before_an_increment() {
+    let reading = |value| {
+        is_linearizable(&[
+            (Increment, 0, 1),
+            (Swap(A, B), 2, NEVER),
+            (Increment, 3, 4),
+            (Read(Some(value)), 5, 6),
+        ])
+    };
+    assert_eq!([1, 2, 3, 4].map(reading), [false, true, true, false]);
 }
