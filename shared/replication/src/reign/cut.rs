@@ -17,8 +17,9 @@ pub enum Cut {
 }
 
 impl Reign {
-    /// The most cuts that a table keeps. With that many, a failover merges stranded writes.
-    pub const CUTS_MAX: usize = 1_024;
+    /// The most cuts that a table keeps, so that its definition fits an agreed change. With that many, a
+    /// failover merges stranded writes.
+    pub const CUTS_MAX: usize = 512;
 
     /// Returns true if a cut has voided the tentative write `dot` of `epoch`.
     pub fn has_voided(&self, epoch: u32, dot: Dot) -> bool {
