@@ -1,0 +1,114 @@
+//! These methods stage changes and their item states in the open group.
+
+use std::sync::Arc;
+
+use tombolo_causality::HybridTimestamp;
+use tombolo_datatypes::ItemState;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::leader::AppliedChange;
+use tombolo_replication::state_transfer::RecordPosition;
+use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::{Body, Catalog, ItemKey, SealedChange};
+
+use super::Overlay;
+use crate::StorageError;
+use crate::item_bytes::item_bytes;
+use crate::layer::weight;
+use crate::write_cache::CachedItem;
+
+impl Overlay {
+    /// Stages a change with the result of applying it: new item states, void writes or a quarantine reason.
+    /// `catalog` is the catalog after it.
+    pub fn stage_applied(
+        &mut self,
+        sealed: &SealedChange,
+        applied: AppliedChange,
+        catalog: &Arc<Catalog>,
+    ) -> Result<(), StorageError> {
+        let states = applied.states.into_iter().map(|(item, state)| (item, Arc::new(state)));
+        self.stage_change(sealed, states)?;
+        if applied.void.is_empty() {
+            self.stage_record(sealed);
+        }
+        applied.void.into_iter().for_each(|void| self.stage_void(void));
+        if let Some(reason) = applied.quarantined {
+            Arc::make_mut(&mut self.exceptions).add(sealed.change.dot, reason);
+        }
+        self.follow_catalog(catalog)
+    }
+
+    /// Stages a change and its resulting item states in the open group.
+    pub fn stage(
+        &mut self,
+        sealed: &SealedChange,
+        states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
+    ) -> Result<(), StorageError> {
+        self.stage_change(sealed, states)?;
+        self.stage_record(sealed);
+        Ok(())
+    }
+
+    fn stage_record(&mut self, sealed: &SealedChange) {
+        if let Some(record) = LedgerRecord::of(&sealed.change) {
+            self.active.add_request(self.commit, record);
+        }
+    }
+
+    fn stage_change(
+        &mut self,
+        sealed: &SealedChange,
+        states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
+    ) -> Result<(), StorageError> {
+        let replica = sealed.change.dot.replica;
+        self.frame.add(replica, self.position.streams.get(&replica), &sealed.bytes)?;
+        self.position.streams.advance(replica, &sealed.bytes);
+        let floor: &mut HybridTimestamp = &mut self.position.stamp_floor;
+        *floor = sealed.change.stamp.time().max(*floor);
+        self.active_journaled_bytes += sealed.bytes.len();
+        let mut changes_items = false;
+        for (item, state) in states {
+            self.stage_state(&item, state);
+            changes_items = true;
+        }
+        if !changes_items {
+            // Count the change anyway: the state's position must still advance past it.
+            self.active.add_weight(sealed.bytes.len());
+        }
+        if let (Some(tentative), Body::Items(items)) =
+            (sealed.change.tentative, &sealed.change.body)
+        {
+            let point =
+                CommitPoint { epoch: sealed.change.stamp.epoch().reign, seq: tentative.committed };
+            items.iter().try_for_each(|item| self.commit_tentative(&item.table, point))?;
+        }
+        Ok(())
+    }
+
+    /// Marks idempotency records as expired. This is not journaled, so they reappear after a crash.
+    pub fn expire_requests(&mut self, expired: Vec<RecordPosition>) {
+        self.active.expire_requests(expired);
+    }
+
+    pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
+        self.tentative.update(item, &state);
+        let key = item_bytes(item);
+        let (active, number) = (&self.active, self.active_number);
+        let (commit, oldest_read) = (self.commit, self.oldest_read);
+        let Some(cached) = self.cache.get_mut(&key) else {
+            let versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
+            let item = CachedItem { state, versions, layer: number, is_used: false };
+            return self.cache.insert(&key, item);
+        };
+        if cached.layer == number {
+            active.update(&key, &cached.versions, commit, Arc::clone(&state), oldest_read);
+            self.replaced.push(Arc::clone(&cached.versions));
+        } else {
+            cached.versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
+            cached.layer = number;
+        }
+        let after = weight(&state);
+        let before = core::mem::replace(&mut cached.state, state);
+        let before = weight(&before);
+        self.cache.adjust_size(before, after);
+    }
+}
