@@ -77,7 +77,7 @@ fn a_switchover_without_its_home_says_what_to_type_and_stranded_writes_are_liste
     for peer in ["a", "c"] {
         b.control_link(peer, "resume");
     }
-    eventually("the write is listed", || run(a, "failover t", 0).contains("VALUE unshipped 20"));
+    eventually("the write is listed", || run(a, "failover t", 0).contains("CHANGE unshipped 20"));
 }
 
 #[test]
