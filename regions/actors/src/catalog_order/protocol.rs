@@ -11,7 +11,6 @@ use tombolo_protocol::Protocols;
 use tombolo_replication::leader::CatalogCommand;
 
 use super::{CatalogOrder, WaitError};
-use crate::error::TableError;
 
 const NEWEST: u8 = Protocols::SUPPORTED.max;
 
@@ -19,22 +18,6 @@ const NEWEST: u8 = Protocols::SUPPORTED.max;
 const RETRY: Duration = Duration::from_millis(250);
 
 impl CatalogOrder {
-    /// Succeeds once the catalog records protocol 4. The error names the regions that hold that back.
-    #[expect(dead_code, reason = "no call needs protocol 4 yet")]
-    pub(crate) async fn require_protocol_4(&self) -> Result<(), TableError> {
-        self.await_record(self.wait).await;
-        if self.is_recorded() {
-            return Ok(());
-        }
-        self.sequencer()?;
-        let regions = self.outdated();
-        Err(if regions.is_empty() {
-            TableError::Unsettled { regions: self.speaking(|protocol| protocol.is_none()) }
-        } else {
-            TableError::UpgradeNeeded { regions }
-        })
-    }
-
     /// Waits a moment for a record that is due, or that a new cluster expects. A call then follows the newest
     /// rules.
     pub(super) async fn await_first_record(&self) {
