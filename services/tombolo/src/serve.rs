@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-use tokio::time::timeout;
-use tombolo_actors::{Region, StartError, Witness};
+use tokio::time::{sleep, timeout};
+use tombolo_actors::{Impairment, Region, StartError, Witness};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_storage::StorageError;
 use tombolo_topology::Settings;
@@ -106,7 +106,7 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         region.replication_address(),
         std::process::id(),
     ));
-    let failed = tokio::select! {
+    let mut failed = tokio::select! {
         () = signals.next() => None,
         part = region.failed() => Some(part),
         part = server.failed() => Some(part),
@@ -116,7 +116,8 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         tokio::select! {
             () = region.hand_over() => {}
             () = signals.next() => {}
-            _ = region.failed() => {}
+            part = region.failed() => failed = Some(part),
+            part = server.failed() => failed = Some(part),
         }
     }
     let stop = async {
@@ -125,7 +126,12 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         region.stop().await;
         Ok(stopped?)
     };
-    let Some(part) = failed else { return stop.await };
+    let Some(part) = failed else {
+        return tokio::select! {
+            stopped = stop => stopped,
+            () = disk_hangs(&region) => bail!("the region stopped without closing its files, because its disk does not respond"),
+        };
+    };
     // The stop may wait for the part that has failed.
     if !matches!(timeout(FAILED_STOP_TIMEOUT, stop).await, Ok(Ok(()))) {
         tracing::warn!("the region did not stop in good order");
@@ -134,6 +140,16 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
         "the region could not go on after a failure in its {part}; what was acknowledged is there when \
          it starts again"
     )
+}
+
+/// Returns if the disk does not respond after a stop has had its time.
+async fn disk_hangs(region: &Region) {
+    loop {
+        sleep(FAILED_STOP_TIMEOUT).await;
+        if region.impairment() == Some(Impairment::DiskStalled) {
+            return;
+        }
+    }
 }
 
 /// Runs a region that votes and holds no data.
