@@ -131,6 +131,8 @@ pub(crate) fn join(
     base.collect_tombstones(horizon);
     if let Some(Tentative { increment, .. }) = tentative {
         writes.push(Arc::new(TentativeWrite { written, delta: delta.clone(), increment }));
+        // A state transfer can bring a later epoch's write before the log brings this one.
+        sort(&mut writes);
     } else {
         resolver.join(&mut base, written, delta);
     }
@@ -168,10 +170,15 @@ pub(crate) fn replay(
         return base;
     }
     let mut state = base.clone();
-    writes.sort_by_key(|write| (write.written.stamp.epoch().reign, write.written.dot.seq));
+    sort(&mut writes);
     writes.retain(|write| resolver.join(&mut state, write.written, &write.delta));
     state.set_undo_log(UndoLog { base: Arc::new(base), writes });
     state
+}
+
+/// Sorts writes in the order in which their fates are decided.
+fn sort(writes: &mut [Arc<TentativeWrite>]) {
+    writes.sort_by_key(|write| (write.written.stamp.epoch().reign, write.written.dot.seq));
 }
 
 /// Returns the tentative writes of `state`.

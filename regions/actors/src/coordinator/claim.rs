@@ -84,6 +84,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
         let (item, is_idempotent) = (command.item.clone(), command.request.is_some());
+        let found = self.region.view().get(&item)?;
         let submitted = self.submit(ItemCommand { claim: leadership.term, ..command }).await;
         let view = self.region.view();
         let state = view.get(&item)?;
@@ -109,7 +110,11 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 self.region.metrics().concerns_unmet.inc();
                 RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
             })?;
-        if let (ItemAfterWrite::Repeated(record), Some(state)) = (&answer.after, state)
+        // This call's own rewrite raises the term, and says nothing about who has won.
+        let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
+        let found =
+            found.filter(|found| state.as_deref().is_some_and(|now| time(now) == time(found)));
+        if let (ItemAfterWrite::Repeated(record), Some(state)) = (&answer.after, found.or(state))
             && self.has_lost(record, &state).await?
         {
             return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());

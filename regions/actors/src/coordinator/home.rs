@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tombolo_causality::{RegionId, VersionVector};
+use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::tentative::{CommitPoint, Fate};
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::View;
 
@@ -224,13 +224,17 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             let promised = if now.reign.epoch == table.reign.epoch { now } else { table };
             let (holders, copies) =
                 (replicas.followers(view, &changes), self.copies(now).max(self.copies(promised)));
-            let counts = copies == 1
+            // No takeover cuts a reign that is `async`, or that has recorded a single copy.
+            let is_async = table.reign.holder.is_some_and(|holder| !holder.survives_failover);
+            let is_alone = now.reign.holder.is_some_and(|holder| {
+                holder.epoch == table.reign.epoch && holder.redundancy.copies == 1
+            });
+            let counts = copies == 1 && (is_async || is_alone)
                 || now.reign.epoch == table.reign.epoch
                 || now.shape.strategy.home().is_none()
                     && !now.reign.has_stranded(table.reign.epoch, dot)
                 || now.reign.has_inherited(table.reign.epoch, dot);
-            let is_void = now.reign.has_voided(table.reign.epoch, dot);
-            (counts && !is_void && holders.len() >= copies).then_some(holders)
+            (counts && holders.len() >= copies).then_some(holders)
         };
         replicas.until(deadline, is_committed).await.ok_or_else(|| {
             let holders = replicas.followers(&self.region.view(), &changes);
@@ -240,6 +244,33 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 shortfall.causes.insert(self.region.name(), cause.to_owned());
             }
             shortfall
+        })
+    }
+
+    /// Waits until a tentative write of `epoch` is committed or void. Returns true if it is void.
+    pub(super) async fn is_void(
+        &self,
+        (table, epoch): (TableId, u32),
+        dot: Dot,
+    ) -> Result<bool, RequestError> {
+        let (replicas, _permit) = (&self.region.0.replicas, self.wait_permit()?);
+        let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
+        let needed = self.copies(&*self.table(table)?);
+        let is_void = |view: &View| {
+            let now = view.catalog().by_id(&table)?;
+            match view.catalog().fate(now, epoch, dot) {
+                Fate::Void => Some(true),
+                Fate::Committed | Fate::Forgotten => Some(false),
+                Fate::Tentative => {
+                    let is_held = replicas.followers(view, &changes).len() >= self.copies(now);
+                    (now.reign.epoch == epoch && is_held).then_some(false)
+                }
+            }
+        };
+        replicas.until(Instant::now() + self.guarantees.timeout, is_void).await.ok_or_else(|| {
+            let holders = replicas.followers(&self.region.view(), &changes);
+            let shortfall = replicas.shortfall(needed, holders);
+            RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent: true }
         })
     }
 

@@ -14,7 +14,7 @@ use super::session::Demand;
 use super::{ConfirmedWrite, Coordinator, Served};
 use crate::error::{RequestError, SubmitError};
 use crate::forwarding::{ForwardReply, ForwardRequest};
-use crate::leader::WriteAnswer;
+use crate::leader::{ItemAfterWrite, WriteAnswer};
 use crate::region::WaitPermit;
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
@@ -84,6 +84,12 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         request: RequestIdentity,
     ) -> Result<Option<ConfirmedWrite>, RequestError> {
         let Some(answer) = self.region.recall(request).await? else { return Ok(None) };
+        if let ItemAfterWrite::Repeated(record) = &answer.after
+            && let Some(tentative) = record.tentative
+            && Box::pin(self.is_void(tentative, answer.dot)).await?
+        {
+            return Ok(None);
+        }
         let table = self.table(answer.item.table)?;
         let w = self.copies(&table);
         let permit = (w > 1).then(|| self.wait_permit()).transpose()?;

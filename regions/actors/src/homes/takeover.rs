@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::Probe;
 use tombolo_replication::leader::ReignStep;
-use tombolo_replication::{Cut, Opening, Reconfiguration, Reign, ReignEnd, Takeover};
+use tombolo_replication::{Cut, Membership, Opening, Reconfiguration, Reign, ReignEnd, Takeover};
 
 use super::{Homes, ROUND, Watched};
 use crate::replicas::{ProbeResult, RETRY};
@@ -18,8 +18,8 @@ use crate::replicas::{ProbeResult, RETRY};
 /// The regions whose changes this region has inherited.
 struct Answers {
     replicas: BTreeSet<ReplicaId>,
-    /// The number of those that have every write that they acknowledged.
-    counted: usize,
+    /// Those of them that have no amnesia.
+    whole: BTreeSet<RegionId>,
 }
 
 impl Answers {
@@ -31,15 +31,15 @@ impl Answers {
         reign.holder.is_some_and(|holder| self.replicas.contains(&holder.replica))
     }
 
-    /// Returns true if they are too many to have missed an acknowledged write.
-    fn overlap(&self, reign: &Reign, takeover: Takeover, members: usize) -> bool {
-        !reign.may_strand(takeover) && self.counted >= reign.answers_needed(takeover, members)
+    /// Returns the number of `members` that have every write that they acknowledged.
+    fn counted(&self, members: &Membership) -> usize {
+        members.members().iter().filter(|member| self.whole.contains(&member.region)).count()
     }
 
-    fn are_enough(&self, reign: &Reign, takeover: Takeover, members: usize) -> bool {
+    fn are_enough(&self, reign: &Reign, takeover: Takeover, members: &Membership) -> bool {
         reign.may_strand(takeover)
-            || self.overlap(reign, takeover, members)
-            || self.replicas.len() >= members
+            || self.counted(members) >= reign.answers_needed(takeover, members.members().len())
+            || members.members().iter().all(|member| self.has(member.region))
             || self.replicas.iter().any(|replica| reign.is_complete_at(*replica))
     }
 }
@@ -70,7 +70,7 @@ impl Homes {
     fn opening(&self, watched: &Watched, answers: &Answers) -> Option<Opening> {
         let (Watched { table, settings, .. }, replicas) = (watched, &self.replicas);
         let (takeover, members) = (table.reign.takeover?, replicas.membership.members());
-        if !answers.are_enough(&table.reign, takeover, members.members().len()) {
+        if !answers.are_enough(&table.reign, takeover, &members) {
             return None;
         }
         let mut reign = table.reign.clone();
@@ -83,7 +83,7 @@ impl Homes {
         });
         let (view, is_fenced) = (replicas.views.load(), !answers.has_former(&reign));
         let voids = is_fenced
-            && answers.overlap(&table.reign, takeover, members.members().len())
+            && table.reign.may_cut(takeover, answers.counted(&members), members.members().len())
             && view.catalog().has_protocol_4();
         let end = reign.holder.map(|former| ReignEnd {
             epoch: former.epoch,
@@ -100,8 +100,8 @@ impl Homes {
     /// as possible is stranded.
     async fn gather(&self, fence: Dot, tables: &[Watched]) -> Answers {
         let (replicas, links) = (&self.replicas, self.replicas.links.all());
-        let counted = usize::from(!replicas.has_amnesia());
-        let mut answers = Answers { replicas: BTreeSet::from([replicas.own]), counted };
+        let whole = (!replicas.has_amnesia()).then_some(replicas.own.region).into_iter().collect();
+        let mut answers = Answers { replicas: BTreeSet::from([replicas.own]), whole };
         let reigns = || tables.iter().map(|watched| &watched.table.reign);
         let is_deposed = |peer| reigns().all(|reign| reign.deposed.contains(&peer));
         let mut asked: FuturesUnordered<_> = links
@@ -122,7 +122,7 @@ impl Homes {
         {
             if let Some(ProbeResult { reply, counts }) = answer {
                 answers.replicas.insert(reply.replica);
-                answers.counted += usize::from(counts);
+                answers.whole.extend(counts.then_some(reply.replica.region));
             }
         }
         answers

@@ -70,6 +70,8 @@ struct LedgerEntry {
     stored: Arc<LedgerRecord>,
     /// The value of `elapsed_ms` at creation, if this region created the record since startup.
     created_ms: Option<u64>,
+    /// The term of the claim, if the request was one and its change was applied since startup; otherwise 0.
+    claim: u32,
 }
 
 /// An advance beyond `ttl_ms` divided by this counts as a clock step. Time updates come at least twice as
@@ -130,17 +132,19 @@ impl Ledger {
     fn add(&mut self, change: &Change, created_ms: Option<u64>) {
         let Some(stored) = LedgerRecord::of(change) else { return };
         let key = stored.record.request.key;
-        if let Some(LedgerEntry { stored: before, .. }) = self.by_key.get(&key) {
-            // Of two attempts at one claim, the later has the higher term and wins the item.
-            let is_claim = change.stamp.epoch().claim > 0 && !stored.record.response.existed;
+        let claim = if stored.record.response.existed { 0 } else { change.stamp.epoch().claim };
+        if let Some(LedgerEntry { stored: before, claim: earlier, .. }) = self.by_key.get(&key) {
+            // Of two attempts at one claim, the higher term wins the item. A stored record has only its time.
+            let outranks =
+                if *earlier > 0 { claim > *earlier } else { stored.stamp > before.stamp };
             // An author that had seen the earlier record would have replayed it, unless it had expired there.
-            if change.deps.contains(&before.dot) || is_claim && before.stamp < stored.stamp {
+            if change.deps.contains(&before.dot) || claim > 0 && outranks {
                 self.remove(key);
-            } else if is_claim && before.dot.replica != stored.dot.replica {
+            } else if claim > 0 && before.dot.replica != stored.dot.replica {
                 return self.discard(&stored);
             }
         }
-        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms });
+        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms, claim });
     }
 
     /// Leaves `record` out, and has it deleted from storage.
@@ -167,7 +171,7 @@ impl Ledger {
     /// wins if the earlier had expired by then, in either order of arrival. This always holds within one
     /// replica; between replicas the stamps decide.
     pub fn insert(&mut self, stored: LedgerRecord) {
-        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms: None });
+        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms: None, claim: 0 });
     }
 
     fn insert_entry(&mut self, entry: LedgerEntry) {
@@ -251,7 +255,7 @@ impl Ledger {
     }
 
     fn remove(&mut self, key: IdempotencyKeyHash) {
-        if let Some(LedgerEntry { stored, created_ms }) = self.by_key.remove(&key) {
+        if let Some(LedgerEntry { stored, created_ms, .. }) = self.by_key.remove(&key) {
             match created_ms {
                 Some(created_ms) => self.by_age.remove(&(created_ms, key)),
                 None => self.by_stamp.remove(&(stored.stamp, key)),

@@ -4,7 +4,7 @@
 
 use tombolo_causality::Dot;
 
-use super::{Reign, ReignEnd};
+use super::{Holder, Reign, ReignEnd, Takeover};
 use crate::AgreedHorizon;
 
 /// The progress of a cut towards being forgotten.
@@ -20,6 +20,18 @@ impl Reign {
     /// The most cuts that a table keeps, so that its definition fits an agreed change. With that many, a
     /// failover merges stranded writes.
     pub const CUTS_MAX: usize = 512;
+
+    /// Returns true if the answers of `counted` of the `members` cannot have missed an acknowledged write.
+    ///
+    /// That can take more answers than a takeover needs: the regions that held a write may have been removed,
+    /// and a single copy may have been lost with its directory.
+    pub fn may_cut(&self, takeover: Takeover, counted: usize, members: usize) -> bool {
+        self.holder.is_some_and(|Holder { redundancy, .. }| {
+            !self.may_strand(takeover)
+                && redundancy.copies > 1
+                && counted + redundancy.copies > members.max(redundancy.members)
+        })
+    }
 
     /// Returns true if a cut has voided the tentative write `dot` of `epoch`.
     pub fn has_voided(&self, epoch: u32, dot: Dot) -> bool {

@@ -152,3 +152,24 @@ fn the_epoch_outlives_the_home_and_the_default_read_follows_the_strategy() {
     assert!(table.is_writable_by(replica("c")));
     assert_eq!(to_quorum(Some(Consistency::Strong)), Err(WriteRefusal::NoHome));
 }
+
+#[test]
+fn only_answers_that_overlap_every_acknowledged_write_may_cut() {
+    let may_cut = |acks, takeover, counted, members| {
+        failed_over(&served_by_a(acks)).reign.may_cut(takeover, counted, members)
+    };
+    assert!(
+        may_cut(SEMI_SYNC, Takeover::Unplanned, 2, 3)
+            && may_cut(Acks::Sync, Takeover::Planned, 1, 3)
+    );
+    assert!(!may_cut(SEMI_SYNC, Takeover::Unplanned, 1, 3));
+    assert!(
+        !may_cut(SEMI_SYNC, Takeover::Forced, 2, 3)
+            && !may_cut(Acks::Async, Takeover::Unplanned, 3, 3)
+    );
+    // Both holders of a write were removed.
+    assert!(!may_cut(SEMI_SYNC, Takeover::Unplanned, 1, 1));
+    let alone = Reconfiguration::Replicated(Redundancy { copies: 1, members: 3 });
+    let alone = failed_over(&served_by_a(SEMI_SYNC).reconfigured(alone).unwrap());
+    assert!(!alone.reign.may_cut(Takeover::Unplanned, 3, 3));
+}

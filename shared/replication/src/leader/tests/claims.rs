@@ -8,7 +8,8 @@ fn claim(leader: &mut Leader, table: TableId, term: u32, operation: Operation) -
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
     let (condition, request) = (Some(Condition::Absent), Some(request.into()));
     let command = ItemCommand { claim: term, condition, request, ..command(table, "k", operation) };
-    leader.decide(u64::from(term) * 10_000, command, None).unwrap()
+    // The clock of each later leader is further behind.
+    leader.decide(30_000 - u64::from(term) * 10_000, command, None).unwrap()
 }
 
 /// Returns three leaders that know one table.
@@ -81,7 +82,7 @@ fn a_claim_that_all_members_have_needs_no_rewrite() {
 }
 
 #[test]
-fn of_two_attempts_at_one_claim_the_later_is_remembered() {
+fn of_two_attempts_at_one_claim_the_higher_term_is_remembered() {
     let ([mut x, mut y, _], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
     joined(&mut x, &later.change, Some(&earlier.state));
