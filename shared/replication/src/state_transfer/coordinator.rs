@@ -360,7 +360,9 @@ impl TransferCoordinator {
             self.backoff_ms >= BACKOFF_MS_MAX && is_other_usable
         };
         let is_available = peer.is_some_and(|peer| peer.is_usable || !is_unreachable());
-        if goal == TransferGoal::default() || !is_available {
+        // A donor that was chosen at the start is the furthest ahead, and may itself be starting.
+        let is_awaited = self.is_suspended && self.backoff_ms <= 8 * BACKOFF_MS_MIN;
+        if goal == TransferGoal::default() && !is_awaited || !is_available {
             self.begin(context, other, goal, out);
         } else {
             self.feed(context, Input::Disconnected, out);

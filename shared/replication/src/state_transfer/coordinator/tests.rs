@@ -265,6 +265,17 @@ fn reconnection_backs_off_and_keeps_merged_parts() {
     assert!(world.coordinator.is_suspended());
 }
 
+#[test]
+fn the_donor_of_a_starting_region_gets_time_to_start_too() {
+    let mut world = World::new(Some((region("a"), TransferGoal::default())));
+    world.handle(TransferEvent::Poll);
+    let asked = [(); 4].map(|()| {
+        world.handle(TransferEvent::Disconnected);
+        world.later(2 * SECOND).contains(&pull_from("b", 1, PartSelector::StateHead))
+    });
+    assert_eq!(asked, [false, false, false, true]);
+}
+
 /// The donor may have lost its directory, or may be catching up itself after a restore from a backup.
 #[test]
 fn a_donor_behind_its_first_part_is_replaced() {
@@ -330,8 +341,12 @@ fn any_peer_qualifies_before_the_first_merge() {
     let mut world = World::new(Some((region("a"), TransferGoal::default())));
     assert!(world.coordinator.is_suspended());
     assert_eq!(world.handle(TransferEvent::Poll), [pull_from("a", 1, PartSelector::StateHead)]);
+    for _ in 0..3 {
+        world.handle(TransferEvent::Disconnected);
+        world.later(2 * SECOND);
+    }
     world.handle(TransferEvent::Disconnected);
-    assert_eq!(world.later(250), [pull_from("b", 1, PartSelector::StateHead)]);
+    assert_eq!(world.later(2 * SECOND), [pull_from("b", 1, PartSelector::StateHead)]);
 }
 
 #[test]
