@@ -88,8 +88,8 @@ fn an_unknown_version_or_kind_is_reported() {
     assert_eq!(JournalFrame::decode(&[2]).unwrap_err(), unknown("journal frame"));
 
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
-    let body = decode_change(&change_bytes(&[], 7, &[]));
-    assert_eq!(body, Err(unknown("change bodies", 7)));
+    let body = decode_change(&change_bytes(&[], 99, &[]));
+    assert_eq!(body, Err(unknown("change bodies", 99)));
     assert_eq!(items(&[((1, 1), "k", vec![], 9, &[])]), Err(unknown("deltas", 9)));
     assert_eq!(decode_row(&[1, 0, 0, 0, 9, 0, 0]), Err(unknown("rows", 9)));
 }

@@ -92,22 +92,25 @@ fn a_killed_home_is_replaced_across_the_world_and_nothing_is_lost() {
 
 #[test]
 fn a_repetition_never_confirms_a_stranded_write_that_lost() {
-    let cluster = cluster("semi_sync");
+    let cluster = cluster("async");
     let ([a, b, _], wan) = (cluster.all(), cluster.wan());
     let put = |region: &Region, name| {
         region.client().send("PUT", &item(TABLE, "k"), &[("Idempotency-Key", name)], b"1").unwrap()
     };
     put(a, "first").expect(201);
+    cluster.converge();
     wan.cut("a", "b").unwrap();
     wan.cut("a", "c").unwrap();
-    let (soon, headers) = (item(TABLE, "k?timeout_ms=1000"), [("Idempotency-Key", "stranded")]);
+    let (soon, headers) = (item(TABLE, "k?w=2&timeout_ms=1000"), [("Idempotency-Key", "stranded")]);
     a.client().send("PUT", &soon, &headers, b"1").unwrap().expect(504);
-    eventually("the new home writes", || put(b, "later").status == 200);
+    let path = format!("/v1/tables/{TABLE}/home");
+    let order = json!({"region": "b", "kind": "unplanned"});
+    eventually("the home moves", || b.send_admin("POST", &path, Some(&order)).status == 200);
+    put(b, "later").expect(200);
     wan.heal("a", "b").unwrap();
     wan.heal("a", "c").unwrap();
     cluster.converge();
-    let (path, order) =
-        (format!("/v1/tables/{TABLE}/home"), json!({"region": "a", "kind": "planned"}));
+    let order = json!({"region": "a", "kind": "planned"});
     eventually("the home moves back", || a.send_admin("POST", &path, Some(&order)).status == 200);
     assert_eq!(put(a, "stranded").expect(504)["outcome"], "unknown");
     for name in ["again", "last", "again"] {

@@ -164,7 +164,9 @@ fn invalid_states_disconnect_a_peer_and_change_nothing() {
         let horizon = VersionVector::new();
         Frame::Offer(Offer { request, vector, horizon, table, authority, items })
     };
-    let flag = ItemCopy::State(Arc::new(ItemState::new(DataType::Flag)));
+    let flag = ItemState::new(DataType::Flag).value().clone();
+    let flag =
+        ItemCopy::State(Arc::new(ItemState::from_parts([(own, 1)].into_iter().collect(), flag)));
     for (purpose, frame) in [
         // Offer a state of the wrong type, and a change of `a` with a forged stamp.
         (Purpose::Verify, offer("other", flag)),
