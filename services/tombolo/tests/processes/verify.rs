@@ -311,7 +311,7 @@ fn a_region_that_cannot_be_asked_is_not_called_identical() {
     cluster.at_mut("b").kill();
     cluster.at("a").control_link("c", "pause");
     let regions = verify(cluster.at("a"));
-    for (region, because) in regions.iter().zip(["connection", "paused"]) {
+    for (region, because) in regions.iter().zip(["cannot connect to", "paused"]) {
         assert_eq!(region["identical"], false, "{region}");
         assert!(region["reason"].as_str().unwrap().contains(because), "{region}");
     }
