@@ -85,8 +85,8 @@ pub enum RequestError {
     /// No majority can decide a global claim. Nothing was done.
     #[error("the claim cannot be decided: {0}")]
     ClaimUndecided(String),
-    /// The write is durable here and stays, but too few regions are known to hold it.
-    #[error("the write stays, and is not confirmed: {shortfall}")]
+    /// The write is durable here, but too few regions are known to hold it. A failover may void it.
+    #[error("the write is stored, and is not confirmed: {shortfall}")]
     ConcernUnmet {
         /// The regions that hold it, and why others do not.
         shortfall: Shortfall,
