@@ -77,7 +77,7 @@ pub(crate) struct Machine {
     /// The task set that runs the threads of all machines.
     tasks: Weak<LocalSet>,
     threads: RefCell<Vec<Rc<thread::Tasks>>>,
-    /// True during a clean shutdown, which does not wait for disk space.
+    /// True once a clean shutdown has handed over. It then no longer waits for disk space.
     is_stopping: Cell<bool>,
     commit_us: u64,
     materialize_us: u64,

@@ -193,13 +193,14 @@ impl SimulatedRegion {
             return false;
         };
         let (process, events, region) = (self.process(), events.clone(), opened.region.clone());
-        machine.begin_shutdown();
+        let stopping = Rc::clone(&machine);
         // Only these worlds have homes to hand over.
         let hands_over = plan.has_strategies;
         machine.run(async move {
             if hands_over {
                 region.hand_over().await;
             }
+            stopping.begin_shutdown();
             region.stop().await;
             events.push(ObservedEvent::Stopped(process));
         });
