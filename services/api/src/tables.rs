@@ -183,7 +183,7 @@ pub(crate) async fn write(
     Ok(if is_conditional { with_global_scope(reply) } else { reply })
 }
 
-/// What a call needs besides its command.
+/// The input that a call needs besides its command.
 enum CallKind {
     /// Nothing.
     Complete,

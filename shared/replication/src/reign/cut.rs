@@ -23,7 +23,7 @@ impl Reign {
 
     /// Returns true if the answers of `counted` of the `members` cannot have missed an acknowledged write.
     ///
-    /// That can take more answers than a takeover needs: the regions that held a write may have been removed,
+    /// A cut can need more answers than a takeover: the regions that held a write may have been removed,
     /// and a single copy may have been lost with its directory.
     pub fn may_cut(&self, takeover: Takeover, counted: usize, members: usize) -> bool {
         self.holder.is_some_and(|Holder { redundancy, .. }| {
