@@ -52,9 +52,13 @@ impl LeaderActor {
         match command.request.map(|request| self.machine.repeated(&request)) {
             None | Some(Ok(None)) => {}
             Some(Ok(Some(record))) => {
-                // The original change may not be durable yet, so wait for it.
                 self.metrics.repeated.inc();
+                let record = match state.as_deref().filter(|_| command.claim > 0) {
+                    Some(claimed) => self.machine.winning_attempt(record, claimed),
+                    None => record,
+                };
                 let repeated = WriteAnswer::repeated(command.item, record);
+                // The original change may not be durable yet, so wait for it.
                 return self
                     .when_durable(move |result| send_reply(reply, result.map(|()| repeated)));
             }

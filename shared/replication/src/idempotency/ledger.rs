@@ -4,6 +4,8 @@
 //! that have expired by their stamps. Records created here since startup expire by elapsed time instead,
 //! because the local clock may have been wrong. If eviction frees too little, new keys are refused: no record
 //! is dropped early.
+//!
+//! Two regions may execute one request without knowing of each other. The ledger then keeps both records.
 
 use core::ops::RangeBounds;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,12 +52,12 @@ pub enum LedgerLookup {
 #[derive(Clone, Debug)]
 pub struct Ledger {
     limits: LedgerLimits,
-    by_key: BTreeMap<IdempotencyKeyHash, LedgerEntry>,
+    by_key: BTreeMap<EntryKey, LedgerEntry>,
     /// The records that came from peers or from storage.
     by_stamp: BTreeSet<(HybridTimestamp, IdempotencyKeyHash)>,
     /// The records created here since startup, by `elapsed_ms` at their creation.
-    by_age: BTreeSet<(u64, IdempotencyKeyHash)>,
-    by_change: BTreeMap<Dot, IdempotencyKeyHash>,
+    by_age: BTreeSet<(u64, EntryKey)>,
+    by_change: BTreeMap<Dot, EntryKey>,
     bytes: usize,
     /// The latest confirmed time, in ms since 1970, or 0 before the first update.
     now_ms: u64,
@@ -65,13 +67,14 @@ pub struct Ledger {
     removed: Vec<RecordPosition>,
 }
 
+/// A record's idempotency key and stamp.
+type EntryKey = (IdempotencyKeyHash, HybridTimestamp);
+
 #[derive(Clone, Debug)]
 struct LedgerEntry {
     stored: Arc<LedgerRecord>,
     /// The value of `elapsed_ms` at creation, if this region created the record since startup.
     created_ms: Option<u64>,
-    /// The term of the claim, if the request was one and its change was applied since startup; otherwise 0.
-    claim: u32,
 }
 
 /// An advance beyond `ttl_ms` divided by this counts as a clock step. Time updates come at least twice as
@@ -103,11 +106,12 @@ impl Ledger {
         }
     }
 
-    /// Looks `request` up, after evicting expired records if the ledger is full.
+    /// Looks `request` up, after evicting expired records if the ledger is full. The earliest record of a key
+    /// answers, because the client got that response first.
     pub fn look_up(&mut self, request: &IdempotentRequest) -> LedgerLookup {
         self.evict_expired();
-        match self.by_key.get(&request.key) {
-            Some(LedgerEntry { stored, .. }) if stored.record.request.hash == request.hash => {
+        match self.records(request.key).next() {
+            Some(stored) if stored.record.request.hash == request.hash => {
                 LedgerLookup::Done(Arc::clone(stored))
             }
             Some(_) => LedgerLookup::Reused,
@@ -116,6 +120,15 @@ impl Ledger {
             }
             None => LedgerLookup::New,
         }
+    }
+
+    /// Returns the records of `key`, earliest first. Each replica has one at most.
+    pub(crate) fn records(
+        &self,
+        key: IdempotencyKeyHash,
+    ) -> impl Iterator<Item = &Arc<LedgerRecord>> {
+        let from_key = self.by_key.range((key, HybridTimestamp::default())..);
+        from_key.take_while(move |((it, _), _)| *it == key).map(|(_, entry)| &entry.stored)
     }
 
     /// Adds the record, if any, of a change that was just decided here.
@@ -131,20 +144,9 @@ impl Ledger {
 
     fn add(&mut self, change: &Change, created_ms: Option<u64>) {
         let Some(stored) = LedgerRecord::of(change) else { return };
-        let key = stored.record.request.key;
-        let claim = if stored.record.response.existed { 0 } else { change.stamp.epoch().claim };
-        if let Some(LedgerEntry { stored: before, claim: earlier, .. }) = self.by_key.get(&key) {
-            // Of two attempts at one claim, the higher term wins the item. A stored record has only its time.
-            let outranks =
-                if *earlier > 0 { claim > *earlier } else { stored.stamp > before.stamp };
-            // An author that had seen the earlier record would have replayed it, unless it had expired there.
-            if change.deps.contains(&before.dot) || claim > 0 && outranks {
-                self.remove(key);
-            } else if claim > 0 && before.dot.replica != stored.dot.replica {
-                return self.discard(&stored);
-            }
-        }
-        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms, claim });
+        // An author that had seen an earlier record would have replayed it, unless it had expired there.
+        self.remove_records(stored.record.request.key, |before| change.deps.contains(&before.dot));
+        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms });
     }
 
     /// Leaves `record` out, and has it deleted from storage.
@@ -165,39 +167,33 @@ impl Ledger {
         }
     }
 
+    fn remove_records(
+        &mut self,
+        key: IdempotencyKeyHash,
+        is_removed: impl Fn(&LedgerRecord) -> bool,
+    ) {
+        let removed = self.records(key).filter(|it| is_removed(it)).map(|it| (key, it.stamp));
+        for key in removed.collect::<Vec<_>>() {
+            self.remove(key);
+        }
+    }
+
     /// Adds an existing record.
-    ///
-    /// Of two records for one key the earlier wins, because the client got that response first. The later
-    /// wins if the earlier had expired by then, in either order of arrival. This always holds within one
-    /// replica; between replicas the stamps decide.
     pub fn insert(&mut self, stored: LedgerRecord) {
-        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms: None, claim: 0 });
+        self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms: None });
     }
 
     fn insert_entry(&mut self, entry: LedgerEntry) {
-        let stored = &entry.stored;
-        let key = stored.record.request.key;
-        if let Some(LedgerEntry { stored: before, .. }) = self.by_key.get(&key) {
-            let is_earlier = (stored.stamp, stored.dot) < (before.stamp, before.dot);
-            let wins = if stored.dot.replica == before.dot.replica {
-                stored.dot.seq > before.dot.seq
-            } else if is_earlier {
-                !self.is_expired(before.stamp, stored.stamp)
-            } else {
-                self.is_expired(stored.stamp, before.stamp)
-            };
-            if !wins {
-                if stored.dot != before.dot {
-                    self.discard(stored);
-                }
-                return;
-            }
-            self.remove(key);
+        let (stored, ttl_ms) = (&entry.stored, self.limits.ttl_ms);
+        let key = (stored.record.request.key, stored.stamp);
+        if self.records(key.0).any(|it| it.dot == stored.dot || supersedes(it, stored, ttl_ms)) {
+            return self.discard(stored);
         }
+        self.remove_records(key.0, |before| supersedes(stored, before, ttl_ms));
         self.bytes += bytes_of(stored);
         match entry.created_ms {
             Some(created_ms) => self.by_age.insert((created_ms, key)),
-            None => self.by_stamp.insert((stored.stamp, key)),
+            None => self.by_stamp.insert((stored.stamp, key.0)),
         };
         self.by_change.insert(stored.dot, key);
         self.by_key.insert(key, entry);
@@ -221,10 +217,7 @@ impl Ledger {
     /// share a position, which is omitted while the winner uses it.
     pub fn take_removed(&mut self) -> Vec<RecordPosition> {
         let mut removed = core::mem::take(&mut self.removed);
-        let wins = |position: &RecordPosition| {
-            self.by_key.get(&position.key).is_some_and(|entry| entry.stored.stamp == position.stamp)
-        };
-        removed.retain(|position| !wins(position));
+        removed.retain(|position| !self.by_key.contains_key(&(position.key, position.stamp)));
         removed
     }
 
@@ -241,9 +234,10 @@ impl Ledger {
     }
 
     /// Returns the age in ms and the key of the record that expires first.
-    fn oldest(&self) -> Option<(u64, IdempotencyKeyHash)> {
+    fn oldest(&self) -> Option<(u64, EntryKey)> {
         let remote = self.by_stamp.first();
-        let remote = remote.map(|(stamp, key)| (self.now_ms.saturating_sub(stamp.millis()), *key));
+        let remote =
+            remote.map(|(stamp, key)| (self.now_ms.saturating_sub(stamp.millis()), (*key, *stamp)));
         let local =
             self.by_age.first().map(|(created_ms, key)| (self.elapsed_ms - created_ms, *key));
         remote.max(local)
@@ -254,11 +248,11 @@ impl Ledger {
         self.bytes
     }
 
-    fn remove(&mut self, key: IdempotencyKeyHash) {
-        if let Some(LedgerEntry { stored, created_ms, .. }) = self.by_key.remove(&key) {
+    fn remove(&mut self, key: EntryKey) {
+        if let Some(LedgerEntry { stored, created_ms }) = self.by_key.remove(&key) {
             match created_ms {
                 Some(created_ms) => self.by_age.remove(&(created_ms, key)),
-                None => self.by_stamp.remove(&(stored.stamp, key)),
+                None => self.by_stamp.remove(&(stored.stamp, key.0)),
             };
             self.by_change.remove(&stored.dot);
             self.bytes -= bytes_of(&stored);
@@ -266,13 +260,23 @@ impl Ledger {
         }
     }
 
-    fn is_expired(&self, now: HybridTimestamp, stamp: HybridTimestamp) -> bool {
-        now.millis().saturating_sub(stamp.millis()) > self.limits.ttl_ms
-    }
-
     fn retry_after_ms(&self) -> u64 {
         let age_ms = self.oldest().map_or(0, |(age_ms, _)| age_ms);
         self.limits.ttl_ms.saturating_sub(age_ms).saturating_add(1)
+    }
+}
+
+/// Returns true if `record` takes the place of `other`, which has the same key.
+///
+/// A replica reuses a key only after its record has expired. Between replicas the stamps tell that. Storage
+/// has room for only one record of a key and stamp.
+fn supersedes(record: &LedgerRecord, other: &LedgerRecord, ttl_ms: u64) -> bool {
+    if record.dot.replica == other.dot.replica {
+        record.dot.seq > other.dot.seq
+    } else if record.stamp == other.stamp {
+        record.dot < other.dot
+    } else {
+        record.stamp.millis().saturating_sub(other.stamp.millis()) > ttl_ms
     }
 }
 
@@ -414,10 +418,20 @@ mod tests {
         ledger.insert(wins.clone());
         ledger.insert(lost);
         assert_eq!(ledger.take_removed(), []);
-        let later = of_b(stored(1, 1, 2, 20));
-        ledger.insert(later.clone());
-        assert_eq!(ledger.take_removed(), [RecordPosition::of(&later)]);
-        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(wins.into()));
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(wins.clone().into()));
+        ledger.insert(stored(1, 1, 2, 20));
+        assert_eq!(ledger.take_removed(), [RecordPosition::of(&wins)]);
+    }
+
+    #[test]
+    fn each_record_of_a_key_lasts_its_own_lifetime() {
+        let mut ledger = Ledger::new(LIMITS);
+        let (early, late) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 2, 20)));
+        ledger.insert(early.clone());
+        ledger.insert(late.clone());
+        ledger.expire(110, &upto(1));
+        assert_eq!(ledger.take_removed(), [RecordPosition::of(&early)]);
+        assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(late.into()));
     }
 
     fn of_b(stored: LedgerRecord) -> LedgerRecord {

@@ -64,6 +64,10 @@ impl Applier {
         self.ledger.recognize(request)
     }
 
+    pub(super) fn ledger(&self) -> &Ledger {
+        &self.ledger
+    }
+
     /// Expires the idempotency records of the changes in `expired`; see [`Ledger::expire`].
     pub(super) fn expire_requests(
         &mut self,

@@ -4,10 +4,13 @@
 //! rewrite outranks both, as the accept phase of Paxos does. It keeps the time of the original stamp, which
 //! identifies the claim through any number of rewrites.
 
+use std::sync::Arc;
+
 use tombolo_causality::Epoch;
 use tombolo_datatypes::{Basis, ItemState, WriteId};
 
 use super::{Leader, WriteRefusal};
+use crate::idempotency::LedgerRecord;
 use crate::{Body, Catalog, Change, ItemDelta, ItemKey};
 
 impl Catalog {
@@ -19,6 +22,21 @@ impl Catalog {
 }
 
 impl Leader {
+    /// Returns the attempt at a claim that has won `state`, or else the last one. `first` is the earliest.
+    ///
+    /// Leaders of several terms may each have written an attempt, and a rewrite can make any of them win.
+    pub fn winning_attempt(
+        &self,
+        first: Arc<LedgerRecord>,
+        state: &ItemState,
+    ) -> Arc<LedgerRecord> {
+        let winner = state.latest_write().map(|(latest, _)| latest.stamp.time());
+        let request = first.record.request;
+        let attempts = self.applier.ledger().records(request.key);
+        let attempts = attempts.filter(|it| it.record.request == request);
+        attempts.max_by_key(|it| Some(it.stamp) == winner).cloned().unwrap_or(first)
+    }
+
     /// Rewrites the [open claim](Catalog::open_claim) of `item` if its term is below `term`. Returns the
     /// change, and the state after it.
     pub fn rewrite_claim(

@@ -1,7 +1,6 @@
 //! The leader of a later term rewrites the claim that it finds, and so outranks those that it does not find.
 
 use super::*;
-use crate::idempotency::LedgerLookup;
 
 fn claim(leader: &mut Leader, table: TableId, term: u32, operation: Operation) -> Decided {
     let request =
@@ -81,15 +80,29 @@ fn a_claim_that_all_members_have_needs_no_rewrite() {
     assert_eq!(x.rewrite_claim(1, (&granted.item, &granted.state), 2), Ok(None));
 }
 
+/// Returns the change of the attempt that answers a repetition of `claimed`.
+fn answering(leader: &mut Leader, claimed: &Decided, state: &ItemState) -> Dot {
+    let request = claimed.change.idempotency.as_ref().unwrap().request.into();
+    let first = leader.repeated(&request).unwrap().unwrap();
+    leader.winning_attempt(first, state).dot
+}
+
 #[test]
-fn of_two_attempts_at_one_claim_the_higher_term_is_remembered() {
+fn of_two_attempts_at_one_claim_the_higher_term_answers() {
     let ([mut x, mut y, _], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
-    joined(&mut x, &later.change, Some(&earlier.state));
-    joined(&mut y, &earlier.change, Some(&later.state));
-    let request = later.change.idempotency.as_ref().unwrap().request.into();
-    for mut leader in [x, y] {
-        let LedgerLookup::Done(record) = leader.applier.recognize(&request) else { panic!("new") };
-        assert_eq!(record.dot, later.change.dot);
-    }
+    let state = joined(&mut x, &later.change, Some(&earlier.state));
+    assert_eq!(answering(&mut x, &later, &state), later.change.dot);
+    let state = joined(&mut y, &earlier.change, Some(&later.state));
+    assert_eq!(answering(&mut y, &later, &state), later.change.dot);
+}
+
+#[test]
+fn of_two_attempts_at_one_claim_the_rewritten_one_answers() {
+    let ([mut x, mut y, mut z], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
+    let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
+    let found = joined(&mut z, &earlier.change, None);
+    let (_, rewritten) = z.rewrite_claim(30_000, (&earlier.item, &found), 3).unwrap().unwrap();
+    let state = joined(&mut z, &later.change, Some(&rewritten));
+    assert_eq!(answering(&mut z, &later, &state), earlier.change.dot);
 }
