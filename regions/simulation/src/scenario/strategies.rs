@@ -1,7 +1,7 @@
 //! These scenarios run the workload of homes, quorums and claims.
 
-use super::Scenario;
-use super::Step::{CutOffHome, Expect, Inject, Mend, Ready, Until, Wait};
+use super::Step::{CutOffHome, Expect, FillDisk, Inject, Mend, Ready, Until, Wait};
+use super::{Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
 use crate::plan::WorldPlan;
 
@@ -37,6 +37,17 @@ pub(super) const ALL: &[Scenario] = &[
         },
         steps: &[
             Ready, CutOffHome, Wait(6_000), Mend, Expect(&[], &[P::FailoverSeen, P::WriteVoided]),
+        ],
+    },
+    Scenario {
+        name: "a handover with a full disk",
+        regions: 3,
+        tune: |plan| {
+            workload(plan, 12_000);
+            short_logs(plan);
+        },
+        steps: &[
+            Ready, FillDisk(0), Wait(2_000), Inject(F::GracefulRestart, 0), Until(&[P::CleanStop]),
         ],
     },
     Scenario {
