@@ -59,6 +59,8 @@ pub struct Homes {
     observers: Mutex<Vec<Weak<dyn LeadershipObserver>>>,
     /// This region trusts its catalog until then, in monotonic ms.
     trusted_until_ms: AtomicU64,
+    /// The last time that a serving home could not agree with a majority, in monotonic ms.
+    isolated_ms: AtomicU64,
 }
 
 /// This region's part in the reign of a table.
@@ -107,6 +109,7 @@ impl Homes {
             journal,
             observers: Mutex::new(vec![metrics]),
             trusted_until_ms: AtomicU64::new(0),
+            isolated_ms: AtomicU64::new(0),
         }
     }
 
@@ -143,7 +146,9 @@ impl Homes {
                 duties.entry(self.duty(&watched)).or_default().push(watched.clone());
                 known.insert(table.id, watched);
                 awake.get_or_insert_with(|| {
-                    TaskGuard(spawn(Arc::clone(&self).keep_catalog_trusted()))
+                    let order = self.tables.catalog_order.clone();
+                    let vetting = spawn(Arc::clone(&self.replicas).vet_followers(order));
+                    [spawn(Arc::clone(&self).keep_catalog_trusted()), vetting].map(TaskGuard)
                 });
             }
             tasks.retain(|duty, _| duties.contains_key(duty));

@@ -384,6 +384,11 @@ impl Link {
         }
     }
 
+    pub(crate) fn record_vetted(&self, incarnations: Vec<ReplicaId>, applied: &VersionVector) {
+        self.facts().known.record_vetted(incarnations, applied.clone());
+        self.acknowledged.send_modify(|count| *count += 1);
+    }
+
     /// Records the peer's `vector` from its reply to a heartbeat sent `rtt_us` ago. `applied` is local.
     pub(crate) fn record_heartbeat_reply(
         &self,

@@ -5,6 +5,7 @@
 
 mod amnesia;
 mod fitness;
+mod followers;
 mod joining;
 mod probes;
 
@@ -88,39 +89,24 @@ impl Replicas {
         self.read_quorum(None, members, deadline, deadline).await?;
         let applied = self.views.load().vector().clone();
         let is_everywhere =
-            |view: &View| (self.followers(view, &applied).len() >= members).then_some(());
+            |view: &View| (self.holders(view, &applied).len() >= members).then_some(());
         let held = self.until(deadline, is_everywhere).await;
-        held.ok_or_else(|| self.shortfall(members, self.followers(&self.views.load(), &applied)))
+        held.ok_or_else(|| self.shortfall(members, self.holders(&self.views.load(), &applied)))
     }
 
     /// Returns the members that hold `changes`, which this region has applied.
     ///
-    /// This is the fence. A peer with a later catalog than `view` may have answered a new home before it got
-    /// the changes, so it does not count until this region has that catalog too.
-    pub(crate) fn followers(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
+    /// A peer with a later catalog than `view` may have answered a new home before it got the changes, so it
+    /// does not count until this region has that catalog too.
+    pub(crate) fn holders(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
         let holds = |region: &RegionId| {
             let Some(link) = self.links.get(region) else { return *region == self.own.region };
             let known = &link.facts().known;
             changes.iter().all(|(replica, seq)| known.contains(&Dot::new(replica, seq)))
-                && !has_later_catalog(&known.vector(), view)
+                && !known.has_later_catalog(view.vector())
         };
         let members = self.membership.members_in(view.catalog());
         members.members().iter().map(|member| member.region).filter(holds).collect()
-    }
-
-    /// Returns the last sequence of this replica that `copies` members hold, as [`Self::followers`] counts them.
-    pub(crate) fn committed_seq(&self, view: &View, copies: usize) -> u64 {
-        let held = |region: RegionId| {
-            let Some(link) = self.links.get(&region) else {
-                return (region == self.own.region).then(|| view.vector().get(&self.own));
-            };
-            let known = &link.facts().known;
-            (!has_later_catalog(&known.vector(), view)).then(|| known.acknowledged_of(&self.own))
-        };
-        let members = self.membership.members_in(view.catalog());
-        let mut held: Vec<_> = members.members().iter().filter_map(|it| held(it.region)).collect();
-        held.sort_unstable();
-        held.into_iter().nth_back(copies.saturating_sub(1)).unwrap_or(0)
     }
 
     /// Returns the link to `region`, if that is a peer that counts. A joining region does not.
@@ -172,9 +158,4 @@ impl Replicas {
         };
         status.reason.or_else(refusing).unwrap_or_else(|| "it did not answer in time".to_owned())
     }
-}
-
-/// Returns true if a peer that holds `known` has an agreed change that `view` lacks.
-fn has_later_catalog(known: &VersionVector, view: &View) -> bool {
-    known.iter().any(|(stream, seq)| stream.is_agreed() && seq > view.vector().get(&stream))
 }

@@ -31,6 +31,9 @@ pub struct PeerProgress {
     denies_membership: bool,
     /// True if an operator has declared the peer lost since its last message.
     is_lost: bool,
+    /// The peer's incarnations that began before a majority last confirmed the catalog, and the changes that
+    /// this region had applied then.
+    vetted: (Vec<ReplicaId>, VersionVector),
 }
 
 /// The reachability of a peer.
@@ -131,6 +134,31 @@ impl PeerProgress {
         self.replica
     }
 
+    /// Returns the incarnations of the peer whose reports count.
+    pub fn incarnations(&self) -> impl Iterator<Item = ReplicaId> {
+        self.replica.into_iter().chain(self.relayed.as_ref().map(|(holder, _)| *holder))
+    }
+
+    /// Records that a majority has confirmed the catalog in `applied`, after `incarnations` were known.
+    pub fn record_vetted(&mut self, incarnations: Vec<ReplicaId>, applied: VersionVector) {
+        self.vetted = (incarnations, applied);
+    }
+
+    /// Returns true if a region with `applied` knows every failover that the peer may have forgotten.
+    ///
+    /// A new incarnation may have lost a fence that the one before had answered. It would then confirm writes
+    /// of the former home, which the cut voids.
+    pub fn is_vetted(&self, applied: &VersionVector) -> bool {
+        let (vetted, confirmed) = &self.vetted;
+        self.incarnations().all(|it| vetted.contains(&it)) && !has_later_catalog(confirmed, applied)
+    }
+
+    /// Returns true if the peer has an agreed change that `applied` lacks.
+    pub fn has_later_catalog(&self, applied: &VersionVector) -> bool {
+        let relayed = self.relayed.iter().map(|(_, vector)| vector);
+        relayed.chain([&self.direct]).any(|vector| has_later_catalog(vector, applied))
+    }
+
     /// Declares the peer and its disk lost, so that nothing waits for changes that only it may hold.
     pub fn declare_lost(&mut self) {
         self.is_lost = true;
@@ -205,6 +233,10 @@ impl PeerProgress {
     }
 }
 
+fn has_later_catalog(vector: &VersionVector, applied: &VersionVector) -> bool {
+    vector.iter().any(|(stream, seq)| stream.is_agreed() && seq > applied.get(&stream))
+}
+
 /// A write concern delays a response until enough regions hold the write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteConcern {
@@ -243,12 +275,30 @@ impl WriteConcern {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_causality::Partition;
 
     use super::*;
     use crate::fixtures::{replica, replica_id, upto};
 
     fn dot(seq: u64) -> Dot {
         Dot::new(replica("a"), seq)
+    }
+
+    #[test]
+    fn each_incarnation_is_vetted_by_a_catalog_that_was_confirmed_after_it_began() {
+        let stream = ReplicaId { partition: Partition::AGREED, ..replica("a") };
+        let agreed = |seq| VersionVector::from_iter([(stream, seq)]);
+        let mut known = PeerProgress::default();
+        known.record_connection(replica_id("c", 1), &agreed(1));
+        assert!(!known.is_vetted(&agreed(1)));
+        known.record_vetted(known.incarnations().collect(), agreed(2));
+        assert_eq!([1, 2].map(|seq| known.is_vetted(&agreed(seq))), [false, true]);
+        known.record_relayed(PeerContact::Cut, replica_id("c", 1), &agreed(2));
+        assert!(known.is_vetted(&agreed(2)));
+        known.record_relayed(PeerContact::Cut, replica_id("c", 2), &agreed(1));
+        assert!(!known.is_vetted(&agreed(2)));
+        known.record_connection(replica_id("c", 2), &agreed(1));
+        assert!(!known.is_vetted(&agreed(2)));
     }
 
     #[test]

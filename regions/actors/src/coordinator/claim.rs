@@ -130,7 +130,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         deadline: Instant,
     ) -> Result<Vec<RegionId>, Shortfall> {
         let replicas = &self.region.0.replicas;
-        let holders = |view: &View| replicas.followers(view, changes);
+        let holders = |view: &View| replicas.holders(view, changes);
         let is_held = |view: &View| Some(holders(view)).filter(|it| it.len() >= copies);
         let Some(holders) = replicas.until(deadline, is_held).await else {
             return Err(replicas.shortfall(copies, holders(&self.region.view())));

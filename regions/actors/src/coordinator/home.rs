@@ -200,8 +200,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             _ => Some(false),
         };
         let Some(is_current) = replicas.until(deadline, is_committed).await else {
-            let holders = replicas.followers(&self.region.view(), &changes);
-            let shortfall = replicas.shortfall(self.copies(table), holders);
+            let shortfall = replicas.lack_of_followers(self.copies(table), &changes);
             return Err(
                 self.unavailable(own, format!("its latest write is not replicated: {shortfall}"))
             );
@@ -237,8 +236,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             (counts && holders.len() >= copies).then_some(holders)
         };
         replicas.until(deadline, is_committed).await.ok_or_else(|| {
-            let holders = replicas.followers(&self.region.view(), &changes);
-            let mut shortfall = replicas.shortfall(self.copies(table), holders);
+            let mut shortfall = replicas.lack_of_followers(self.copies(table), &changes);
             if self.table(table.id).is_ok_and(|now| now.reign.epoch != table.reign.epoch) {
                 let cause = "its epoch has ended, and the write may be stranded or void";
                 shortfall.causes.insert(self.region.name(), cause.to_owned());
@@ -268,8 +266,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             }
         };
         replicas.until(Instant::now() + self.guarantees.timeout, is_void).await.ok_or_else(|| {
-            let holders = replicas.followers(&self.region.view(), &changes);
-            let shortfall = replicas.shortfall(needed, holders);
+            let shortfall = replicas.lack_of_followers(needed, &changes);
             RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent: true }
         })
     }

@@ -73,7 +73,7 @@ impl Homes {
     }
 
     /// Returns true if this region can propose, and a majority of the voters answers.
-    fn can_agree(&self) -> bool {
+    pub(super) fn can_agree(&self) -> bool {
         let (replicas, status) = (&self.replicas, self.tables.catalog_order.agreement.status());
         let voters = status.voters();
         let heard = voters.iter().filter(|voter| !status.silent.contains(voter));

@@ -4,6 +4,7 @@
 //! earlier writes have them too. Takeovers stop relying on a copy before any write lacks it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
@@ -12,6 +13,7 @@ use tombolo_replication::Reconfiguration;
 use tombolo_replication::leader::ReignStep;
 
 use super::{Homes, ROUND, Watched};
+use crate::clock::monotonic_ms;
 
 impl Homes {
     /// Returns the next step of each table that needs one.
@@ -22,9 +24,16 @@ impl Homes {
 
     async fn depose(&self, tables: &[Watched]) -> Vec<ReignStep> {
         let (replicas, members) = (&self.replicas, self.replicas.membership.members());
+        // The follower that restores the majority must get time to connect, or its own vote would depose it.
+        let now_ms = monotonic_ms();
+        if !self.can_agree() {
+            self.isolated_ms.store(now_ms, Ordering::Relaxed);
+        }
+        let agreeable_ms = now_ms - self.isolated_ms.load(Ordering::Relaxed);
         let deposals = |lost_ms: &BTreeMap<RegionId, u64>| -> Vec<ReignStep> {
             let deposal = |watched: &Watched| {
-                let after_ms = self.failover_after_ms(watched.settings)?;
+                let after_ms =
+                    self.failover_after_ms(watched.settings).filter(|ms| agreeable_ms >= *ms)?;
                 let lost = lost_ms.iter().filter(|(_, lost_ms)| **lost_ms >= after_ms);
                 let lost: BTreeSet<_> = lost.map(|(region, _)| *region).collect();
                 let change = watched.table.reign.deposal(&lost, watched.settings.acks, &members)?;
@@ -90,8 +99,8 @@ impl Homes {
         let replicas = &self.replicas;
         let applied = replicas.views.load().vector().clone();
         let held = replicas.until(Instant::now() + ROUND, |view| {
-            Some(replicas.followers(view, &applied)).filter(|holders| enough(holders))
+            Some(replicas.holders(view, &applied)).filter(|holders| enough(holders))
         });
-        held.await.unwrap_or_else(|| replicas.followers(&replicas.views.load(), &applied))
+        held.await.unwrap_or_else(|| replicas.holders(&replicas.views.load(), &applied))
     }
 }

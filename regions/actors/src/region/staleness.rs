@@ -51,13 +51,13 @@ impl Region {
             return Staleness::NONE;
         }
         let Some((home, needs_majority)) = self.home_of(router, view) else {
-            return self.ranked(view.vector()).pop().unwrap_or(Staleness::NONE);
+            return self.against_each(view).max_by_key(|it| it.ms).unwrap_or(Staleness::NONE);
         };
         let of_home = self.against(home, view.vector());
         if !needs_majority || evidence == HomeEvidence::Confirmed {
             return of_home;
         }
-        core::cmp::max_by_key(self.against_majority(view.vector()), of_home, |it| it.ms)
+        core::cmp::max_by_key(self.against_majority(view), of_home, |it| it.ms)
     }
 
     /// Asks the voters to confirm the table's home, if too few members have answered heartbeats in time.
@@ -66,7 +66,7 @@ impl Region {
         let is_doubtful = {
             let view = self.view();
             self.home_of(router, &view).is_some_and(|(_, needs_majority)| needs_majority)
-                && !router.allows(self.against_majority(view.vector()).ms)
+                && !router.allows(self.against_majority(&view).ms)
         };
         let wait = Duration::from_millis(router.until_ms().saturating_sub(monotonic_ms()));
         if is_doubtful && self.0.tables.catalog_order.read_index(wait).await.is_ok() {
@@ -86,18 +86,23 @@ impl Region {
             .then_some((home.region, needs_majority))
     }
 
-    fn against_majority(&self, applied: &VersionVector) -> Staleness {
-        let ranked = self.ranked(applied);
+    /// A member that is not vetted may have forgotten a failover, so it vouches for nothing.
+    fn against_majority(&self, view: &View) -> Staleness {
+        let vetted = |it: Staleness| match it.behind {
+            Some(peer) if !self.0.replicas.is_vetted(view, peer) => {
+                Staleness { ms: u64::MAX, ..it }
+            }
+            _ => it,
+        };
+        let mut ranked: Vec<_> = self.against_each(view).map(vetted).collect();
+        ranked.sort_by_key(|staleness| staleness.ms);
         ranked.get(majority(ranked.len()) - 1).copied().unwrap_or(Staleness::NONE)
     }
 
-    /// Returns the staleness against each member that counts, the lowest first.
-    fn ranked(&self, applied: &VersionVector) -> Vec<Staleness> {
-        let members = self.members();
-        let mut all: Vec<_> =
-            members.members().iter().map(|it| self.against(it.region, applied)).collect();
-        all.sort_by_key(|staleness| staleness.ms);
-        all
+    /// Returns the staleness against each member that counts.
+    fn against_each(&self, view: &View) -> impl Iterator<Item = Staleness> {
+        let regions: Vec<_> = self.members().members().iter().map(|it| it.region).collect();
+        regions.into_iter().map(|region| self.against(region, view.vector()))
     }
 
     fn against(&self, region: RegionId, applied: &VersionVector) -> Staleness {

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_causality::{Dot, VersionVector};
-use tombolo_replication::{Body, Change, ItemKey, ReignEnd, TableDefinition, TableId};
+use tombolo_causality::{Dot, RegionId, VersionVector};
+use tombolo_replication::{Body, Change, Holder, ItemKey, ReignEnd, TableDefinition, TableId};
 
 use super::{Item, Oracle};
 use crate::invariant::Violation;
@@ -14,6 +14,8 @@ pub(super) struct Cuts {
     ends: BTreeMap<(TableId, u32), (ReignEnd, Dot)>,
     /// The items that have void writes.
     items: BTreeSet<ItemKey>,
+    /// The latest holder of each table's reign.
+    holders: BTreeMap<TableId, Option<Holder>>,
 }
 
 impl Cuts {
@@ -32,6 +34,7 @@ impl Cuts {
 impl Oracle {
     /// Records the new cuts of `table` as made by the change `by`, and takes their writes out of the items.
     pub(super) fn learn_cuts(&mut self, table: &TableDefinition, by: Dot) -> Result<(), Violation> {
+        self.cuts.holders.insert(table.id, table.reign.holder);
         for end in table.reign.ends.iter().filter(|end| end.cut.is_some()) {
             if self.cuts.ends.contains_key(&(table.id, end.epoch)) {
                 continue;
@@ -44,6 +47,14 @@ impl Oracle {
             items.iter().try_for_each(|item| self.rebuild_item(item))?;
         }
         Ok(())
+    }
+
+    /// Returns true if `region` is a `sync` or `semi_sync` home that has deposed all its followers.
+    pub(crate) fn has_only_copy(&self, region: RegionId) -> bool {
+        let mut holders = self.cuts.holders.values().flatten();
+        holders.any(|it| {
+            it.replica.region == region && it.survives_failover && it.redundancy.copies == 1
+        })
     }
 
     /// Returns true if the change `dot` is void.

@@ -173,6 +173,9 @@ impl World {
             FaultKind::HistoryForked if is_up && !alone => return self.isolate_for_fork(region),
             FaultKind::ChangeForged if !alone => return self.ship_forged_change(region),
             FaultKind::DirectoryLost if !alone && !self.may_lose_membership(region) => {
+                if self.env.oracle.has_only_copy(self.regions[region].name) {
+                    return false;
+                }
                 self.erase_directory(region, true);
             }
             FaultKind::ClockSkewed

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::failover::move_home;
-use super::{assert_refused, home, home_at, isolate, reconnect, wait_serving};
+use super::{assert_refused, define, home, home_at, isolate, reconnect, wait_serving};
 use crate::support::{CliRun, Cluster, Region, Reply, eventually, item};
 
 const TABLES: [(&str, &str, &str); 3] = [
@@ -82,4 +82,32 @@ fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
     restore("none").expect(2);
     assert_eq!(restore(&change).expect(0).out, "k restored\n");
     assert_eq!(b.value("tags", "k"), json!(["new"]));
+}
+
+#[test]
+fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
+    let mut cluster = Cluster::start();
+    define(cluster.at("a"), "hits", "counter", &home_at("a", "semi_sync"));
+    wait_serving(cluster.at("a"), "hits");
+    isolate(&cluster, "a");
+    move_home(cluster.at("c"), "hits", &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    cluster.at_mut("b").kill();
+    cluster.at_mut("c").kill();
+    std::fs::remove_dir_all(&cluster.at("c").data_dir).unwrap();
+    cluster.at("a").control_link("c", "resume");
+    cluster.at_mut("c").start();
+
+    let (a, order, one) = (cluster.at("a"), ("PATCH", "hits", "order"), json!({"increment": 1}));
+    eventually("c follows a", || a.link("c")["state"] == "up");
+    let reply = send(a, order, "?timeout_ms=1000", &one);
+    assert_refused(&reply, 504, "write_concern_unmet", "applied_locally");
+    assert!(reply.text().contains("c: it has restarted"), "{}", reply.text());
+
+    a.control_link("b", "resume");
+    cluster.at_mut("b").start();
+    let a = cluster.at("a");
+    eventually("the repetition is decided afresh", || send(a, order, "", &one).status == 200);
+    cluster.converge();
+    assert_eq!(a.value("hits", "k"), 1);
+    assert_eq!(listed(a, "hits"), json!([["k", true, "PATCH", one]]));
 }
