@@ -83,7 +83,10 @@ impl StateImporter<'_> {
         (ours, theirs): (Arc<ItemState>, Option<&ItemState>),
         horizon: &VersionVector,
     ) -> Arc<ItemState> {
-        if self.leader.applied().descends(horizon) {
+        // The donor may have committed and collected a deletion that is still tentative here.
+        let mut tentative = ours.undo_log().into_iter().flat_map(|undo| &undo.writes);
+        let may_be_collected = tentative.any(|write| horizon.contains(&write.written.dot));
+        if self.leader.applied().descends(horizon) && !may_be_collected {
             return ours;
         }
         Arc::new(self.leader.without_removed_writes(table, (&ours, theirs), horizon))

@@ -141,8 +141,8 @@ impl Leader {
         Ok((next != *ours).then_some(next))
     }
 
-    /// Drops the writes within `horizon` that `other` lacks; see [`ItemState::drop_removed_writes`]. It drops
-    /// all tentative ones within `horizon`, because `other` has those that are in effect.
+    /// Drops the writes within `horizon` that `other` lacks; see [`ItemState::drop_removed_writes`]. A
+    /// tentative one stays only if it is tentative there too. Otherwise `other` already shows its fate.
     pub fn without_removed_writes(
         &self,
         table: &TableId,
@@ -152,7 +152,9 @@ impl Leader {
         let mut base = state.committed().clone();
         base.drop_removed_writes(other.map(ItemState::committed), horizon);
         let Some(table) = self.catalog().by_id(table) else { return base };
-        let writes = tentative::writes_of(state).filter(|it| !horizon.contains(&it.written.dot));
+        let theirs = || other.into_iter().flat_map(tentative::writes_of);
+        let is_open = |dot| !horizon.contains(&dot) || theirs().any(|it| it.written.dot == dot);
+        let writes = tentative::writes_of(state).filter(|it| is_open(it.written.dot));
         tentative::replay(table.shape.resolver.resolver(), base, writes.collect())
     }
 

@@ -5,6 +5,7 @@ use tombolo_datatypes::{Element, ItemState, JsonText};
 use tombolo_replication::leader::{
     ItemCommand, Leader, MergeAuthority, TableCommand, TableOperation,
 };
+use tombolo_replication::state_transfer::{Donor, PartContent};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{
     Acks, Change, Consistency, Cut, LeaderFollower, Opening, Reconfiguration, Redundancy, Reign,
@@ -263,6 +264,26 @@ fn a_repair_neither_revives_a_void_write_nor_commits_a_tentative_one() {
     assert_eq!(home.value(), Some(11));
     home.fail_over("next", accepted, Some(Cut::Open));
     assert_eq!((home.repair_from(with_void), home.value()), (0, Some(1)));
+}
+
+#[test]
+fn a_transfer_does_not_revive_a_tentative_deletion_that_the_donor_has_collected() {
+    let mut home = Home::new(NEVER_SEALS, DataType::Register, ResolverKind::LastWriteWins);
+    let [first, later, delete, ..] = operations(DataType::Register);
+    for operation in [first, delete] {
+        assert!(home.write(home.command(operation, 0)));
+    }
+    let horizon = home.region.leader.applied().clone();
+    let mut donor = home.region.other_region("next");
+    let command = ItemCommand::new(home.item.clone(), later);
+    let theirs = Arc::new(donor.decide(2, command, None).unwrap().state);
+
+    let items = vec![(home.item.key.clone(), Arc::clone(&theirs))];
+    let part = PartContent::Items { table: home.item.table, horizon, items };
+    let TestStore { leader, overlay, .. } = &mut home.region;
+    StateImporter { leader, overlay }.import(part, &Donor::new(replica("next").region)).unwrap();
+    home.region.commit();
+    assert_eq!(home.state().unwrap().write_ids(), theirs.write_ids());
 }
 
 #[test]
