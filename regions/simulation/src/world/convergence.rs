@@ -29,12 +29,17 @@ const IDLE_DELAY_US: u64 = 1_000_000;
 const IDLE_HEARTBEATS: u64 = 10;
 
 impl World {
+    /// Ends the damage to frames for good.
+    pub(super) fn calm_network(&self) {
+        let calm = NetworkConditions { jitter_us_max: 1_000, ..NetworkConditions::default() };
+        self.handles.wire.with(|state| state.network.conditions = calm);
+    }
+
     /// Ends all faults and stops the clients.
     pub(super) fn heal(&mut self) {
         self.healed = true;
         self.end_duplicates(None);
-        let calm = NetworkConditions { jitter_us_max: 1_000, ..NetworkConditions::default() };
-        self.handles.wire.with(|state| state.network.conditions = calm);
+        self.calm_network();
         self.mend();
         if self.promotion.is_none() {
             self.kept_down.clear();

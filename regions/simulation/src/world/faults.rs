@@ -310,7 +310,7 @@ impl World {
         self.cut(other, one);
     }
 
-    fn set_paused(&mut self, region: RegionIndex, peer: RegionIndex, paused: bool) {
+    pub(super) fn set_paused(&mut self, region: RegionIndex, peer: RegionIndex, paused: bool) {
         let ProcessState::Open(machine, opened) = &self.regions[region].state else {
             if !paused {
                 // The operator retries until the region is open.

@@ -211,6 +211,12 @@ impl World {
             return self.recover_fork(region);
         }
         self.forks.remove(&region);
+        if self.healed || self.promotion.is_some() {
+            // The former process may have failed before it stored the end of a pause.
+            for peer in (0..self.regions.len()).filter(|peer| *peer != region) {
+                self.set_paused(region, peer, false);
+            }
+        }
         let Self { regions, env, .. } = self;
         let starting = &regions[region];
         if starting.generation > 0 {

@@ -62,6 +62,7 @@ impl World {
         if self.promotion.is_some() || self.workload.is_none() {
             return false;
         }
+        self.calm_network();
         self.mend();
         let sites = if fails_too { self.sites() } else { self.regions.len() };
         let others = (0..sites).rev().filter(|site| *site != survivor).collect();
