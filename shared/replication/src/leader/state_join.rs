@@ -126,7 +126,9 @@ impl Leader {
             return Err(StateJoinError::WrongType);
         }
         if ours.and_then(ItemState::undo_log).or(theirs.undo_log()).is_none() {
-            return self.join_committed(definition, ours, theirs, authority, scope);
+            let (next, has_changed) =
+                self.join_committed(definition, ours, theirs, authority, scope)?;
+            return Ok(has_changed.then_some(next));
         }
         // The committed states are joined, and the tentative writes of both are applied again.
         let resolver = definition.shape.resolver.resolver();
@@ -135,10 +137,12 @@ impl Leader {
         let absent = ItemState::new(definition.shape.data_type);
         let ours = ours.unwrap_or(&absent);
         let (base, their_base) = (ours.committed(), theirs.committed());
-        let joined = self.join_committed(definition, Some(base), their_base, authority, scope)?;
+        let (base, has_changed) =
+            self.join_committed(definition, Some(base), their_base, authority, scope)?;
         let writes = tentative::writes_of(ours).chain(tentative::writes_of(&theirs)).collect();
-        let next = tentative::replay(resolver, joined.unwrap_or_else(|| base.clone()), writes);
-        Ok((next != *ours).then_some(next))
+        let next = tentative::replay(resolver, base, writes);
+        let has_same_writes = tentative::writes_of(&next).eq(tentative::writes_of(ours));
+        Ok((has_changed || !has_same_writes).then_some(next))
     }
 
     /// Drops the writes within `horizon` that `other` lacks; see [`ItemState::drop_removed_writes`]. A
@@ -182,6 +186,7 @@ impl Leader {
         Ok(())
     }
 
+    /// Returns the joined state without collected tombstones, and whether more than those has changed.
     fn join_committed(
         &self,
         definition: &TableDefinition,
@@ -189,7 +194,7 @@ impl Leader {
         theirs: &ItemState,
         authority: &MergeAuthority,
         scope: JoinScope,
-    ) -> Result<Option<ItemState>, StateJoinError> {
+    ) -> Result<(ItemState, bool), StateJoinError> {
         let shape = &definition.shape;
         let mut theirs = theirs.clone();
         // Neither side may bring back tombstones that the other has collected.
@@ -218,7 +223,8 @@ impl Leader {
         if theirs.collect_before_join(&ours, &horizon) {
             shape.resolver.resolver().join_states(&mut next, &theirs);
         }
-        Ok((before != next).then_some(next))
+        let has_changed = before != next;
+        Ok((next, has_changed))
     }
 }
 

@@ -267,23 +267,28 @@ fn a_repair_neither_revives_a_void_write_nor_commits_a_tentative_one() {
 }
 
 #[test]
-fn a_transfer_does_not_revive_a_tentative_deletion_that_the_donor_has_collected() {
-    let mut home = Home::new(NEVER_SEALS, DataType::Register, ResolverKind::LastWriteWins);
-    let [first, later, delete, ..] = operations(DataType::Register);
-    for operation in [first, delete] {
-        assert!(home.write(home.command(operation, 0)));
-    }
-    let horizon = home.region.leader.applied().clone();
-    let mut donor = home.region.other_region("next");
-    let command = ItemCommand::new(home.item.clone(), later);
-    let theirs = Arc::new(donor.decide(2, command, None).unwrap().state);
+fn a_transfer_revives_no_deletion_that_the_donor_has_collected() {
+    for is_committed_here in [false, true] {
+        let mut home = Home::new(NEVER_SEALS, DataType::Register, ResolverKind::LastWriteWins);
+        let [first, later, delete, ..] = operations(DataType::Register);
+        for operation in [first, delete] {
+            assert!(home.write(home.command(operation, 0)));
+        }
+        let (table, horizon) = (home.item.table, home.region.leader.applied().clone());
+        let command = home.command(later, home.seq());
+        if let Some(point) = command.commit_point.filter(|_| is_committed_here) {
+            home.region.overlay.commit_tentative(&table, point).unwrap();
+        }
+        // The donor's tentative write does not name the deletion.
+        let theirs = Arc::new(home.region.leader.decide(2, command, None).unwrap().state);
 
-    let items = vec![(home.item.key.clone(), Arc::clone(&theirs))];
-    let part = PartContent::Items { table: home.item.table, horizon, items };
-    let TestStore { leader, overlay, .. } = &mut home.region;
-    StateImporter { leader, overlay }.import(part, &Donor::new(replica("next").region)).unwrap();
-    home.region.commit();
-    assert_eq!(home.state().unwrap().write_ids(), theirs.write_ids());
+        let items = vec![(home.item.key.clone(), Arc::clone(&theirs))];
+        let (part, donor) = (PartContent::Items { table, horizon, items }, replica("next").region);
+        let TestStore { leader, overlay, .. } = &mut home.region;
+        StateImporter { leader, overlay }.import(part, &Donor::new(donor)).unwrap();
+        home.region.commit();
+        assert_eq!(home.state().unwrap().write_ids(), theirs.write_ids(), "{is_committed_here}");
+    }
 }
 
 #[test]
