@@ -94,6 +94,8 @@ pub(crate) struct Oracle {
     replayed: BTreeMap<RegionIndex, Vec<(Dot, VersionVector)>>,
     /// The changes lost with their only disk, which lied or was restored.
     pub(crate) lost: BTreeSet<Dot>,
+    /// The changes that were lost at some time. A copy of a directory may have brought them back since.
+    pub(crate) once_lost: BTreeSet<Dot>,
     /// The lost dots that were reused, because no other region had seen them.
     pub(crate) reused: BTreeSet<Dot>,
     /// The content of lost changes, in case a region turns out to hold their effects.
@@ -118,6 +120,7 @@ impl Oracle {
             renamed: BTreeMap::new(),
             replayed: BTreeMap::new(),
             lost: BTreeSet::new(),
+            once_lost: BTreeSet::new(),
             reused: BTreeSet::new(),
             has_partial_streams: false,
             lost_changes: BTreeMap::new(),

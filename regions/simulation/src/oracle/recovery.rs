@@ -64,6 +64,7 @@ impl Oracle {
         {
             let dot = last.change.dot;
             self.lost.insert(dot);
+            self.once_lost.insert(dot);
             self.memberships.forget(dot);
             self.horizons.remove(&dot);
             // A lost table definition takes its items with it, and its id may be reused.

@@ -217,8 +217,8 @@ impl World {
         let Self { recorder, env, .. } = self;
         let mut history = core::mem::take(&mut recorder.history);
         let oracle = &env.oracle;
-        let is_lost = |dot: &Dot| oracle.lost.contains(dot) || oracle.reused.contains(dot);
-        history.mark_lost(|_, dot| is_lost(&dot) || is_stranded(&dot));
+        // A session rightly goes on without a write that no region holds, even if it comes back later.
+        history.mark_lost(|_, dot| oracle.once_lost.contains(&dot) || is_stranded(&dot));
         history.without_deleted();
         for (name, data_type, resolver) in TABLES {
             if env.oracle.is_redefined((data_type, resolver)) {
