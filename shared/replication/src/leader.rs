@@ -185,7 +185,11 @@ impl Leader {
         let delta = self.delta(resolver, basis, operation, request.is_some())?;
         let epoch = Epoch { reign: definition.reign.epoch, claim };
         let floor = state.latest_stamp().unwrap_or_default().in_epoch(epoch);
-        let written = self.allocate_dot(now_ms, Some(floor))?;
+        let mut written = self.allocate_dot(now_ms, Some(floor))?;
+        if claim > 0 {
+            written.stamp = written.stamp.marked_by_term();
+            self.applier.observe(written.stamp);
+        }
         let horizon = self.catalog().horizon_in(&item.table);
         tentative::join(resolver, &mut state, (written, &delta), tentative, horizon);
         // The returned version covers all siblings, so the client must see them before it writes on that

@@ -152,8 +152,12 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         record: &LedgerRecord,
         state: &ItemState,
     ) -> Result<bool, RequestError> {
-        if state.latest_write().is_some_and(|(latest, _)| latest.stamp.time() == record.stamp) {
-            return Ok(false);
+        if let Some((latest, _)) = state.latest_write()
+            && latest.stamp.time() == record.stamp
+        {
+            // A rewrite replaces its claim. One that is still beside the latest write only shares its time.
+            let is_beside = state.write_ids().iter().any(|it| it.dot == record.dot);
+            return Ok(is_beside && latest.dot != record.dot);
         }
         let Some(latest) = state.latest_stamp() else { return Ok(false) };
         let epoch = self.region.homes().epoch_of(record.dot).await?;

@@ -92,7 +92,7 @@ impl Applier {
         self.latest_stamp
     }
 
-    fn observe(&mut self, stamp: HybridTimestamp) {
+    pub(super) fn observe(&mut self, stamp: HybridTimestamp) {
         self.clock.observe(stamp);
         self.latest_stamp = self.latest_stamp.max(stamp.time());
     }

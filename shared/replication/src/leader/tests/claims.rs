@@ -51,6 +51,17 @@ fn a_rewritten_claim_beats_one_of_a_term_in_between() {
 }
 
 #[test]
+fn claims_of_two_terms_never_share_a_time() {
+    let (mut leaders, table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
+    let [one, other] = [1, 2].map(|term| {
+        let command = ItemCommand { claim: term, ..command(table, "k", put("1")) };
+        leaders[term as usize].decide(5_000, command, None).unwrap().change.stamp.time()
+    });
+    assert_eq!((one.millis(), other.millis()), (5_000, 5_000));
+    assert_ne!(one, other);
+}
+
+#[test]
 fn a_rewrite_changes_no_value() {
     for (data_type, operation) in [
         (DataType::Register, put("1")),
