@@ -184,7 +184,7 @@ async fn wait_for_stall(in_flight: &RefCell<InFlight<'_>>, read_bytes: &Cell<u64
 }
 
 /// Ends the next time that the replication link goes down for silence.
-async fn wait_for_silence(link: &Link) {
+pub(super) async fn wait_for_silence(link: &Link) {
     let mut outage = link.breakers.watch_outage();
     while outage.changed().await.is_ok() && *outage.borrow() != Some(Cause::Silence) {}
 }

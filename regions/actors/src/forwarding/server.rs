@@ -8,10 +8,10 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tombolo_protocol::{Forward, Forwarded, Frame, RefusalCode};
 
-use super::client::IDLE_MAX;
+use super::client::{IDLE_MAX, wait_for_silence};
 use super::{ForwardHandlers, ForwardReply, ForwardRequest, HEALTH_CHECK, NOT_DONE, UNKNOWN};
 use crate::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::host::Thread;
@@ -68,7 +68,11 @@ impl ForwardServer {
         let mut last_request = 0;
         loop {
             // An idle connection stays open for as long as the peer replicates to this region.
-            let frame = reader.read_awaited(self.request_bytes_max, 2 * IDLE_MAX, is_needed).await;
+            let frame = tokio::select! {
+                biased;
+                frame = reader.read_awaited(self.request_bytes_max, 2 * IDLE_MAX, is_needed) => frame,
+                () = self.wait_for_cut() => Err(ConnectionError::Silent),
+            };
             self.link.facts().bytes_received += bytes_read.get() - counted;
             counted = bytes_read.get();
             let forward = match frame {
@@ -116,6 +120,13 @@ impl ForwardServer {
                 return ConnectionError::Stopped;
             }
         }
+    }
+
+    /// Ends when the link goes silent after a pause on this connection. The peer gives up its requests then,
+    /// and the network must not deliver them long after their clients have gone on.
+    async fn wait_for_cut(&self) {
+        sleep(self.silence_max / 2).await;
+        wait_for_silence(&self.link).await;
     }
 
     /// Runs the handler on its thread. Returns false if that thread has ended.
