@@ -91,7 +91,7 @@ impl HybridTimestamp {
     }
 
     /// Returns the first stamp from this one on whose counter ends in the low byte of its claim's term. So
-    /// the times of two claims differ, even if their leaders' clocks agree.
+    /// claims of nearby terms differ in time, even if their leaders' clocks agree.
     #[must_use]
     pub const fn marked_by_term(self) -> Self {
         let gap = (self.epoch.claim as u64).wrapping_sub(self.time) & 0xff;

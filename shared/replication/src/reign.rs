@@ -109,6 +109,11 @@ impl Reign {
             && self.holder.is_some_and(|holder| holder.replica == replica)
     }
 
+    /// Returns true if the holder made no promise that acknowledged writes outlive it.
+    pub fn is_async(&self) -> bool {
+        self.holder.is_some_and(|holder| !holder.survives_failover)
+    }
+
     /// The copies that a write needs now.
     pub fn redundancy(&self, acks: Acks, members: &Membership) -> Redundancy {
         let members = members.members();

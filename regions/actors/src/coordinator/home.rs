@@ -195,12 +195,13 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let changes = Replicas::changes(&read, item)?;
         let is_committed = |view: &View| match view.catalog().by_id(&table.id) {
             Some(now) if now.reign.epoch == table.reign.epoch => {
-                (replicas.followers(view, &changes).len() >= self.copies(now)).then_some(true)
+                let followers = replicas.followers(view, &table.reign, &changes);
+                (followers.len() >= self.copies(now)).then_some(true)
             }
             _ => Some(false),
         };
         let Some(is_current) = replicas.until(deadline, is_committed).await else {
-            let shortfall = replicas.lack_of_followers(self.copies(table), &changes);
+            let shortfall = replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
             return Err(
                 self.unavailable(own, format!("its latest write is not replicated: {shortfall}"))
             );
@@ -221,14 +222,13 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             let now = view.catalog().by_id(&table.id).map_or(table, |now| now);
             // Within one epoch only an agreed deposal lowers the copies.
             let promised = if now.reign.epoch == table.reign.epoch { now } else { table };
-            let (holders, copies) =
-                (replicas.followers(view, &changes), self.copies(now).max(self.copies(promised)));
+            let copies = self.copies(now).max(self.copies(promised));
+            let holders = replicas.followers(view, &table.reign, &changes);
             // No takeover cuts a reign that is `async`, or that has recorded a single copy.
-            let is_async = table.reign.holder.is_some_and(|holder| !holder.survives_failover);
             let is_alone = now.reign.holder.is_some_and(|holder| {
                 holder.epoch == table.reign.epoch && holder.redundancy.copies == 1
             });
-            let counts = copies == 1 && (is_async || is_alone)
+            let counts = copies == 1 && (table.reign.is_async() || is_alone)
                 || now.reign.epoch == table.reign.epoch
                 || now.shape.strategy.home().is_none()
                     && !now.reign.has_stranded(table.reign.epoch, dot)
@@ -236,7 +236,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             (counts && holders.len() >= copies).then_some(holders)
         };
         replicas.until(deadline, is_committed).await.ok_or_else(|| {
-            let mut shortfall = replicas.lack_of_followers(self.copies(table), &changes);
+            let mut shortfall =
+                replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
             if self.table(table.id).is_ok_and(|now| now.reign.epoch != table.reign.epoch) {
                 let cause = "its epoch has ended, and the write may be stranded or void";
                 shortfall.causes.insert(self.region.name(), cause.to_owned());
@@ -253,20 +254,21 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     ) -> Result<bool, RequestError> {
         let (replicas, _permit) = (&self.region.0.replicas, self.wait_permit()?);
         let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
-        let needed = self.copies(&*self.table(table)?);
+        let asked = self.table(table)?;
         let is_void = |view: &View| {
             let now = view.catalog().by_id(&table)?;
             match view.catalog().fate(now, epoch, dot) {
                 Fate::Void => Some(true),
                 Fate::Committed | Fate::Forgotten => Some(false),
                 Fate::Tentative => {
-                    let is_held = replicas.followers(view, &changes).len() >= self.copies(now);
-                    (now.reign.epoch == epoch && is_held).then_some(false)
+                    let followers = replicas.followers(view, &now.reign, &changes);
+                    (now.reign.epoch == epoch && followers.len() >= self.copies(now))
+                        .then_some(false)
                 }
             }
         };
         replicas.until(Instant::now() + self.guarantees.timeout, is_void).await.ok_or_else(|| {
-            let shortfall = replicas.lack_of_followers(needed, &changes);
+            let shortfall = replicas.lack_of_followers(self.copies(&asked), &asked.reign, &changes);
             RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent: true }
         })
     }

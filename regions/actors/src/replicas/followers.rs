@@ -1,13 +1,15 @@
 //! A home counts a follower only if that cannot have answered a later home. This is the fence.
 //!
 //! A follower shows the fences that it has in its reports. A new incarnation may have forgotten some, so it is
-//! *vetted* first: the home confirms its own catalog with a majority.
+//! *vetted* first: the home confirms its own catalog with a majority. An `async` reign needs no vetting,
+//! because no takeover voids its writes.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 use tombolo_causality::{RegionId, VersionVector};
+use tombolo_replication::Reign;
 use tombolo_storage::View;
 
 use super::{RETRY, Replicas};
@@ -20,19 +22,29 @@ const VET_INTERVAL: Duration = Duration::from_millis(100);
 const UNVETTED: &str = "it has restarted, and no majority has confirmed the home since";
 
 impl Replicas {
-    /// Returns the members that confirm a home's `changes`.
-    pub(crate) fn followers(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
+    /// Returns the members that confirm the `changes` of a home in `reign`.
+    pub(crate) fn followers(
+        &self,
+        view: &View,
+        reign: &Reign,
+        changes: &VersionVector,
+    ) -> Vec<RegionId> {
         let mut followers = self.holders(view, changes);
-        followers.retain(|region| self.is_vetted(view, *region));
+        followers.retain(|region| reign.is_async() || self.is_vetted(view, *region));
         followers
     }
 
-    /// Explains why fewer than `needed` members confirm a home's `changes`.
-    pub(crate) fn lack_of_followers(&self, needed: usize, changes: &VersionVector) -> Shortfall {
+    /// Explains why fewer than `needed` members confirm the `changes` of a home in `reign`.
+    pub(crate) fn lack_of_followers(
+        &self,
+        needed: usize,
+        reign: &Reign,
+        changes: &VersionVector,
+    ) -> Shortfall {
         let view = self.views.load();
-        let mut shortfall = self.shortfall(needed, self.followers(&view, changes));
+        let mut shortfall = self.shortfall(needed, self.followers(&view, reign, changes));
         for (region, cause) in &mut shortfall.causes {
-            if self.is_usable(*region) && !self.is_vetted(&view, *region) {
+            if !reign.is_async() && self.is_usable(*region) && !self.is_vetted(&view, *region) {
                 UNVETTED.clone_into(cause);
             }
         }

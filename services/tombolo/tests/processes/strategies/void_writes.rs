@@ -88,7 +88,9 @@ fn unconfirmed_writes_are_void_listed_and_decided_afresh() {
 fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
     let mut cluster = Cluster::start();
     define(cluster.at("a"), "hits", "counter", &home_at("a", "semi_sync"));
+    define(cluster.at("a"), "views", "counter", &home_at("a", "async"));
     wait_serving(cluster.at("a"), "hits");
+    wait_serving(cluster.at("a"), "views");
     isolate(&cluster, "a");
     move_home(cluster.at("c"), "hits", &json!({"region": "b", "kind": "unplanned"})).expect(200);
     cluster.at_mut("b").kill();
@@ -102,6 +104,10 @@ fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
     let reply = send(a, order, "?timeout_ms=1000", &one);
     assert_refused(&reply, 504, "write_concern_unmet", "applied_locally");
     assert!(reply.text().contains("c: it has restarted"), "{}", reply.text());
+    let bounded = item("hits", "k") + "?consistency=bounded&max_staleness_ms=1000";
+    a.call("GET", &bounded, None).expect(503);
+    // No failover voids the write of an `async` table, so any copy counts.
+    send(a, ("PATCH", "views", "view"), "?w=2", &one).expect(200);
 
     a.control_link("b", "resume");
     cluster.at_mut("b").start();
