@@ -138,6 +138,18 @@ pub(super) const ALL: &[Scenario] = &[
         ],
     },
     Scenario {
+        name: "two forks at once",
+        regions: 3,
+        tune: |plan| plan.faults = vec![F::HistoryForked],
+        steps: &[
+            Quiet, Ready, Copy(1), Inject(F::RegionCutOff, 1), Wait(SILENCE), Ask(1, 1, Put),
+            Exchange(1), Ready, Ask(0, 1, Put), Equal,
+            Copy(2), Inject(F::RegionCutOff, 2), Wait(SILENCE), Ask(2, 2, Put),
+            Exchange(2), Ready, Ask(0, 2, Put), Equal,
+            PutBack(1), PutBack(2), Until(&[P::ForkRewritten, P::ForkRecovered]),
+        ],
+    },
+    Scenario {
         name: "a fork whose peer rolls back",
         regions: 2,
         tune: |plan| plan.faults = vec![F::HistoryForked],

@@ -8,6 +8,7 @@
 //! If a region starts on such a copy while its peers are away, the world stops it before it writes.
 
 use tombolo_actors::{ForkRecoveryError, ForkedDisk, Rewritten};
+use tombolo_causality::RegionId;
 use tombolo_storage::{OpenMode, ReauthoredReader, RetainedChange, StorageError, Store};
 
 use super::faults::FaultFollowUp;
@@ -71,9 +72,16 @@ impl World {
         self.forks.get(&region).is_some_and(|fork_points| self.env.oracle.goes_beyond(fork_points))
     }
 
+    /// Returns the other regions that have forked. They do not run, so a recovery must do without them.
+    fn forked_peers(&self, region: RegionIndex) -> Vec<RegionId> {
+        let peers = self.members().filter(|peer| peer.index != region);
+        peers.filter(|peer| self.has_forked(peer.index)).map(|peer| peer.name).collect()
+    }
+
     /// Starts rewriting the changes that only this history has, as an operator would.
     pub(super) fn recover_fork(&mut self, region: RegionIndex) {
         self.end_process(region, false);
+        let without = self.forked_peers(region);
         let Self { regions, env, handles, .. } = self;
         let recovering = &mut regions[region];
         recovering.disk_is_excused = true;
@@ -84,7 +92,7 @@ impl World {
         let (old, settings) = (recovering.disk(), settings(env, recovering.name));
         let (events, new) = (handles.events.clone(), SimulatedDisk::new(0));
         machine.run(async move {
-            let result = match ForkedDisk::find(&old, &settings, &[]).await {
+            let result = match ForkedDisk::find(&old, &settings, &without).await {
                 Ok(forked) => forked.rewrite(&new),
                 Err(error) => Err(error),
             };
@@ -119,6 +127,12 @@ impl World {
             }
             Err(ForkRecoveryError::LogTooShort { .. } | ForkRecoveryError::OnlyHere { .. }) => {
                 self.env.record_path(PathKind::ForkGivenUp);
+                self.erase_directory(region, true);
+            }
+            // Only a forked peer may hold the other history.
+            Err(ForkRecoveryError::NoPeers { .. } | ForkRecoveryError::NotForked { .. })
+                if !self.forked_peers(region).is_empty() =>
+            {
                 self.erase_directory(region, true);
             }
             // A peer is away, or no region has the other history any more.

@@ -19,7 +19,7 @@ pub(crate) struct RecoverFork {
     /// The settings of the region.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: PathBuf,
-    /// Do not consult these peers: they are permanently gone.
+    /// Do not consult these peers: they are permanently gone, or have forked too.
     #[arg(long, value_delimiter = ',', value_name = "A,B")]
     pub(crate) without: Vec<RegionId>,
 }
