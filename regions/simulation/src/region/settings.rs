@@ -38,6 +38,8 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     settings.cluster.joins = env.joined_regions.contains(&region);
     settings.leader.clock_skew_max = ms(tuning.clock_skew_ms_max);
     settings.items.removals_forgotten_every = ms(COLLECTED_EVERY_HEARTBEATS * tuning.heartbeat_ms);
+    // The oracle keeps every conflict, and a long world of one key exceeds the default.
+    settings.items.conflicts_max = 1_000;
     settings.journal.segment_bytes = tuning.segment_bytes;
     settings.journal.journal_bytes_max = tuning.journal_bytes_max;
     settings.overlay.seal_bytes = tuning.seal_bytes;
